@@ -274,11 +274,12 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
       : undefined;
   const task = { ...given, ...(lineage && { lineage }), ...maybe(chance, 'unique', claim, 0.5) };
   if (chance.hit(0.2)) task.hasMessage = true;
+  if (task.hasMessage) task.publishedIn = 1;
   if (chance.hit(0.3)) task.fingerprint = chance.one(['f1', 'f2']);
   if (chance.hit(0.1)) task.startBy = model.now + chance.one([0, 1000, 4_000_000]);
   if (task.unique === claim && claim !== unique) delete task.notBefore;
   const plain = randomContext(chance, id.split('.')[0]!);
-  const digest = chance.one(['d1', 'd2']);
+  const digest = chance.one(['d1', 'adopted']);
   const context = plain.hops === 0 ? plain : { ...plain, mergeDigest: digest };
   return { do: 'submit', task, context, digest, assigns: chance.hit(0.7) };
 }
@@ -489,7 +490,11 @@ function randomCancel(chance: Chance, model: TaskModel): Command {
   }
   if (model.expiring.size > 0 && chance.hit(0.3)) {
     const how = { state: 'dead', reason: 'deadline', onlyExpiring: true } as const;
-    return { do: 'cancel', id: chance.one([...model.expiring.keys()]), how };
+    return {
+      do: 'cancel',
+      id: chance.one([...model.expiring.keys()]),
+      how: { ...how, ...maybe(chance, 'fingerprint', 'f1') },
+    };
   }
   const how = chance.hit(0.7)
     ? { state: 'cancelled' as const, reason: 'cancelled_by_request' as const, ...maybe(chance, 'note', 'not needed') }

@@ -36,7 +36,8 @@ async function rescuePublished(instance: Instance, delivery: Delivery): Promise<
   const read = toClaim(instance, message, decodeTask(message, { maxPayload: config.MUSTER_MAX_PAYLOAD }));
   const stored = await arrivalOrder.inOrder(read.id, read.message, () => storeDelivery(instance, read, delivery));
   if (stored === undefined) return;
-  if (stored.expiresAt !== undefined && stored.expiresAt <= ports.clock.now()) await taskCommands.expire(stored.id);
+  if (stored.expiresAt !== undefined && stored.expiresAt <= ports.clock.now())
+    await taskCommands.expire(stored.id, read.fingerprint);
   const task = await ports.tasks.find(stored.id);
   if (task !== undefined) await dispatchAgain(instance, task);
 }

@@ -171,9 +171,12 @@ export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): Incom
   return message as unknown as IncomingMessage;
 }
 
+/** The expiration 0 means "only for a consumer that is ready", and that consumer needs time to claim the task. */
+const IMMEDIATE_MS = 1000;
+
 /** Adds the time at which a message that arrives now with the property `expiration` expires at the latest. */
 export function withExpiry(headers: Headers, expiration: string | undefined, clock: Clock): Headers {
-  return expiration ? { ...headers, [EXPIRES_HEADER]: clock.now() + Number(expiration) } : headers;
+  return expiration ? { ...headers, [EXPIRES_HEADER]: clock.now() + (Number(expiration) || IMMEDIATE_MS) } : headers;
 }
 
 function incomingHeaders(headers: Record<string, unknown> | undefined): Headers {

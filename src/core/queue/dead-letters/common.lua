@@ -15,7 +15,8 @@ local function is_valid(id, died_at, task_id, death)
   if redis.call('ZSCORE', REDRIVEN, name) or redis.call('ZSCORE', DISCARDED, name) then return false end
   if task_id == '' then return true end
   local task = HMGET(key_of('task', task_id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by)
-  if not task.state then return true end
+  -- The message of a task that was merged into another is a duplicate.
+  if not task.state then return tonumber(death) > 0 or redis.call('HEXISTS', PREFIX .. ':waiters:#merged', task_id) == 0 end
   return task.state == 'dead' and not task.retired_by and tonumber(task.deaths) == tonumber(death)
     and tonumber(task.finished_at) == tonumber(died_at)
 end

@@ -14,9 +14,10 @@ import type { AgentStore } from '../registry/store.js';
 import { deadLetterMalformed } from '../tasks/attempts/dead-letter.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
+import { messageFingerprint } from '../tasks/dispatch/envelope.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { DeadLetter } from './contract.js';
-import { capabilityOf, letterMessage, queueOf, readLetter } from './letter.js';
+import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
 import type { DeadLetterStore } from './store.js';
 
 const PREFETCH = 256;
@@ -104,7 +105,7 @@ export class LetterIndexer implements Service {
     }
     for (const { delivery, letter } of read) {
       await this.#ensureQueue(delivery, letter);
-      await this.#giveUp(letter);
+      await this.#giveUp(letter, delivery);
     }
     const statuses = await letters.keep(read.map(({ letter }) => letter));
     read.forEach(({ delivery, letter }, i) => {
@@ -152,10 +153,11 @@ export class LetterIndexer implements Service {
    * The message expired, or exceeded the broker's delivery limit because every agent crashed or could not accept it. If
    * the task is still waiting, it dies here and gets its own dead letter.
    */
-  async #giveUp({ task, death, reason }: DeadLetter): Promise<void> {
+  async #giveUp({ task, death, reason }: DeadLetter, { message }: Delivery): Promise<void> {
     if (task === undefined || death > 0) return;
     const { tasks, taskCommands, emitter } = this.#deps;
-    if (reason === 'expired') return taskCommands.expire(task);
+    const expired = reason === 'expired' ? examine(message).decoded : undefined;
+    if (expired?.foreign) return taskCommands.expire(task, messageFingerprint(message, expired.task));
     if (reason !== 'delivery_limit') return;
     const note = `The message of task ${task} was given back more often than its queue allows.`;
     // `onlyReady`: if the task is running, delayed or finished, the message was a duplicate.

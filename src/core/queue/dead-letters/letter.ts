@@ -16,7 +16,7 @@ import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } fro
 import { PRIORITIES } from '../../../base/priority.js';
 import { subscriptionName } from '../subscriptions/contract.js';
 import { historyIn, innerErrorsOf } from '../tasks/attempts/dead-letter.js';
-import { decodeTask } from '../tasks/dispatch/read-message.js';
+import { type DecodedTask, decodeTask } from '../tasks/dispatch/read-message.js';
 import { NO_LIMITS } from '../tasks/prepare.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
@@ -155,7 +155,8 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
     headers['x-muster-given-up'] === true ||
     (broker !== undefined && /\.task\./.test(from) && message.routingKey !== OF_SUBSCRIPTION);
   const examined = isTask ? examine(message) : undefined;
-  const task = examined && (examined.id ?? messageId);
+  // An expired task has a dead letter of its own, which replaces this one even if only the body has the id.
+  const task = examined && ((reason === 'expired' && examined.decoded?.id) || messageId);
   return {
     id,
     ...(task !== undefined && TASK_ID_PATTERN.test(task) ? { task } : {}),
@@ -175,16 +176,14 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
 const MAX_EXAMINED = 4 * 1024 * 1024;
 
 /**
- * The id of a message's task, or why it cannot be decoded. An agent that rejects a message or crashes on it gives no
+ * The task of a message, or why it cannot be decoded. An agent that rejects a message or crashes on it gives no
  * reason.
  */
-function examine(message: IncomingMessage): { readonly id?: string; readonly fault?: string } {
+export function examine(message: IncomingMessage): { readonly decoded?: DecodedTask; readonly fault?: string } {
   const { length } = message.body;
   if (length > MAX_EXAMINED) return { fault: ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.` };
   try {
-    const { id, otherId } = decodeTask({ ...message, headers: ownHeaders(message) }, NO_LIMITS);
-    // The id of a CloudEvent may be that of a task from another source.
-    return otherId === undefined ? { id } : {};
+    return { decoded: decodeTask({ ...message, headers: ownHeaders(message) }, NO_LIMITS) };
   } catch (error) {
     return { fault: ` ${errorMessage(error)}` };
   }
@@ -194,7 +193,7 @@ function brokerError(reason: string, queue: string, fault: string): DeadLetter['
   const why: Readonly<Record<string, string>> = {
     delivery_limit: 'It was requeued more often than the delivery limit of its queue allows.',
     rejected: 'It was rejected: it is too large to be published again, or its receiver could not read it.',
-    expired: 'It waited for longer than its queue keeps messages.',
+    expired: "It waited for longer than its 'expiration', or than its queue keeps messages.",
   };
   return {
     code: reason.toUpperCase(),

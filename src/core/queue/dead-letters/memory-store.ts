@@ -38,7 +38,8 @@ export class MemoryLetterWorld {
     const name = `${id}@${diedAt}`;
     if (this.settled.redriven.has(name) || this.settled.discarded.has(name)) return false;
     const record = task === undefined ? undefined : this.tasks.model.tasks.get(task);
-    if (record === undefined) return true;
+    // The message of a task that was merged into another is a duplicate.
+    if (record === undefined) return death > 0 || !this.tasks.model.merges.has(task ?? '');
     if (record.retiredBy !== undefined) return false;
     return record.state === 'dead' && record.deaths === death && record.finishedAt === diedAt;
   }

@@ -117,11 +117,18 @@ export class TaskCommands {
   }
 
   /** Ends a task whose published message has expired, unless it has started or has been replayed. */
-  async expire(id: string): Promise<void> {
+  async expire(id: string, fingerprint?: string): Promise<void> {
     const { tasks, emitter, history } = this.#deps;
     const reason = 'deadline';
     const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
-    const answer = await tasks.cancel(id, { state: 'dead', reason, code: MESSAGE_EXPIRED, note, onlyExpiring: true });
+    const answer = await tasks.cancel(id, {
+      state: 'dead',
+      reason,
+      code: MESSAGE_EXPIRED,
+      note,
+      onlyExpiring: true,
+      fingerprint,
+    });
     if (answer.outcome !== 'cancelled') return;
     emitter.emit('task.dead', { task: id, capability: answer.capability ?? '', reason, attempt: 0, error: note });
     await Promise.all([history.end(id), this.dispatchReleased(answer.released)]);

@@ -78,7 +78,7 @@ export const taskKeys = {
   ),
   delivered: key(
     (queue: string) => `waiters:#delivered:${queue}`,
-    'string per task queue; ms up to which the messages published to it have been delivered; 1 h',
+    'string per task queue, and with :published for the messages of other programs in it; ms up to which the messages published to it have been delivered; 1 h',
   ),
   probes: key(
     'waiters:#probes',
@@ -203,6 +203,8 @@ export const TASK = defineHash('TASK', {
   not_before: time('nb', 'ms before which it must not start'),
   deadline_at: time('d', 'ms after which it is dead'),
   start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
+  unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
+  published_in: number('mp', 'class of the task queue that has its published message'),
   fingerprint: text('fi', 'digest of the published message from which it was stored'),
   sent_at: time('ms', 'ms when the confirm of its latest message was recorded'),
   assigned_to: text('to', 'the only agent that may run it'),

@@ -52,6 +52,8 @@ export interface NewTask {
   readonly hasDerivedFields?: boolean;
   /** Identifies the published message from which the task is stored. */
   readonly fingerprint?: string | undefined;
+  /** The class of the task queue that has that message, which can be more urgent than the task's. */
+  readonly publishedIn?: PriorityClass | undefined;
   /** When that message expires. The first attempt cannot start from then on. */
   readonly startBy?: number | undefined;
   /** Another program has published a message from which the first attempt can start. */
@@ -431,7 +433,7 @@ export interface Settlement {
   readonly verdict: Verdict;
   /** The holder's level of defaults, for a task that it takes next. */
   readonly defaults?: DefaultsLevel | undefined;
-  /** The handler did not start, so the task's limits get their tokens back. */
+  /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
   /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: readonly string[];
@@ -635,6 +637,8 @@ export interface DueTask {
   readonly overtakenByMs?: number;
   /** It is unconfirmed, but has been ready for less than LATE_CONFIRM_MS. */
   readonly isRecent?: true;
+  /** The `publishedIn` of a task that still has only the message of its publisher. */
+  readonly queuedIn?: PriorityClass;
 }
 
 export interface RunningAttempt
@@ -662,6 +666,8 @@ export type CancelOptions = {
   readonly onlyLimited?: boolean;
   /** Like `onlyReady`, for a task with `startBy` that has neither started nor been replayed. */
   readonly onlyExpiring?: boolean;
+  /** With `onlyExpiring`: the task must also have been stored from this message. */
+  readonly fingerprint?: string | undefined;
   /** Unless the task needs an approval in order to start, it is unchanged and the result is 'already_final'. */
   readonly onlyUnapproved?: boolean;
   /** Recorded for the journal if this call ends the task. */

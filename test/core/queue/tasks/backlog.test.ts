@@ -21,8 +21,8 @@ const ports = () => world.client.instance.ports;
 const queued = async (queue = QUEUE) => (await ports().bus.inspect(queue))?.messages;
 const numbers = (length: number, first = 0) => Array.from({ length }, (_, i) => first + i);
 
-function publish(n: number, exchange: string, routingKey: string): Promise<void> {
-  const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: n }));
+function publish(n: number, exchange: string, routingKey: string, fields = {}): Promise<void> {
+  const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: n, ...fields }));
   return ports().bus.publish({ exchange, routingKey, messageId: `t${n}`, body });
 }
 
@@ -109,6 +109,31 @@ describe.each(Object.entries(ENTRANCES))('%s tasks', (_, send) => {
     expect(ran).toContain(0);
     await world.until(ann.stop());
   });
+});
+
+it('published tasks keep one message each in a queue above their priority', async () => {
+  const ann = await startDrained();
+  await world.until(Promise.all(numbers(5).map((n) => publish(n, 'muster.task', 'task.work.p2', { priority: 'P3' }))));
+  await world.advance(HOUR_MS);
+  expect([await queued(), await queued('muster.task.work.p3')]).toEqual([5, 0]);
+  await world.until(ann.stop());
+});
+
+it('a published task that is stored late does not make the tasks behind it look lost', async () => {
+  const ann = await startDrained();
+  // The default exchange makes no copy for the managers, so the test can deliver that copy late.
+  await world.until(publish(0, '', QUEUE));
+  await world.until(Promise.all(numbers(5, 1).map(ENTRANCES.submitted)));
+  await world.advance(3 * MINUTE_MS);
+  await world.until(publish(0, 'muster.ingest', 'task.work.p2'));
+  await world.advance(100);
+  await lose(1);
+  const claim = { id: 't0', holder: 'bus:cat', redelivered: false, queue: 'work.p2' };
+  expect(await ports().tasks.claim(claim)).toMatchObject({ outcome: 'granted' });
+  await world.until(world.client.cancel('t0'));
+  await world.advance(HOUR_MS);
+  expect(await queued()).toBe(5);
+  await world.until(ann.stop());
 });
 
 it('addressed tasks keep one message each, although their inbox expires them every five minutes', async () => {

@@ -109,7 +109,7 @@ export async function settleAttempt(
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
-  const isUnstarted = end.kind === 'failed' ? end.isUnstarted : undefined;
+  const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
   let settlement: Settlement = {
     id,
     token,
@@ -347,7 +347,8 @@ export function reportedFailure(error: unknown, advice: RetryAdvice): Failed {
 }
 
 /** Marks the end of an attempt that was refused before its handler. */
-export const unstarted = (end: AttemptEnd): AttemptEnd => (end.kind === 'failed' ? { ...end, isUnstarted: true } : end);
+export const unstarted = (end: AttemptEnd): AttemptEnd =>
+  end.kind === 'failed' || end.kind === 'suspended' ? { ...end, isUnstarted: true } : end;
 
 /** Describes a failed attempt, with secrets redacted from the error. */
 export function failedWith(error: unknown, advice: RetryAdvice): Failed {

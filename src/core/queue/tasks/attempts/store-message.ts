@@ -1,7 +1,14 @@
 // Stores the task of a message that Redis does not know: another program has published it, or its record is gone.
 
 import { reportAndWait } from '../../../../base/async/retry-call.js';
-import { addressOf, agentKey, inboxQueue, ladderEntrance, plainKey } from '../../../../base/bus/names.js';
+import {
+  addressOf,
+  agentKey,
+  inboxQueue,
+  ladderEntrance,
+  plainKey,
+  priorityOfKey,
+} from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
@@ -40,11 +47,13 @@ export async function storeTask(
   const isOwn = message.appId === 'muster';
   const valid = isOwn ? validateOwn(task, message) : (task.message as PublishedTask);
   const kind = isOwn ? 'restored' : 'new';
+  const ofKey = hasMessage ? priorityOfKey(message.routingKey) : undefined;
+  const publishedIn = ofKey === undefined ? undefined : toClass(ofKey);
   const expiresInMs = expiresAt === undefined ? undefined : expiresAt - ports.clock.now();
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
     const adopted = await taskCommands.submissions.adopt(
-      { id, task: valid, stated, kind, hasMessage, fingerprint, expiresInMs },
+      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, expiresInMs },
       { traceparent, root, hops, isAccepted: isOwn },
     );
     if (adopted.outcome === 'deduplicated') return undefined;

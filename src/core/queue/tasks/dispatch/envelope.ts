@@ -13,7 +13,7 @@ import type { TaskMessage } from '../contract.js';
 /** The routing key supplies the priority of a task whose body states none. */
 export function withPriorityOfKey(task: TaskMessage, routingKey: string): TaskMessage {
   const priority = task.priority ?? priorityOfKey(routingKey);
-  return priority === task.priority ? task : extended(task, { priority });
+  return priority === task.priority ? task : (extended(task, { priority }) as TaskMessage);
 }
 
 /** Assigns a task to the agent to which its message was sent. Throws INVALID_INPUT. */

@@ -144,8 +144,9 @@ export class LossWatch {
     const samples = new Map<string, Sample>();
     for (const suspect of suspects) {
       const { task, confirmed } = suspect;
-      const sample = samples.get(routeOf(task)) ?? (await this.#sample(task));
-      samples.set(routeOf(task), sample);
+      const queued = { ...task, priority: suspect.queuedIn ?? task.priority };
+      const sample = samples.get(routeOf(queued)) ?? (await this.#sample(queued));
+      samples.set(routeOf(queued), sample);
       suspect.bypassedMs += isBypassed(sample, suspect) ? SAMPLE_MS : 0;
       const isMissing = indicatesLoss(sample, suspect);
       if (isMissing) suspect.evidence += 1;

@@ -50,11 +50,12 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boo
   for (const one of due) {
     const { task } = one;
     if (outlet.isSending(task)) continue;
-    const route = routes.get(routeOf(task)) ?? {
+    const queued = { ...task, priority: one.queuedIn ?? task.priority };
+    const route = routes.get(routeOf(queued)) ?? {
       takers: takersOf(registry, task),
-      queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, task.priority))),
+      queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, queued.priority))),
     };
-    routes.set(routeOf(task), route);
+    routes.set(routeOf(queued), route);
     const action = await relayAction(one, route.takers, () => route.queue.get());
     if (action === 'await confirm' && !(route.takers.kind === 'eager' && outlet.lossWatch.isConfirmOverdue(task)))
       continue;

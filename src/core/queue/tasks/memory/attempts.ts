@@ -10,6 +10,7 @@ import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/
 import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
 import { RESTORED_DIGEST } from '../recovery/backup.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
+import { MAX_INGEST_LAG_MS } from '../rules/outbox.js';
 import { lostTooOften, SUSPECTS } from '../rules/suspects.js';
 import type { TaskStore } from '../store.js';
 import type {
@@ -106,10 +107,14 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
 /** Uses the earliest time at which the message can have been published: a later one would make queued tasks look lost. */
 function recordDelivery(model: TaskModel, record: TaskRecord, { queue, copy = 0 }: ClaimRequest): void {
   if (queue === undefined) return;
-  // An agent stores a task only when it takes the message, however old that is.
-  const isDated = record.digest !== RESTORED_DIGEST || record.queuedFor !== undefined;
-  const publishedAt = copy === 0 && isDated ? record.submittedAt : Math.min(copy, model.now);
-  if (publishedAt > (model.delivered.get(queue) ?? 0)) model.delivered.set(queue, publishedAt);
+  const advance = (mark: string, at: number) => model.delivered.set(mark, Math.max(model.delivered.get(mark) ?? 0, at));
+  if (copy > 0) advance(queue, Math.min(copy, model.now));
+  else if (record.digest !== RESTORED_DIGEST) advance(queue, record.submittedAt);
+  else if (record.task.publishedIn !== undefined) {
+    // A manager stores published tasks in their order, but possibly late. An agent may store them at any time.
+    advance(`${queue}:published`, record.submittedAt);
+    advance(queue, record.submittedAt - MAX_INGEST_LAG_MS);
+  }
 }
 
 /** Whether this is the message of an attempt that was picked ahead of it. Forgets that message. */
@@ -216,8 +221,10 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     const verdict = checkDeadline(model, record, settlement.verdict);
     if (verdict.do === 'decline') declined.add(settlement.id);
     if (record.seat !== undefined && verdict.do !== 'decline') checkNow(model, SUSPECTS);
-    if (settlement.isUnstarted) giveBack(model, record);
-    if (!settlement.isUnstarted && !['complete', 'die', 'decline'].includes(verdict.do)) {
+    if (settlement.isUnstarted && record.task.startBy !== undefined) record.unstarted = (record.unstarted ?? 0) + 1;
+    const isRefused = settlement.isUnstarted && verdict.do !== 'suspend';
+    if (isRefused) giveBack(model, record);
+    if (!isRefused && !['complete', 'die', 'decline'].includes(verdict.do)) {
       keepVersion(model, record);
       if (verdict.do === 'suspend') pinToHolder(model, record);
     }

@@ -41,7 +41,7 @@ import { follow } from './follow.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
-import { accepted, canExpire, describe, endTask, newChanges, notify } from './moves.js';
+import { accepted, canExpire, describe, endTask, newChanges, notify, publishedIn } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { giveUpOrder } from './order.js';
 import { unlist } from './pick-lists.js';
@@ -167,9 +167,10 @@ const EXPIRY_RECHECK_MS = 10_000;
 
 function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   const record = accepted(model, id);
-  const wasExpiring = how.onlyExpiring === true && model.expiring.delete(id);
-  // An agent may yet decline a first attempt, which then has not started after all.
-  if (wasExpiring && record?.state === 'running' && record.attempt === 1)
+  const isOwnMessage = how.fingerprint === undefined || how.fingerprint === record?.task.fingerprint;
+  const wasExpiring = how.onlyExpiring === true && isOwnMessage && model.expiring.delete(id);
+  // The attempt may yet be declined, or end before its handler.
+  if (wasExpiring && record?.state === 'running' && record.attempt - (record.unstarted ?? 0) === 1)
     model.expiring.set(id, model.now + EXPIRY_RECHECK_MS);
   const nothing = { ready: [], ended: [], more: false };
   if (record === undefined) return { outcome: 'unknown', state: '', released: { outcome: 'unknown', ...nothing } };
@@ -180,7 +181,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
     isFinalState(state) ||
     (how.onlyReady === true && state !== 'ready') ||
     (how.onlyLimited === true && state !== 'limited') ||
-    (how.onlyExpiring === true && !canExpire(record)) ||
+    (how.onlyExpiring === true && !(isOwnMessage && canExpire(record))) ||
     (how.onlyUnapproved === true && !isUnapproved)
   ) {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };
@@ -237,7 +238,10 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
       if (isRoute(record.listedIn ?? '') && routeOfTask(model, record) !== record.listedIn) unlist(model, record);
       // Keep the fraction, which encodes the confirm and the check count (rules/outbox.ts).
       index.set(id, model.now + DISPATCH_MS + (entry % 1));
-      const deliveredUntil = model.delivered.get(`${record.task.capability}.p${record.task.priority}`) ?? 0;
+      const queuedIn = publishedIn(record);
+      const queue = `${record.task.capability}.p${queuedIn ?? record.task.priority}`;
+      const marks = queuedIn === undefined ? [queue] : [queue, `${queue}:published`];
+      const deliveredUntil = Math.max(...marks.map((mark) => model.delivered.get(mark) ?? 0));
       const overtakenByMs = deliveredUntil - Math.max(record.sentAt ?? 0, record.readyAt ?? model.now);
       found.push({
         task: describe(model, record),
@@ -245,6 +249,7 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
         checks: checksOf(entry),
         ...(overtakenByMs > 0 && { overtakenByMs }),
         ...(!isConfirmed(entry) && model.now - (record.readyAt ?? 0) < LATE_CONFIRM_MS && { isRecent: true }),
+        ...(queuedIn !== undefined && { queuedIn }),
       });
     }
   }

@@ -103,6 +103,8 @@ export interface TaskRecord {
   queuedFor?: number | undefined;
   /** When the confirm of its latest message was recorded. */
   sentAt?: number;
+  /** With `startBy`: the attempts that ended before their handler. */
+  unstarted?: number;
   /** For a retry whose message waits in RabbitMQ: when it is due. */
   dueAt?: number;
   /** The last `dueAt` whose message RabbitMQ confirmed. */

@@ -116,9 +116,13 @@ export function isLate(model: TaskModel, { task }: TaskRecord): boolean {
   return task.deadlineAt !== undefined && task.deadlineAt <= model.now;
 }
 
-/** The expiry of a published message applies until its task starts, and a replay ends it. */
-export const canExpire = ({ task, attempt, deaths }: TaskRecord): boolean =>
-  task.startBy !== undefined && attempt === 0 && deaths === 0;
+/** The expiry of a published message applies until its handler starts, and a replay ends it. */
+export const canExpire = ({ task, attempt, deaths, unstarted = 0 }: TaskRecord): boolean =>
+  task.startBy !== undefined && attempt === unstarted && deaths === 0;
+
+/** The class of the queue in which a task waits with the message of its publisher, if it has no other. */
+export const publishedIn = ({ task, queuedFor, sentAt }: TaskRecord) =>
+  queuedFor === 1 && sentAt === undefined ? task.publishedIn : undefined;
 
 /** A handoff changes the body, so that the published message no longer describes the task. */
 export const hasFingerprint = ({ task, handedOver }: TaskRecord, fingerprint: string | undefined): boolean =>

@@ -218,8 +218,9 @@ function discard(model: TaskModel, id: string): void {
   const old = model.tasks.get(id);
   if (old === undefined) return;
   if (old.holder !== undefined) removeFrom(model.held, old.holder, id);
-  const { ready, timers, suspended, deadlines, retention, submitted, burying } = model;
-  for (const index of [...ready, timers, suspended, deadlines, retention, submitted, burying]) index.delete(id);
+  const { ready, timers, suspended, deadlines, expiring, retention, submitted, burying } = model;
+  for (const index of [...ready, timers, suspended, deadlines, expiring, retention, submitted, burying])
+    index.delete(id);
   releaseUnique(model, old);
   leaveOrder(model, old);
   leaveLimit(model, old);

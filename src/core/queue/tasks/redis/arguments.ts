@@ -82,6 +82,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     not_before: task.notBefore,
     deadline_at: task.deadlineAt,
     start_by: task.startBy,
+    published_in: task.publishedIn,
     fingerprint: task.fingerprint,
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,

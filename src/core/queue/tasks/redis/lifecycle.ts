@@ -360,7 +360,15 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
     async cancel(id: string, how: Parameters<TaskStore['cancel']>[1]): Promise<CancelAnswer> {
       const error = JSON.stringify(cancelError(id, how));
-      const args = [id, how.state, how.reason, error, cancelCondition(how), JSON.stringify(how.decision) ?? ''];
+      const args = [
+        id,
+        how.state,
+        how.reason,
+        error,
+        cancelCondition(how),
+        JSON.stringify(how.decision) ?? '',
+        how.fingerprint ?? '',
+      ];
       const [outcome, state, holder, capability, ...released] = (await call('cancel', args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
         ...Released,
@@ -389,13 +397,14 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     },
 
     async due(limit: number): ReturnType<TaskStore['due']> {
-      const replies = (await call('due', [limit])) as [Reply, number, number, number, number][];
-      return replies.map(([task, confirmed, checks, overtakenByMs, isRecent]) => ({
+      const replies = (await call('due', [limit])) as [Reply, number, number, number, number, PriorityClass?][];
+      return replies.map(([task, confirmed, checks, overtakenByMs, isRecent, queuedIn]) => ({
         task: readyTask(task),
         confirmed: confirmed === 1,
         checks,
         ...(overtakenByMs > 0 && { overtakenByMs }),
         ...(isRecent === 1 && { isRecent: true }),
+        ...(queuedIn !== undefined && { queuedIn }),
       }));
     },
 

@@ -15,6 +15,8 @@ export const RECHECK_MS = 600_000;
 export const SECOND_CHECK_MS = 6000;
 /** Messages that were published within this time of each other may be claimed in either order. */
 export const REORDER_MS = 60_000;
+/** A manager stores a published task at most this late: an hour in the ingest queue, and five minutes of retries. */
+export const MAX_INGEST_LAG_MS = 3_900_000;
 /** The resolution of a score's fraction. A double has enough precision for it until the year 2109. */
 const STEPS = 2048;
 /** The largest check count that fits in the fraction. The count then wraps around to the middle of its range. */

@@ -49,6 +49,8 @@ export type AttemptEnd =
   /** The handler started a long wait; see the verdict 'suspend'. */
   | {
       readonly kind: 'suspended';
+      /** It waits for an approval before its handler. */
+      readonly isUnstarted?: true;
       readonly for: readonly string[];
       readonly any?: boolean;
       readonly afterMs?: number;

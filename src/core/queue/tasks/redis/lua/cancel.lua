@@ -9,17 +9,19 @@
 --   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start |
 --     "expiring": only if the expiry of its message still applies | ''
 --   decision: JSON for the journal | ''
+--   fingerprint: with "expiring", that of the message which has expired | ''
 -- Reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
 --   {"unknown"}
-local id, ends_as, reason, err, only, decision = unpack(ARGV, 4, 9)
+local id, ends_as, reason, err, only, decision, fingerprint = unpack(ARGV, 4, 10)
 local task = read_task(id)
 local state = task.state
-if only == 'expiring' then
-  -- An agent may yet decline a first attempt, which then has not started after all.
+local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
+if is_expiring then
+  -- The attempt may yet be declined, or end before its handler.
   local RECHECK_MS = 10000
-  if state == 'running' and task.attempt == '1' then
+  if state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
     redis.call('ZADD', EXPIRING, 'XX', digits(now + RECHECK_MS), id)
   else
     redis.call('ZREM', EXPIRING, id)
@@ -27,7 +29,7 @@ if only == 'expiring' then
 end
 if not state or is_open(id) then return { 'unknown' } end
 local capability = redis.call('HGET', key_of('task', id), TASK.capability)
-local is_eligible = only == '' or state == only or only == 'expiring' and can_expire(task)
+local is_eligible = only == '' or state == only or is_expiring and can_expire(task)
 if only == 'approval' then
   is_eligible = state == 'blocked' and redis.call('SISMEMBER', key_of('open', id), '#approval') == 1
 end

@@ -110,15 +110,23 @@ end
 -- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
 local delivered = {}
 local DELIVERED_MS = 3600000
+-- MAX_INGEST_LAG_MS in rules/outbox.ts.
+local MAX_INGEST_LAG_MS = 3900000
+
+local function advance(mark, at) delivered[mark] = math.max(delivered[mark] or 0, at) end
 
 -- Uses the earliest time at which the message can have been published: a later one would make queued tasks look lost.
 local function record_delivery(queue, task, copy)
-  local published_at = math.min(tonumber(copy) or 0, now)
-  -- An agent stores a task only when it takes the message, however old that is.
-  if published_at == 0 and (task.digest ~= 'adopted' or task.queued_for) then
-    published_at = tonumber(task.submitted_at) or 0
+  local stored_at = tonumber(task.submitted_at) or 0
+  if (tonumber(copy) or 0) > 0 then
+    advance(queue, math.min(tonumber(copy), now))
+  elseif task.digest ~= 'adopted' then
+    advance(queue, stored_at)
+  elseif task.published_in then
+    -- A manager stores published tasks in their order, but possibly late. An agent may store them at any time.
+    advance(queue .. ':published', stored_at)
+    advance(queue, stored_at - MAX_INGEST_LAG_MS)
   end
-  if published_at > (delivered[queue] or 0) then delivered[queue] = published_at end
 end
 
 local function write_deliveries()

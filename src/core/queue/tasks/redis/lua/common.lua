@@ -390,9 +390,11 @@ end
 -- A task is not started after its deadline; a manager ends it soon.
 local function is_late(deadline) return deadline and tonumber(deadline) <= now end
 
--- The expiry of a published message applies until its task starts, and a replay ends it.
+-- The expiry of a published message applies until its handler starts, and a replay ends it.
 local EXPIRING = PREFIX .. ':waiters:#expiring'
-local function can_expire(task) return task.start_by and not task.deaths and (tonumber(task.attempt) or 0) == 0 end
+local function can_expire(task)
+  return task.start_by and not task.deaths and (task.attempt or '0') == (task.unstarted or '0')
+end
 
 -- A task restored from its message after the store was emptied belongs to no run, even if its id names one. Only such a
 -- task has both a key in its id and a digest.

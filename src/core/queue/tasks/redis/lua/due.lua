@@ -4,7 +4,8 @@
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
 --   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed,
---     by how many ms its message has been overtaken in its queue | 0, 1 if its confirm may only be late | 0}
+--     by how many ms its message has been overtaken in its queue | 0, 1 if its confirm may only be late | 0,
+--     if its only message is its publisher's: the class of that message's queue}
 local max = tonumber(ARGV[4])
 local found = {}
 -- LATE_CONFIRM_MS in rules/outbox.ts.
@@ -29,12 +30,17 @@ for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT',
   end
 end
 
--- How much younger than the task's message the latest one is that its queue has delivered (claim.lua).
 local delivered = {}
-local function overtaken_by(task)
-  local queue = task.capability .. '.p' .. task.priority
-  delivered[queue] = delivered[queue] or tonumber(redis.call('GET', PREFIX .. ':waiters:#delivered:' .. queue)) or 0
-  return math.max(0, delivered[queue] - math.max(tonumber(task.sent_at) or 0, tonumber(task.ready_at) or now))
+local function delivered_until(mark)
+  delivered[mark] = delivered[mark] or tonumber(redis.call('GET', PREFIX .. ':waiters:#delivered:' .. mark)) or 0
+  return delivered[mark]
+end
+
+-- How much younger than the task's message the latest one is that its queue has delivered (claim.lua).
+local function overtaken_by(task, queued_in)
+  local queue = task.capability .. '.p' .. (queued_in or task.priority)
+  local latest = math.max(delivered_until(queue), queued_in and delivered_until(queue .. ':published') or 0)
+  return math.max(0, latest - math.max(tonumber(task.sent_at) or 0, tonumber(task.ready_at) or now))
 end
 
 for class = 0, 3 do
@@ -55,7 +61,9 @@ for class = 0, 3 do
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       local checks = is_confirmed and (fraction - 0.5) * 2048 or 0
       local is_recent = not is_confirmed and now - (tonumber(task.ready_at) or 0) < LATE_CONFIRM_MS
-      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task), is_recent and 1 or 0 }
+      local queued_in = task.queued_for == '1' and not task.sent_at and tonumber(task.published_in) or nil
+      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task, queued_in),
+        is_recent and 1 or 0, queued_in }
     elseif score % 1 > 0 then
       redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
     end

@@ -19,7 +19,7 @@
 --   capabilities for which the agent can start another task now: ',review,deploy,'
 --   waiting: '+2review,deploy': the agent can take a task of these capabilities, class 2 or more urgent, that is
 --     waiting because all agents were full | '-2review,deploy': only if no other task of that class is ready
---   unstarted: 1 if the attempt was refused before its handler, so that its limits get their tokens back
+--   unstarted: 1 if the attempt ended before its handler. Unless it is suspended, its limits get their tokens back
 --   level: the index of the agent's level of defaults
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
@@ -164,7 +164,9 @@ local function settle(i)
       redis.call('HSET', key, TASK.max_attempts, output)
     end
     if task.seat and verdict ~= 'decline' then gates().check_now(SUSPECTS) end
-    if unstarted ~= '' and task.limit then limits().give_back(id, task) end
+    if unstarted ~= '' and task.start_by then redis.call('HINCRBY', key, TASK.unstarted, 1) end
+    local is_refused = unstarted ~= '' and verdict ~= 'suspend'
+    if is_refused and task.limit then limits().give_back(id, task) end
     if verdict == 'complete' then
       end_task(id, 'completed', nil, output, nil, parents, task, after ~= '' and after)
     elseif verdict == 'die' or late then
@@ -174,7 +176,7 @@ local function settle(i)
     else
       redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
       drop_timeout(id, task.timeout, task.deadline_at)
-      if verdict ~= 'decline' and unstarted == '' then
+      if verdict ~= 'decline' and not is_refused then
         if not task.version then pins().keep_version(id, task) end
         if verdict == 'suspend' and has_releases() then pins().to_holder(id) end
       end

@@ -165,7 +165,7 @@ local function discard(id)
   stop_asking(id, task.approval)
   unindex_run(id)
   redis.call('ZREM', ready_key(task.priority), id)
-  for _, index in ipairs({ 'timers', 'suspended', 'deadlines', 'retention', 'runs', 'burying' }) do
+  for _, index in ipairs({ 'timers', 'suspended', 'deadlines', 'retention', 'runs', 'burying', 'waiters:#expiring' }) do
     redis.call('ZREM', PREFIX .. ':' .. index, id)
   end
   if task.holder then redis.call('SREM', PREFIX .. ':held:' .. task.holder, id) end
