@@ -7,6 +7,7 @@
 const { join, sep } = require('node:path');
 const { default: runCircus } = require('jest-circus/runner');
 const { ModuleMocker } = require('jest-mock');
+const { logCpuTime } = require('./cpu-time.cjs');
 const { loadFramework } = require('./framework.cjs');
 const { mapFailure } = require('./source-positions.cjs');
 
@@ -14,7 +15,10 @@ const SHARED_FOLDERS = [`${join(__dirname, '../../../src')}${sep}`, `${sep}node_
 /** Where jest-circus expects the runtime to store the argument of jest.setTimeout(). */
 const TEST_TIMEOUT = Symbol.for('TEST_TIMEOUT_SYMBOL');
 
-module.exports = async function runFile(globalConfig, config, environment, runtime, testPath, sendMessage) {
+module.exports = (globalConfig, config, environment, runtime, testPath, sendMessage) =>
+  logCpuTime(testPath, () => runFile(globalConfig, config, environment, runtime, testPath, sendMessage));
+
+async function runFile(globalConfig, config, environment, runtime, testPath, sendMessage) {
   // Jest measures coverage only in its sandbox.
   if (environment.isIsolated || globalConfig.collectCoverage)
     return runCircus(globalConfig, config, environment, runtime, testPath, sendMessage);
@@ -32,7 +36,7 @@ module.exports = async function runFile(globalConfig, config, environment, runti
     shared.unload();
     restore();
   }
-};
+}
 
 /** The part of Jest's runtime that jest-circus uses. unload() forgets the tests and modules of one file. */
 function sharedRuntime() {
