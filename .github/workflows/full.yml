@@ -27,7 +27,13 @@ jobs:
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.part == 'packaging'
-        run: apt-get update && apt-get install -y --no-install-recommends golang maven default-jdk-headless
+        run: apt-get update && apt-get install -y --no-install-recommends maven default-jdk-headless
+      # Debian 12 has Go 1.19, which is too old for the example client.
+      - if: matrix.part == 'packaging'
+        uses: actions/setup-go@v5
+        with:
+          go-version-file: examples/amqp/go/go.mod
+          cache: false
       - if: matrix.part == 'packaging'
         uses: azure/setup-helm@v4
       - run: npm run test:full -- ${{ matrix.part }}
