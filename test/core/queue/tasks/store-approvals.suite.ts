@@ -90,6 +90,20 @@ export function testApprovals(stage: () => Stage): void {
       expect(await store.question('t', 'legal')).toBeUndefined();
     });
 
+    it.each([
+      ['question', { question: 'Pay 5?', risk: 0.5 }],
+      ['risk', { question: 'Pay 500?', risk: 0.1 }],
+    ])('keeps an approval open if the approver saw another %s', async (_, shown) => {
+      const { store } = stage();
+      await stage().submit('s');
+      const { token } = await stage().claim('s');
+      await store.once('s', token, '#question:pay', '"Pay 500?"');
+      await store.once('s', token, '#risk:pay', '0.5');
+      await stage().settle('s', { do: 'suspend', for: ['#approval:pay'] });
+      expect(await store.approve('s', shown)).toMatchObject({ outcome: 'not_waiting' });
+      expect(await store.approve('s', { question: 'Pay 500?', risk: 0.5 })).toMatchObject({ outcome: 'approved' });
+    });
+
     it('drops an expired approval', async () => {
       const { store, world } = stage();
       await stage().submit('s');

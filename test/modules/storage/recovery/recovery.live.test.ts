@@ -267,6 +267,22 @@ describeWithPostgres('the recovery', () => {
     expect(effects.one).toEqual(['book', 'charge', 'refund', 'unbook']);
   });
 
+  it('begins if the same Redis process returns to older data', async () => {
+    await open();
+    await w.stopManagers();
+    const recovery = w.client.instance.ports.recovery!;
+    const readBeat = () => w.redis.hget(`${w.keyPrefix}:waiters:#recovery`, 'beat');
+    const older = await snapshot();
+    const olderBeat = await readBeat();
+    await eventually(
+      () => recovery.check().then(readBeat),
+      (beat) => beat !== olderBeat,
+    );
+    expect(await recovery.check()).toMatchObject({ stage: 'done', loss: undefined });
+    await loadSnapshot(w, older, { isFailover: false });
+    expect(await recovery.check()).toMatchObject({ stage: 'configuration', loss: { cause: 'rewound' } });
+  });
+
   it('keeps a dead letter discarded', async () => {
     await open();
     await w.join('ann', offers);

@@ -10,12 +10,12 @@ export function takeSnapshot(w: World): Promise<Snapshot> {
   return w.redis.callBuffer('EVAL', dump, 0, `${w.keyPrefix}:*`) as Promise<Snapshot>;
 }
 
-export async function loadSnapshot(w: World, data: Snapshot): Promise<void> {
+export async function loadSnapshot(w: World, data: Snapshot, { isFailover = true } = {}): Promise<void> {
   const drop = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', key) end";
   const all = w.redis.multi().eval(drop, 0, `${w.keyPrefix}:*`);
   for (const [key, dump] of data) all.restore(key, 0, dump);
   // As after a failover, the data comes from another process.
-  if (data.length > 0) all.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
+  if (isFailover && data.length > 0) all.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
   await all.exec();
 }
 
