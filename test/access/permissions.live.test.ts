@@ -19,6 +19,7 @@ import { missing } from '../protocol/foreign.js';
 import { eventually } from '../support/eventually.js';
 import { JaegerCollector } from '../support/jaeger-collector.js';
 import { printed, root, run } from '../support/muster-program.js';
+import { itUnless } from '../support/skip.js';
 import { LockedWorld } from './locked-world.js';
 // These suites share the servers, each with a separate prefix.
 import './apply.suite.js';
@@ -221,32 +222,29 @@ describe('within its permissions', () => {
   });
 
   // The unmodified example program from docs/integrations/protocol.md.
-  (missing('pika') === undefined ? it : it.skip)(
-    'a bus-only agent registers, runs tasks, retries, and responds to requests',
-    async () => {
-      const child = spawn('/usr/bin/python3', [AGENT_PY, 'bus', 'shout'], {
-        env: { ...process.env, AMQP_URL: String(locked.settings('agent.bus').AMQP_URL), MUSTER_PREFIX: p() },
+  itUnless(missing('pika'))('a bus-only agent registers, runs tasks, retries, and responds to requests', async () => {
+    const child = spawn('/usr/bin/python3', [AGENT_PY, 'bus', 'shout'], {
+      env: { ...process.env, AMQP_URL: String(locked.settings('agent.bus').AMQP_URL), MUSTER_PREFIX: p() },
+    });
+    let said = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (text: Buffer) => {
+        said += text.toString();
       });
-      let said = '';
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (text: Buffer) => {
-          said += text.toString();
-        });
-      const ended = new Promise((resolve) => child.once('close', resolve));
-      await eventually(
-        () => said,
-        (text) => text.includes('ready'),
-        { withinMs: 60_000 },
-      );
-      const retry = { base_ms: 100, max_attempts: 3 };
-      const task = await client.submit('shout', { text: 'hello', failures: 1 }, { retry });
-      expect(await client.result(task)).toEqual({ text: 'HELLO', by: 'bus' });
-      expect(await client.request('bus', 'shout', { text: 'well' })).toEqual({ text: 'WELL', by: 'bus' });
-      child.kill('SIGTERM');
-      await ended;
-      expect(said).not.toMatch(/Traceback/);
-    },
-  );
+    const ended = new Promise((resolve) => child.once('close', resolve));
+    await eventually(
+      () => said,
+      (text) => text.includes('ready'),
+      { withinMs: 60_000 },
+    );
+    const retry = { base_ms: 100, max_attempts: 3 };
+    const task = await client.submit('shout', { text: 'hello', failures: 1 }, { retry });
+    expect(await client.result(task)).toEqual({ text: 'HELLO', by: 'bus' });
+    expect(await client.request('bus', 'shout', { text: 'well' })).toEqual({ text: 'WELL', by: 'bus' });
+    child.kill('SIGTERM');
+    await ended;
+    expect(said).not.toMatch(/Traceback/);
+  });
 
   it('a manager responds through direct reply-to', async () => {
     const replyTo = 'amq.rabbitmq.reply-to';

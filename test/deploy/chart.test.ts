@@ -468,7 +468,7 @@ describe('the chart', () => {
 });
 
 describe('the chart and the overlay dev', () => {
-  const withBoth = withHelm === it ? itWith('kustomize') : it.skip;
+  const withBoth = withHelm === it ? itWith('kustomize') : withHelm;
 
   withBoth('run the same programs with the same settings, probes and files', () => {
     const copy = copyWithSecrets('k8s/base/users.env', 'k8s/overlays/dev/secrets.env');

@@ -5,6 +5,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { settings } from '../../src/base/process/config.js';
+import { itUnless } from '../support/skip.js';
 
 export const ROOT = resolve(__dirname, '../..');
 export const DEPLOY = join(ROOT, 'deploy');
@@ -12,12 +13,9 @@ export const DEPLOY = join(ROOT, 'deploy');
 type Tool = 'promtool' | 'kustomize' | 'docker-compose' | 'helm';
 const { toolPath } = require('../../scripts/deploy-tools.cjs') as { toolPath(name: Tool): string | undefined };
 
-/** `it` if the tool is available, otherwise `it.skip`. */
-export function itWith(tool: Tool): jest.It {
-  if (toolPath(tool) !== undefined) return it;
-  process.stderr.write(`${tool} is not here, so what it checks is skipped. Next: node scripts/deploy-tools.cjs\n`);
-  return it.skip;
-}
+/** Like it(), but skips the test where the tool is missing. */
+export const itWith = (tool: Tool): jest.It =>
+  itUnless(toolPath(tool) === undefined && `${tool} is missing. Next: node scripts/deploy-tools.cjs`);
 
 export interface Judged {
   readonly ok: boolean;

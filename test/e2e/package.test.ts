@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Foreign } from '../protocol/foreign.js';
 import { eventually } from '../support/eventually.js';
+import { describeUnless } from '../support/skip.js';
 
 // Each test starts one or more programs.
 jest.setTimeout(240_000);
@@ -35,7 +36,6 @@ function install(): string | undefined {
 }
 
 const why = install();
-if (why !== undefined) process.stderr.write(`The installed package is not tested: ${why}\n`);
 
 function run(file: string, settings: Record<string, string> = {}, ...words: string[]) {
   const child = spawn(process.execPath, [path.resolve(project, file), ...words], {
@@ -79,7 +79,7 @@ export async function main(): Promise<string> {
 export const world: Promise<ManualWorld> = ManualWorld.open();
 `;
 
-(why === undefined ? describe : describe.skip)('the installed package', () => {
+describeUnless(why)('the installed package', () => {
   beforeAll(() => {
     cpSync(path.join(project, 'node_modules/muster/examples'), project, { recursive: true });
     writeFileSync(path.join(project, 'hello.cjs'), `${COMMONJS}main();`);

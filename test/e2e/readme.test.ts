@@ -5,10 +5,11 @@ import { Foreign, missing } from '../protocol/foreign.js';
 import { eventually } from '../support/eventually.js';
 import { root } from '../support/muster-program.js';
 import { createProject, Reader, read } from '../support/reader.js';
+import { itUnless } from '../support/skip.js';
 
 const section = /\n## Publish a task.*?\n## /s.exec(read(root, 'README.md'))![0];
 
-(missing('amqp-tools') === undefined ? it : it.skip)('publishes a task, and replays its dead letter', async () => {
+itUnless(missing('amqp-tools'))('publishes a task, and replays its dead letter', async () => {
   const foreign = await Foreign.open();
   foreign.remember('greeter', 'greet');
   try {

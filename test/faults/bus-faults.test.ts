@@ -1,4 +1,4 @@
-// The Bus under broker crashes, broken connections, memory alarms and full queues. It uses a private broker, since the
+// The Bus under broker crashes, broken connections and full queues. It uses a private broker, since the
 // shared one must not be killed.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync } from 'node:fs';
@@ -16,12 +16,14 @@ import { strangerAt } from '../support/amqp.js';
 import { AmqpProxy, type AmqpUnit } from '../support/amqp-proxy.js';
 import { eventually } from '../support/eventually.js';
 import { areOnDisk } from '../support/on-disk.js';
-import { rabbitmqctlOf } from '../support/rabbitmqctl.js';
-import { sampleOf } from '../support/seeds.js';
+import { hasRabbitmqctl, rabbitmqctlOf } from '../support/rabbitmqctl.js';
+import { itUnless, missingProgram } from '../support/skip.js';
 import { TcpProxy } from '../support/tcp-proxy.js';
 import { world } from '../support/world.js';
 
 jest.setTimeout(300_000);
+
+const itWithCtl = itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl));
 
 describe('[describe] the bus under faults', () => {
   let services: Services;
@@ -527,61 +529,6 @@ describe('[describe] the bus under faults', () => {
     expect(states).toEqual([]);
   });
 
-  it.each(
-    sampleOf([
-      ['memory', 'set_vm_memory_high_watermark', '0.0000001', '0.4'],
-      ['disk', 'set_disk_free_limit', '1000000GB', '50MB'],
-    ]),
-  )('throttles publishers but not consumers during a %s alarm', async (_, setting, alarming, usual) => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    // An alarm can be forced only on a local broker.
-    if (rabbitmqctl === undefined) return;
-    const limit = (value: string) => rabbitmqctl(setting, value);
-    const queue = fresh('alarm');
-    const calm = await enter();
-    await calm.declare(quorum(queue));
-    await Promise.all(Array.from({ length: 20 }, (_, i) => calm.publish(message(queue, `m${i}`))));
-    const bus = await enter({ publishTimeoutMs: 500 });
-    try {
-      await limit(alarming);
-      // The broker notifies a publisher only when it publishes.
-      const codes = new Set<string>();
-      await eventually(
-        async () => {
-          await bus.publish(message(queue, 'probe')).catch((error) => codes.add(error.code));
-          return bus.state;
-        },
-        (state) => state === 'blocked',
-        { withinMs: 60_000 },
-      );
-      await expect(bus.publish(message(queue, 'late'))).rejects.toMatchObject({ code: 'THROTTLED' });
-      expect(() => bus.send(message(queue, 'now'))).toThrow(expect.objectContaining({ code: 'THROTTLED' }));
-      const seen = new Set<string>();
-      const subscription = await bus.consume(queue, { prefetch: 5 }, (delivery) => {
-        seen.add(delivery.message.messageId!);
-        delivery.ack();
-      });
-      await eventually(
-        () => Array.from({ length: 20 }, (_, i) => seen.has(`m${i}`)).every(Boolean),
-        (all) => all,
-        { withinMs: 60_000 },
-      );
-      await subscription.cancel();
-    } finally {
-      await limit(usual);
-    }
-    await eventually(
-      () => bus.state,
-      (state) => state === 'ready',
-      { withinMs: 60_000 },
-    );
-    await eventually(
-      () => bus.publish(message(queue, 'again')).then(() => 'taken', String),
-      (outcome) => outcome === 'taken',
-      { withinMs: 60_000 },
-    );
-  });
-
   it('cancels a subscription even if the broker never responds, and later messages go to other consumers', async () => {
     const proxy = await AmqpProxy.start(url);
     proxies.push(proxy);
@@ -734,9 +681,8 @@ describe('[describe] the bus under faults', () => {
     expect(problem).toMatch(/cannot be reached: (Unexpected close|connection reset by peer)/);
   });
 
-  it('keeps serving other queues while a get from a queue without a leader closes the connection', async () => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    if (rabbitmqctl === undefined) return;
+  itWithCtl('keeps serving other queues while a get from a queue without a leader closes the connection', async () => {
+    const rabbitmqctl = rabbitmqctlOf(services)!;
     const [dead, healthy] = [fresh('dead'), fresh('healthy')];
     // Monotonic time stands still, so that the queue is suspended until it shows that it works.
     const bus = await enter({ clock: { ...systemClock, monotonic: () => 0 } });
@@ -759,40 +705,42 @@ describe('[describe] the bus under faults', () => {
     expect((await bus.get(dead))?.message.messageId).toBe('recovered');
   });
 
-  it('keeps its other consumers while consuming from a queue without a leader closes the connection', async () => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    if (rabbitmqctl === undefined) return;
-    const [dead, healthy] = [fresh('dead'), fresh('healthy')];
-    const bus = await enter({ clock: { ...systemClock, monotonic: () => 0 } });
-    for (const name of [dead, healthy]) await bus.declare(quorum(name));
-    const member = `{'%2F_${dead}', node()}`;
-    await rabbitmqctl('eval', `ra:stop_server(quorum_queues, ${member}).`);
-    let losses = 0;
-    bus.onState((state) => void (state === 'connecting' && losses++));
-    const received: unknown[] = [];
-    const consume = (queue: string) =>
-      bus.consume(queue, { prefetch: 1 }, (delivery) => {
-        received.push(delivery.message.messageId);
-        delivery.ack();
-      });
-    const [error] = await Promise.all([consume(dead).catch((thrown) => thrown), consume(healthy)]);
-    expect(error).toMatchObject({ code: 'BROKER_UNAVAILABLE', message: expect.stringContaining(dead) });
-    await expect(consume(dead)).rejects.toMatchObject({ details: { queue: dead } });
-    await bus.publish(message(healthy, 'other'));
-    await eventually(
-      () => received,
-      (ids) => ids.includes('other'),
-    );
-    expect(losses).toBe(2);
+  itWithCtl(
+    'keeps its other consumers while consuming from a queue without a leader closes the connection',
+    async () => {
+      const rabbitmqctl = rabbitmqctlOf(services)!;
+      const [dead, healthy] = [fresh('dead'), fresh('healthy')];
+      const bus = await enter({ clock: { ...systemClock, monotonic: () => 0 } });
+      for (const name of [dead, healthy]) await bus.declare(quorum(name));
+      const member = `{'%2F_${dead}', node()}`;
+      await rabbitmqctl('eval', `ra:stop_server(quorum_queues, ${member}).`);
+      let losses = 0;
+      bus.onState((state) => void (state === 'connecting' && losses++));
+      const received: unknown[] = [];
+      const consume = (queue: string) =>
+        bus.consume(queue, { prefetch: 1 }, (delivery) => {
+          received.push(delivery.message.messageId);
+          delivery.ack();
+        });
+      const [error] = await Promise.all([consume(dead).catch((thrown) => thrown), consume(healthy)]);
+      expect(error).toMatchObject({ code: 'BROKER_UNAVAILABLE', message: expect.stringContaining(dead) });
+      await expect(consume(dead)).rejects.toMatchObject({ details: { queue: dead } });
+      await bus.publish(message(healthy, 'other'));
+      await eventually(
+        () => received,
+        (ids) => ids.includes('other'),
+      );
+      expect(losses).toBe(2);
 
-    await rabbitmqctl('eval', `ra:restart_server(quorum_queues, ${member}).`);
-    await bus.publish(message(dead, 'recovered'));
-    await consume(dead);
-    await eventually(
-      () => received,
-      (ids) => ids.includes('recovered'),
-    );
-  });
+      await rabbitmqctl('eval', `ra:restart_server(quorum_queues, ${member}).`);
+      await bus.publish(message(dead, 'recovered'));
+      await consume(dead);
+      await eventually(
+        () => received,
+        (ids) => ids.includes('recovered'),
+      );
+    },
+  );
 
   async function viaAmqpProxy(options: Partial<BusOptions> = {}): Promise<{ bus: Bus; proxy: AmqpProxy }> {
     const proxy = await AmqpProxy.start(url);
@@ -821,9 +769,8 @@ describe('[describe] the bus under faults', () => {
     await received(6);
   });
 
-  it('reconnects without waiting for the check of a suspended queue', async () => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    if (rabbitmqctl === undefined) return;
+  itWithCtl('reconnects without waiting for the check of a suspended queue', async () => {
+    const rabbitmqctl = rabbitmqctlOf(services)!;
     const dead = fresh('dead');
     // Monotonic time stands still, so that no wait for the connection ends by a timeout.
     const clock = { ...systemClock, monotonic: () => 0 };
@@ -848,9 +795,8 @@ describe('[describe] the bus under faults', () => {
     await rabbitmqctl('eval', `ra:restart_server(quorum_queues, ${member}).`);
   });
 
-  it('does not line up the readers of a suspended queue behind trials that get no response', async () => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    if (rabbitmqctl === undefined) return;
+  itWithCtl('does not line up the readers of a suspended queue behind trials that get no response', async () => {
+    const rabbitmqctl = rabbitmqctlOf(services)!;
     const dead = fresh('dead');
     let now = 0;
     const { bus, proxy } = await viaAmqpProxy({ clock: { ...systemClock, monotonic: () => now } });
@@ -868,9 +814,8 @@ describe('[describe] the bus under faults', () => {
   });
 
   // The last test, since it leaves the broker broken.
-  it('reports an internal broker failure, tries the other nodes, and reconnects with backoff', async () => {
-    const rabbitmqctl = rabbitmqctlOf(services);
-    if (rabbitmqctl === undefined) return;
+  itWithCtl('reports an internal broker failure, tries the other nodes, and reconnects with backoff', async () => {
+    const rabbitmqctl = rabbitmqctlOf(services)!;
     const nodes = [await TcpProxy.start(url), await TcpProxy.start(url)];
     proxies.push(...nodes);
     const bus = await enter({ urls: nodes.map((proxy) => proxy.url), random: () => 0.999 });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { eventually } from '../support/eventually.js';
+import { itUnless } from '../support/skip.js';
 import { Foreign, type Program } from './foreign.js';
 
 jest.setTimeout(600_000);
@@ -67,9 +68,9 @@ afterEach(async () => {
 
 for (const [tool, build] of Object.entries(CLIENTS)) {
   const isInstalled = spawnSync('sh', ['-c', `command -v ${tool}`]).status === 0;
-  if (!isInstalled) process.stderr.write(`SKIPPED: an example client needs ${tool}\n`);
+  const itWithTool = itUnless(!isInstalled && `${tool} is not installed`);
 
-  (isInstalled ? it : it.skip)(`the client for ${tool} publishes and serves tasks`, async () => {
+  itWithTool(`the client for ${tool} publishes and serves tasks`, async () => {
     const { serve, publish, failing } = await build(folder);
     const { client } = foreign;
     const published = await foreign.run(publish);

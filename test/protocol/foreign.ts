@@ -14,6 +14,7 @@ import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 import { deleteQueuesLater, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
 import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
+import { missingProgram } from '../support/skip.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
 export const EAGER_AGENT = path.join(__dirname, 'eager-agent.sh');
@@ -27,12 +28,7 @@ export type Program = string | readonly [string, ...string[]];
 export function missing(client: 'pika' | 'amqp-tools'): string | undefined {
   const there =
     client === 'pika' ? works(PYTHON, ['-c', 'import pika']) : works('sh', ['-c', 'command -v amqp-consume amqp-get']);
-  if (there) return undefined;
-  const name = client === 'pika' ? 'python3-pika' : 'amqp-tools';
-  process.stderr.write(
-    `\nSKIPPED: no foreign client was tried, ${name} is not installed (apt-get install ${name})\n\n`,
-  );
-  return name;
+  return missingProgram(client === 'pika' ? 'python3-pika' : 'amqp-tools', there);
 }
 
 export interface Finished {

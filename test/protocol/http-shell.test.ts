@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
+import { describeUnless } from '../support/skip.js';
 import { type Settings, type World, world } from '../support/world.js';
 
 const root = path.resolve(__dirname, '../..');
@@ -16,7 +17,7 @@ it('is quoted verbatim in docs/integrations/http-agents.md', () => {
   expect(page).toContain(`<!-- file: examples/http/agent.sh -->\n\`\`\`sh\n${readFileSync(FILE, 'utf8')}\`\`\`\n`);
 });
 
-(hasCurl ? describe : describe.skip)('a shell script with curl', () => {
+describeUnless(!hasCurl && 'curl is not installed')('a shell script with curl', () => {
   jest.setTimeout(180_000);
   let w: World;
   const running: ChildProcess[] = [];

@@ -2,11 +2,12 @@
 import { z } from 'zod';
 import { capability } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
+import { describeUnless, itUnless } from '../support/skip.js';
 import { EAGER_AGENT, Foreign, missing } from './foreign.js';
 
 jest.setTimeout(180_000);
 
-const describeIf = missing('pika') === undefined ? describe : describe.skip;
+const describeIf = describeUnless(missing('pika'));
 const shout = capability('shout', { input: z.looseObject({ text: z.string() }) }).handle(({ text }, { agent }) => ({
   text: text.toUpperCase(),
   by: agent,
@@ -209,8 +210,7 @@ describeIf('an agent in Python', () => {
     expect({ code, ...JSON.parse(out) }).toMatchObject({ code: 0, source_agent: 'pika', result: { text: 'ALL' } });
   });
 
-  it('a shell agent runs the task of a Python program', async () => {
-    if (missing('amqp-tools') !== undefined) return;
+  itUnless(missing('amqp-tools'))('a shell agent runs the task of a Python program', async () => {
     await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
     const { out: id } = await foreign.run('publish_task.py', ['count', '{"x":2}']);
     await eventually(

@@ -3,11 +3,12 @@
 import { malformedQueue } from '../../src/base/bus/topology.js';
 import { capability } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
+import { describeUnless } from '../support/skip.js';
 import { EAGER_AGENT, Foreign, missing } from './foreign.js';
 
 jest.setTimeout(180_000);
 
-const describeIf = missing('amqp-tools') === undefined ? describe : describe.skip;
+const describeIf = describeUnless(missing('amqp-tools'));
 const size = capability('size').handle((input) => ({ fields: Object.keys(input as object).length }));
 
 describeIf('a shell script', () => {

@@ -2,18 +2,18 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import { describeUnless, missingProgram } from './skip.js';
 
 // The first is Chromium without the windows and menus of a browser, which take a third of its CPU time even if they are
 // not shown.
 const NAMES = ['chromium-headless-shell', 'chromium', 'google-chrome'];
 const folders = (process.env.PATH ?? '').split(delimiter);
 const found = NAMES.flatMap((name) => folders.map((folder) => join(folder, name))).find((file) => existsSync(file));
-if (found === undefined && process.env.CI) throw new Error('No Chromium is installed: the web page would go untested.');
 
 export const hasBrowser = found !== undefined;
 
 /** Like describe(), but skips the tests where no Chromium is installed. */
-export const describeInBrowser = found === undefined ? describe.skip : describe;
+export const describeInBrowser = describeUnless(missingProgram('Chromium', hasBrowser));
 
 const ARGUMENTS = [
   '--no-sandbox',

@@ -12,15 +12,14 @@ import { freePorts, LOOPBACK } from '../../src/interfaces/local/ports.js';
 import { createPostgres } from '../../src/interfaces/local/postgres.js';
 import type { PrivateServer } from '../../src/interfaces/local/server.js';
 import { sharedAddress } from './shared-servers.js';
+import { describeUnless, missingProgram } from './skip.js';
 
 const log = (): void => undefined;
 const findPostgres = () => findBinary('postgres', process.env, log);
 
 /** Like describe(), but skips the tests where no PostgreSQL is installed. */
 export function describeWithPostgres(title: string, tests: () => void): void {
-  const isMissing = findPostgres() === undefined;
-  if (isMissing && process.env.CI) throw new Error('No PostgreSQL is installed: its stores would go untested.');
-  (isMissing ? describe.skip : describe)(title, tests);
+  describeUnless(missingProgram('PostgreSQL', findPostgres() !== undefined))(title, tests);
 }
 
 export interface PrivatePostgres extends Omit<PrivateServer, 'start' | 'ended'> {

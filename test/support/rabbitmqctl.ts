@@ -12,6 +12,8 @@ const PLACES = [
   '/usr/sbin/rabbitmqctl',
 ];
 
+export const hasRabbitmqctl = process.platform === 'linux' && PLACES.some((path) => existsSync(path));
+
 /** undefined: not possible here, as for a broker in a container. */
 export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<unknown>) | undefined {
   const environment = `/proc/${services.pids.rabbitmq}/environ`;

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { applyEntries, type StreamEntry } from 'muster';
 import { eventually, WITHIN_MS } from '../../support/eventually.js';
 import { type ModelServer, modelServer } from '../../support/model-server.js';
+import { describeUnless } from '../../support/skip.js';
 import { type World, world } from '../../support/world.js';
 
 // Each test starts seven processes.
@@ -45,7 +46,6 @@ function install(): boolean {
 }
 
 const isInstalled = install();
-if (!isInstalled) process.stderr.write('Version 7 of the AI SDK is not tested: no package registry is reachable\n');
 
 let w: World;
 let server: ModelServer;
@@ -111,7 +111,7 @@ function testKilled(folder: string, how: string): void {
 
 describe('version 6 of the AI SDK', () => testKilled(root, 'ai.stream'));
 
-(isInstalled ? describe : describe.skip)('version 7 of the AI SDK', () => {
+describeUnless(!isInstalled && 'no package registry is reachable')('version 7 of the AI SDK', () => {
   for (const how of ['generateText', 'streamText', '@openai/agents']) testKilled(project, how);
 
   const run = async (...words: string[]): Promise<string> => {

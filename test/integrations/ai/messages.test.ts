@@ -26,6 +26,7 @@ import { readMessage, uiChunks } from '../../../src/integrations/ai/web/read.js'
 import { UiMessage } from '../../../src/integrations/ai/web/ui-message.js';
 import { policyOf } from '../../../src/modules/storage/retention/rules.js';
 import { eventually } from '../../support/eventually.js';
+import { itUnless } from '../../support/skip.js';
 import { type Reply, scripted, toolOf } from './scripted.js';
 import { AI_VERSION } from './version.js';
 
@@ -434,7 +435,7 @@ describe('a sub-agent', () => {
   });
 });
 
-(AI_VERSION === 7 ? it : it.skip)('passes the further chunks of version 7', async () => {
+itUnless(AI_VERSION !== 7 && 'only in the project ai-7')('passes the further chunks of version 7', async () => {
   const chunks = [
     { type: 'custom', kind: 'openai.compaction' },
     { type: 'reasoning-file', mediaType: 'image/png', url: 'data:,' },

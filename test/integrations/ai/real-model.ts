@@ -2,10 +2,11 @@
 import { createOpenAICompatible } from '@ai-sdk/openai-compatible';
 import type { ModelMessage } from 'ai';
 import { applyEntries, type Client, type StreamEntry } from 'muster';
+import { describeUnless } from '../../support/skip.js';
 
 const { MUSTER_TEST_MODEL_URL: baseURL, MUSTER_TEST_MODEL_NAME: name = 'local' } = process.env;
 
-export const describeWithModel = baseURL ? describe : describe.skip;
+export const describeWithModel = describeUnless(!baseURL && 'only in npm run test:model');
 /** In USD per million tokens. */
 export const prices = { [name]: { input: 1, output: 2 } };
 export const SERVER = { baseURL, name, prices };

@@ -8,6 +8,7 @@ import { type CodingAgentOptions, codingAgent } from 'muster/coding';
 import { agent, type Client, connect, type RunningAgent } from '../../../src/index.js';
 import { aDirectory, aRepository } from '../../samples/reference/support.js';
 import { eventually } from '../../support/eventually.js';
+import { describeUnless } from '../../support/skip.js';
 import { aQuestion, chunksOf, filesOf, isRunning, textOf } from './support.js';
 
 const { MUSTER_TEST_OPENCODE: program } = process.env;
@@ -63,7 +64,7 @@ async function start(reply: Parameters<typeof modelServer>[0], bash: string, opt
   return client.submit(implement, { repo: await aRepository({ 'a.txt': 'a\n' }), request: 'Add b' });
 }
 
-(program ? describe : describe.skip)('OpenCode', () => {
+describeUnless(!program && 'only in npm run test:opencode')('OpenCode', () => {
   afterEach(async () => {
     await coder.stop();
     await client.close();

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { type Caller, serving } from '../../support/http.js';
+import { itUnless } from '../../support/skip.js';
 import { type World, world } from '../../support/world.js';
 
 const page = readFileSync(join(__dirname, '../../../docs/integrations/http.md'), 'utf8');
@@ -67,7 +68,7 @@ it('has examples', () => {
   expect(blocks.length).toBeGreaterThan(10);
 });
 
-(hasCurl ? it : it.skip)(
+itUnless(!hasCurl && 'curl is not installed')(
   'prints the documented output',
   async () => {
     for (const { commands, expected } of blocks) {

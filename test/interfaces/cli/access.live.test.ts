@@ -1,5 +1,6 @@
 // `muster access`, with the real program.
 import { hostname } from 'node:os';
+import { itUnless } from '../../support/skip.js';
 import { type World, world } from '../../support/world.js';
 import { type Environment, environmentOf, json, start } from './terminal.js';
 
@@ -16,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => w.close());
 
-(process.getuid?.() === 0 ? it : it.skip)(
+itUnless(process.getuid?.() !== 0 && 'needs root')(
   'a user without a name can create keys, and appears in the journal',
   async () => {
     const words = ['access', 'keys', 'create', '--role', 'viewer', '--label', 'in a container'];

@@ -9,6 +9,7 @@ import { startGuard } from '../../../src/interfaces/local/guard.js';
 import { freePorts, respondsWith } from '../../../src/interfaces/local/ports.js';
 import { createRedis } from '../../../src/interfaces/local/redis.js';
 import { eventually } from '../../support/eventually.js';
+import { itUnless } from '../../support/skip.js';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-engine-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -49,7 +50,7 @@ chmodSync(engine, 0o755);
 
 const calls = () => readFileSync(join(root, 'calls'), 'utf8').trim().split('\n');
 // setsid simulates the engine's daemon, and exists only on Linux.
-const onLinux = process.platform === 'linux' ? it : it.skip;
+const onLinux = itUnless(process.platform !== 'linux' && 'needs Linux');
 
 onLinux('starts, crashes, returns with its data, and is removed by name when the guard ends', async () => {
   const directory = join(root, 'data');

@@ -15,12 +15,13 @@ import { PART_BYTES } from '../../../../src/core/queue/blobs/s3-store.js';
 import { elementsOf } from '../../../../src/core/queue/blobs/s3-xml.js';
 import { freePorts, LOOPBACK } from '../../../../src/interfaces/local/ports.js';
 import { eventually } from '../../../support/eventually.js';
+import { describeUnless } from '../../../support/skip.js';
 import { inChunks, testBlobStore } from './store.suite.js';
 
 const WEED = process.env.MUSTER_TEST_WEED;
 const STORE = 's3://files/tests';
 
-(WEED === undefined ? describe.skip : describe)('on SeaweedFS', () => {
+describeUnless(WEED === undefined && 'only in npm run test:s3')('on SeaweedFS', () => {
   const [accessKey, secretKey] = ['muster', randomBytes(16).toString('hex')];
   let folder: string;
   let server: ChildProcess;
