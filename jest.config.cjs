@@ -1,71 +1,5 @@
-// The test tiers, as Jest projects (docs/internals/testing.md). Each list has regular expressions for the start of a path
-// below test/. A file belongs to the first list that matches it, and otherwise is a unit test.
-
-/** Only in `npm run test:full`. */
-const EXTENDED = [
-  // Clusters and failover.
-  'faults/(degraded-servers|lock-failover.live|redis-cluster|sentinel).test.ts',
-  'modules/storage/partitions/partitions.live.test.ts',
-  // Chaos, and the bugs that are injected to test the random tests.
-  'chaos/(chaos|cluster).test.ts',
-  '.*/mutants.test.ts',
-  // The application's database: killed processes, its libraries, and PgBouncer.
-  'modules/database/(killed|libraries|pgbouncer).live.test.ts',
-  // Packaging and deployment.
-  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package|runtimes).test.ts',
-  'interfaces/cli/init.live.test.ts',
-  '(containers|deploy)/',
-  'protocol/clients.test.ts',
-  'faults/backup-restore.test.ts',
-  'access/(permissions|postgres-fleet).live.test.ts',
-  // The longest scenarios of the reference agents.
-  'samples/reference/((pr|request-to)-deployment.live|project-commands).test.ts',
-  'e2e/research.test.ts',
-  // Starts Python four times.
-  'python/changes/move.test.ts',
-];
-
-/** In `npm test`, with the unit tests. */
-const SMOKE = ['smoke.live.test.ts'];
-
-/** `.ci/run` adds these: tests that need servers, a browser or other programs, and long runs with random input. */
-const INTEGRATION = [
-  '.*.live.test.ts',
-  '(e2e|faults|promises|protocol|python|sim|upgrade)/',
-  '(integrations/coding|interfaces/(dashboard|local)|samples/reference)/',
-  'interfaces/mcp/conformance.test.ts',
-  'contracts/tiers.test.ts',
-  '(core/runtime/agent|integrations/langgraph)/equivalence',
-];
-
-/** Integration tests that only `test:slow` and `test:full` run. Each takes over a minute, and its subject has quicker tests too. */
-const LONG = [
-  'access/scopes.live.test.ts',
-  'app/telemetry/jaeger.live.test.ts',
-  'base/bus/delay-ladder.live.test.ts',
-  'core/queue/(breakers/without-sdk|limits/redis-store|locks/kept|values/values).live.test.ts',
-  'core/runtime/(outcomes/outcomes|workflows/fork).live.test.ts',
-  'e2e/(agent-watch|documented-commands|guide-examples|production|tutorial|up).test.ts',
-  'faults/(brokers-restarted|bus-faults|http-agents|wire-cuts).test.ts',
-  'integrations/((ai|langgraph)/killed.live|coding/coding-agent).test.ts',
-  'interfaces/cli/(agent-run|check-rehearse|dead-letters).live.test.ts',
-  'interfaces/(dashboard/(execution|screens|workflows)|local/services).test.ts',
-  'modules/storage/(archive/(archiver|large-trees|same-answers)|recovery/(dead-letters|recovery)).live.test.ts',
-  'modules/(tenancy/tenants/(erase|erase-faults|lists)|views/audit/audit).live.test.ts',
-  'promises/(sample|messages/messages).test.ts',
-  'python/(exchanges|fan-out|frameworks|pytest|replicas).test.ts',
-  'python/(changes/(command|deployment|prediction)|durable/(timers|turns)|langgraph/graphs|pydantic-ai/runs).test.ts',
-  'samples/(planner/killed.live|reference/(actions.live|deployments|self-healing.live)).test.ts',
-  'sim/budgets.test.ts',
-];
-
-/** The unit tests that are repeated with version 7 of the AI SDK. `.ci/run` has those in which the versions differ. */
-const WITH_AI_7 = process.env.MUSTER_TEST_SEED
-  ? ['integrations/ai/(?!models/)', 'integrations/chat/(?!conversations/)']
-  : [
-      'integrations/ai/(application|messages|parts|provider-errors|providers|records|stream-replays|timeouts|tools|version).test.ts',
-      'integrations/chat/(chat|tool-outcomes).test.ts',
-    ];
+// The Jest projects. test/tiers/ assigns the files to them, and them to the tiers (docs/internals/testing.md).
+const { ignoredBy } = require('./test/tiers/index.cjs');
 
 /** Jest does not escape <rootDir> in a regular expression. */
 const ROOT_PATTERN = __dirname.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -132,22 +66,23 @@ const withAi7 = {
   ),
 };
 
-const project = (displayName, paths, excluded, options) => ({
+const project = (displayName, options) => ({
   ...common,
   ...options,
   displayName,
   testMatch: ['<rootDir>/test/**/*.test.ts'],
-  testPathIgnorePatterns: [`(?!${paths.join('|')})`, ...excluded].map((path) => `${ROOT_PATTERN}/test/${path}`),
+  testPathIgnorePatterns: ignoredBy(displayName).map((path) => `${ROOT_PATTERN}/test/${path}`),
 });
 
 module.exports = {
   projects: [
-    project('extended', EXTENDED, [], { ...withServers, setupFilesAfterEnv: SETUP }),
-    project('smoke', SMOKE, [], withServers),
-    project('long', LONG, EXTENDED, withServers),
-    project('integration', INTEGRATION, [...EXTENDED, ...SMOKE, ...LONG], withServers),
-    project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),
-    project('ai-7', WITH_AI_7, [...EXTENDED, ...INTEGRATION], withAi7),
+    project('unit', withoutServers),
+    project('smoke', withServers),
+    project('slow-unit', withoutServers),
+    project('ai-7', withAi7),
+    project('integration', withServers),
+    project('long', withServers),
+    project('extended', { ...withServers, setupFilesAfterEnv: SETUP }),
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,

@@ -14,27 +14,29 @@ const MAX_REASON_CHARS = 300;
 const JEST_ITSELF = 'Jest';
 
 /**
- * `args` go to Jest. `mayRerun`: failed files run once more, one at a time, and their second result counts. Tests that
- * failed only in the first run are then listed in the file's `unstable`.
+ * `args` go to Jest. Failed files for whose name `mayRerun` is true run once more, one at a time, and their second result
+ * counts. Tests that failed only in the first run are then listed in the file's `unstable`.
  */
-function runTests(args, { mayRerun = false } = {}) {
+function runTests(args, { mayRerun = () => false } = {}) {
   const first = runJest(args);
-  const names = first.filter((file) => file.failed.length > 0 && file.name !== JEST_ITSELF).map(({ name }) => name);
-  if (!mayRerun || names.length === 0 || names.length > MAX_RERUN_FILES) return first;
+  const failures = first.filter((file) => file.failed.length > 0 && file.name !== JEST_ITSELF);
+  const names = failures.map(({ name }) => name).filter(mayRerun);
+  if (names.length === 0 || failures.length > MAX_RERUN_FILES) return first;
 
   say(`\nRerunning the files that failed, one at a time:\n  ${names.join('\n  ')}`);
-  const results = new Map(first.map((file) => [file.name, file]));
+  const results = [];
   const serially = args.some((arg) => /^(-w|--maxWorkers)/.test(arg)) ? [] : ['--runInBand'];
   // Jest would otherwise run only a shard of the failed files.
   const unsharded = args.filter((arg) => !arg.startsWith('--shard='));
   // A failed test may leave a connection open, which would keep Jest from exiting.
-  for (const file of runJest([...unsharded, '--forceExit', ...serially, '--runTestsByPath', ...names])) {
-    const before = results.get(file.name)?.failed ?? [];
+  const second = runJest([...unsharded, '--forceExit', ...serially, '--runTestsByPath', ...names]);
+  for (const file of second) {
+    const before = failures.find(({ name }) => name === file.name)?.failed ?? [];
     const failed = [...file.failed, ...before.filter(({ title }) => file.skipped.includes(title))];
     const unstable = before.filter(({ title }) => !failed.some((test) => test.title === title));
-    results.set(file.name, { ...file, failed, unstable });
+    results.push({ ...file, failed, unstable });
   }
-  return [...results.values()];
+  return [...first.filter(({ name }) => !second.some((file) => file.name === name)), ...results];
 }
 
 /** Whether these arguments of Jest select a file of the project. */
@@ -47,10 +49,10 @@ function selectsFiles(args, project) {
 
 function runJest(args) {
   const directory = mkdtempSync(join(tmpdir(), 'muster-report-'));
-  const [report, startLog] = ['jest.json', 'starts.log'].map((name) => join(directory, name));
+  const [report, startLog, cpuLog] = ['jest.json', 'starts.log', 'cpu.log'].map((name) => join(directory, name));
   try {
-    writeFileSync(startLog, '');
-    const env = { ...process.env, MUSTER_TEST_START_LOG: startLog };
+    for (const log of [startLog, cpuLog]) writeFileSync(log, '');
+    const env = { ...process.env, MUSTER_TEST_START_LOG: startLog, MUSTER_TEST_CPU_LOG: cpuLog };
     const code = run(process.execPath, [JEST, '--json', `--outputFile=${report}`, ...args], { env });
     // There is no report if Jest ended early. Its exit code may still be 0, as when a global hook never settles.
     const { testResults = [] } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
@@ -58,16 +60,30 @@ function runJest(args) {
     const results = testResults.map(({ name }) => name);
     // A file that belongs to two projects has two results.
     const hasCrashed = (path) => count(starts, path) > count(results, path);
-    const files = testResults.map((result) => fileResult(result, hasCrashed(result.name)));
+    const cpuTimes = readCpuTimes(cpuLog);
+    const files = testResults.map((result) => ({
+      ...fileResult(result, hasCrashed(result.name)),
+      cpuSeconds: cpuTimes.get(result.name)?.shift() ?? 0,
+    }));
     const hasPassed = code === 0 && files.some(({ passed }) => passed > 0);
     if (hasPassed || files.some(({ failed }) => failed.length > 0)) return files;
     const failed = [
       failure(`exit code ${code}`, 'no test ran, or Jest failed outside the tests; see its output above'),
     ];
-    return [...files, { name: JEST_ITSELF, seconds: 0, passed: 0, skipped: [], failed, unstable: [] }];
+    return [...files, { name: JEST_ITSELF, seconds: 0, cpuSeconds: 0, passed: 0, skipped: [], failed, unstable: [] }];
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** The CPU seconds of each run of each file, by path, from the log of test/support/runner/cpu-time.cjs. */
+function readCpuTimes(log) {
+  const times = new Map();
+  for (const line of readFileSync(log, 'utf8').split('\n').filter(Boolean)) {
+    const { path, seconds } = JSON.parse(line);
+    times.set(path, [...(times.get(path) ?? []), seconds]);
+  }
+  return times;
 }
 
 const count = (list, item) => list.filter((each) => each === item).length;

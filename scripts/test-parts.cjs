@@ -1,20 +1,18 @@
 // The parts of `npm run test:full`. Each takes less than half an hour on two cores, and every test file of a Jest project
 // is in exactly one of them.
+const { TIERS } = require('../test/tiers/index.cjs');
 
-/** Projects of jest.config.cjs. */
-const FAST = ['unit', 'smoke'];
-const MERGE = ['integration', 'ai-7'];
-const INTEGRATION = [...MERGE, 'long'];
+const INTEGRATION = [...TIERS.ci, 'long'];
 const EXTENDED = ['extended'];
 
 /** `folders` are below test/. A part without them has the files that the other parts of its projects leave. */
 const PARTS = {
   fast: {
-    description: 'Types, lint, unit tests and the smoke test',
-    projects: FAST,
+    description: 'Types, lint, the quick unit tests and the smoke tests',
+    projects: TIERS.fast,
   },
   features: {
-    description: 'The core and the modules on real servers',
+    description: 'The other tests of the core and the modules',
     projects: INTEGRATION,
     folders: ['core', 'modules'],
   },
@@ -70,4 +68,4 @@ const listParts = () =>
     .map(([name, { description }]) => `  ${name.padEnd(12)}${description}`)
     .join('\n');
 
-module.exports = { EXTENDED, FAST, INTEGRATION, MERGE, PARTS, listParts, selectPart, selectProjects };
+module.exports = { PARTS, listParts, selectPart, selectProjects };

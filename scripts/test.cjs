@@ -3,28 +3,17 @@
 // `full` then takes names of parts, or `--list`. The other arguments go to Jest; a path selects files of any tier.
 const { randomInt } = require('node:crypto');
 const { join } = require('node:path');
+const { TIERS, WITH_SERVERS, mayRerun } = require('../test/tiers/index.cjs');
 const { build, fail, installDependencies, requireNode, root, run, say } = require('./prepare.cjs');
 const { runTests, selectsFiles } = require('./run-tests.cjs');
-const {
-  EXTENDED,
-  FAST,
-  INTEGRATION,
-  MERGE,
-  PARTS,
-  listParts,
-  selectPart,
-  selectProjects,
-} = require('./test-parts.cjs');
-const { keepTimes, report } = require('./test-report.cjs');
+const { PARTS, listParts, selectPart, selectProjects } = require('./test-parts.cjs');
+const { installPrograms } = require('./test-programs.cjs');
+const { report } = require('./test-report.cjs');
+const { keepTimes } = require('./test-times.cjs');
 
-const SLOW = [...INTEGRATION, ...EXTENDED];
-const WITH_SERVERS = ['smoke', 'integration', 'long', 'extended'];
 /** The projects of each command other than `full`. */
-const TIERS = { fast: FAST, integration: MERGE, slow: SLOW };
+const COMMANDS = { fast: TIERS.fast, integration: TIERS.ci, slow: [...TIERS.ci, ...TIERS.full] };
 const MAX_SEED = 1_000_000;
-
-// Debian packages. Tests that need a missing one are skipped, so a failed installation does not fail the run.
-const SLOW_PACKAGES = ['postgresql', 'python3-pika', 'amqp-tools', 'chromium-headless-shell'];
 
 const TSC = 'node_modules/typescript/bin/tsc';
 /** By the project that they precede. */
@@ -40,14 +29,17 @@ const CHECKS = {
 async function main([name, ...words]) {
   const isFull = name === 'full';
   if (isFull && words.includes('--list')) return console.log(listParts());
-  const { runs, args } = isFull ? planParts(words) : planTier(TIERS[name], words);
+  const { runs, args } = isFull ? planParts(words) : planTier(COMMANDS[name], words);
   requireNode();
   installDependencies();
-  if (isFull) process.env.MUSTER_TEST_SEED ||= String(randomInt(2, MAX_SEED));
-  const seed = process.env.MUSTER_TEST_SEED;
+  if (isFull) {
+    process.env.MUSTER_TEST_SEED ||= String(randomInt(2, MAX_SEED));
+    process.env.MUSTER_TEST_CASES ||= 'all';
+  }
+  const { MUSTER_TEST_SEED: seed, MUSTER_TEST_CASES: cases } = process.env;
   if (seed) say(`Seed: MUSTER_TEST_SEED=${seed}`);
 
-  const { _: paths } = await require('jest').buildArgv(args);
+  const { _: paths, testNamePattern } = await require('jest').buildArgv(args);
   const isWhole = paths.length === 0;
   if (!isWhole && args.length < words.length) fail('Parts and paths cannot be combined. Next: name only one kind.');
   const failedSteps = [];
@@ -58,13 +50,11 @@ async function main([name, ...words]) {
   const projects = WITH_SERVERS.filter((project) =>
     isWhole ? wholeProjects.has(project) : selectsFiles(args, project),
   );
-  if (!(await installPrograms(projects))) failedSteps.push('Servers');
+  failedSteps.push(...(await installPrograms(projects)));
 
-  const files = isWhole
-    ? runs.flatMap((each) => runTests([...each.selection, ...args], { mayRerun: each.projects !== FAST }))
-    : runTests(args);
+  const files = isWhole ? runs.flatMap((each) => runTests([...each.selection, ...args], { mayRerun })) : runTests(args);
   keepTimes(files, join(root, '.muster/test-times.txt'));
-  finish({ files, failedSteps, seed, failsIfUnstable: isFull });
+  finish({ files, failedSteps, seed, cases, failsIfUnstable: isFull, isFiltered: testNamePattern !== undefined });
 }
 
 /** Returns the runs of Jest, and the arguments for all of them. */
@@ -90,46 +80,6 @@ function check(title, command) {
   const isOk = run(process.execPath, command) === 0;
   say(`${title}: ${isOk ? 'ok' : 'FAILED'}`);
   return isOk;
-}
-
-/**
- * Installs what these projects need before Jest starts, because that can take longer than any test may. Resolves to
- * false if a server is missing.
- */
-async function installPrograms(projects) {
-  if (projects.length === 0) return true;
-  // From the sources, because the build may have failed.
-  require('../test/support/register.cjs');
-  if (projects.some((project) => SLOW.includes(project))) {
-    await installPackages(SLOW_PACKAGES);
-    run(process.execPath, ['scripts/python-tools.cjs']);
-  }
-  if (projects.includes('extended')) run(process.execPath, ['scripts/deploy-tools.cjs']);
-  return findServers();
-}
-
-async function installPackages(names) {
-  const { installPackages: install, mayInstall, missingPackages } = require('../src/interfaces/local/install.ts');
-  if (!mayInstall()) return;
-  const missing = missingPackages(names);
-  if (missing.length === 0) return;
-  await install(missing, { log: say }).catch((error) => say(error.message));
-}
-
-/**
- * Finds or installs RabbitMQ and Redis, unless the environment names running ones. Resolves to whether that succeeded.
- */
-async function findServers() {
-  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
-  const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
-  const { findServices } = require('../src/interfaces/local/find-servers.ts');
-  try {
-    await findServices({ services, log: say });
-    return true;
-  } catch (error) {
-    say(error.message);
-    return false;
-  }
 }
 
 function finish(results) {

@@ -20,6 +20,7 @@ import { Guest } from '../../src/modules/tenancy/exposure/guest.js';
 import { environmentOf, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
+import { caseCount } from '../support/seeds.js';
 import { type World, world } from '../support/world.js';
 import { requestFor } from './generated-requests.js';
 
@@ -188,6 +189,7 @@ describe("another tenant's work", () => {
       text: ['marker'],
       agent_id: ['ann', 'eve'],
     };
+    const REQUESTS_PER_ROUTE = 16;
     const leaks: string[] = [];
     const unreached: string[] = [];
     // Each scope has its own checkpoint threads, and reads back the generated ids that it has saved there.
@@ -195,7 +197,9 @@ describe("another tenant's work", () => {
     // The last test of this block reads the events.
     for (const route of ROUTES.filter(({ role, tag }) => role !== 'anyone' && tag !== 'events')) {
       const statuses = new Set<number>();
-      for (let i = 0; i < (route.scope === undefined ? 1 : 16); i++) {
+      const isReached = (): boolean => [...statuses].some((status) => status !== 422);
+      for (let i = 0; i < (route.scope === undefined ? 1 : REQUESTS_PER_ROUTE); i++) {
+        if (i >= caseCount(REQUESTS_PER_ROUTE) && isReached()) break;
         const { what, body } = requestFor(route, chance, (field) => POOLS[field] ?? ids);
         const sent = `${decodeURIComponent(what)} ${JSON.stringify(body)}`;
         if (route.path.startsWith('/api/v1/checkpoints/') && route.id !== 'findCheckpoint') saved += sent;
@@ -213,7 +217,7 @@ describe("another tenant's work", () => {
         }
       }
       if (route.scope === undefined) expect([route.id, ...statuses]).toEqual([route.id, 403]);
-      else if ([...statuses].every((status) => status === 422)) unreached.push(route.id);
+      else if (!isReached()) unreached.push(route.id);
     }
     expect(leaks).toEqual([]);
     // Their bodies are protocols of their own. The tests of guests are below.

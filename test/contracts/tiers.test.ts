@@ -4,14 +4,24 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
+import { itUnless } from '../support/skip.js';
 
 const { PARTS, selectPart } = require('../../scripts/test-parts.cjs');
-const { keepTimes, report } = require('../../scripts/test-report.cjs');
+const { report } = require('../../scripts/test-report.cjs');
+const { keepTimes } = require('../../scripts/test-times.cjs');
 const root = resolve(__dirname, '../..');
 const temporary = mkdtempSync(join(tmpdir(), 'muster-tiers-'));
 afterAll(() => rmSync(temporary, { recursive: true, force: true }));
 
-const file = (name: string, seconds: number) => ({ name, seconds, passed: 1, skipped: [], failed: [], unstable: [] });
+const file = (name: string, cpuSeconds: number) => ({
+  name,
+  cpuSeconds,
+  seconds: 30,
+  passed: 1,
+  skipped: [],
+  failed: [],
+  unstable: [],
+});
 
 /** A folder with these files, and with copies of these files of the checkout. */
 function aProject(files: Record<string, string>, copies: readonly string[]): string {
@@ -69,7 +79,7 @@ describe('a file that fails', () => {
     expect(hasRun).toBe(true);
   });`;
 
-  function lastLines(options: object, config = {}, more = {}): string[] {
+  function lastLines({ rerun = [] as string[] }, config = {}, more = {}): string[] {
     const files = {
       'package.json': JSON.stringify({ jest: { transform: {}, ...config } }),
       'a.test.js': `${FAILS_ONCE} it('always fails', () => expect(1).toBe(2));`,
@@ -77,14 +87,15 @@ describe('a file that fails', () => {
     };
     const cwd = aProject(files, ['scripts/run-tests.cjs', 'scripts/prepare.cjs']);
     symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
-    const call = `require('./scripts/run-tests.cjs').runTests([], ${JSON.stringify(options)})`;
+    const mayRerun = `(name) => ${JSON.stringify(rerun)}.includes(name)`;
+    const call = `require('./scripts/run-tests.cjs').runTests([], { mayRerun: ${mayRerun} })`;
     const { stdout } = spawnSync(process.execPath, ['-p', `JSON.stringify(${call})`], { cwd, encoding: 'utf8' });
     const { text } = report({ files: JSON.parse(stdout.trim().split('\n').at(-1)!) });
     return text.trim().replace(/ - .*/g, '').split('\n');
   }
 
-  it('is not rerun by default', () => {
-    expect(lastLines({})).toEqual([
+  it('is not rerun where that is allowed only for others', () => {
+    expect(lastLines({ rerun: ['b.test.js'] })).toEqual([
       'FAILED a.test.js: fails once',
       'FAILED a.test.js: always fails',
       '0 passed, 2 failed',
@@ -92,7 +103,7 @@ describe('a file that fails', () => {
   });
 
   it('is rerun once where that is allowed, and the last lines name the test that passed only then', () => {
-    expect(lastLines({ mayRerun: true })).toEqual([
+    expect(lastLines({ rerun: ['a.test.js'] })).toEqual([
       'FAILED a.test.js: always fails',
       'UNSTABLE (passed only when rerun) a.test.js: fails once',
       '1 passed, 1 failed',
@@ -101,7 +112,7 @@ describe('a file that fails', () => {
 
   it('still fails if the rerun skips its test', () => {
     const test = `it('passes', () => {}); if (require('node:fs').existsSync('has-run')) it = it.skip; ${FAILS_ONCE}`;
-    expect(lastLines({ mayRerun: true }, {}, { 'a.test.js': test }).slice(1)).toEqual([
+    expect(lastLines({ rerun: ['a.test.js'] }, {}, { 'a.test.js': test }).slice(1)).toEqual([
       'FAILED a.test.js: fails once',
       '1 passed, 1 failed',
     ]);
@@ -124,10 +135,51 @@ describe('a file that fails', () => {
 
   it('fails the run even if Jest exits with 0 before it has reported', () => {
     const files = { 'hang.js': 'module.exports = () => new Promise(() => {});' };
-    expect(lastLines({ mayRerun: true }, { globalTeardown: './hang.js' }, files)).toEqual([
+    expect(lastLines({ rerun: ['a.test.js'] }, { globalTeardown: './hang.js' }, files)).toEqual([
       'FAILED Jest: exit code 0',
       '0 passed, 1 failed',
     ]);
+  });
+});
+
+describe('the result of a file', () => {
+  function resultOf(test: string, variables = {}) {
+    const jest = { testRunner: join(root, 'test/support/runner/index.cjs'), transform: {} };
+    const files = { 'package.json': JSON.stringify({ jest }), 'a.test.js': test };
+    const cwd = aProject(files, ['scripts/run-tests.cjs', 'scripts/prepare.cjs', 'test/support/skip.ts']);
+    symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
+    const args = ['-p', "JSON.stringify(require('./scripts/run-tests.cjs').runTests([])[0])"];
+    const env = { ...process.env, CI: '', MUSTER_TEST_CI: '', ...variables };
+    const { stdout } = spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8' });
+    return JSON.parse(stdout.trim().split('\n').at(-1)!);
+  }
+
+  const NEEDS_PROGRAM = `const { describeUnless, itUnless, missingProgram } = require('./test/support/skip.ts');
+    describeUnless(missingProgram('Chromium', false))('a page', () => it('opens', () => {}));
+    itUnless('needs root').each([1, 2])('row %i', () => {});
+    itUnless(missingProgram('Node', true))('runs', () => {});`;
+
+  it('has the reason for each skipped test', () => {
+    expect(
+      report({ files: [resultOf(NEEDS_PROGRAM)] })
+        .text.trim()
+        .split('\n'),
+    ).toEqual([
+      'SKIPPED 1 in a.test.js: Chromium is not installed',
+      'SKIPPED 2 in a.test.js: needs root',
+      '1 passed, 0 failed',
+    ]);
+  });
+
+  it('is a failure in CI if a program is missing', () => {
+    const { failed } = resultOf(NEEDS_PROGRAM, { MUSTER_TEST_CI: '1' });
+    expect(failed).toMatchObject([{ reason: expect.stringContaining('Chromium is not installed') }]);
+  });
+
+  itUnless(process.platform !== 'linux' && 'needs Linux')('includes the CPU time of child processes', () => {
+    const busy = 'while (process.cpuUsage().user + process.cpuUsage().system < 2e6);';
+    const test = `it('waits', () => void require('node:child_process').execFileSync(process.execPath, ['-e', '${busy}']));`;
+    expect(resultOf(test).cpuSeconds).toBeGreaterThan(1.9);
   });
 });
 
@@ -184,20 +236,22 @@ describe('the files of one worker', () => {
   });
 });
 
-it('prints the slowest files and the seed, and keeps the latest time of every file', () => {
+it('prints the costliest files and the seed, and keeps the latest time of every file', () => {
   const files = [file('a', 1), file('b', 20)];
   expect(report({ files, seed: '7' }).text).toMatch(
-    /20\.0 s +b\n +1\.0 s +a\n\n.*MUSTER_TEST_SEED=7\n2 passed, 0 failed\n$/,
+    /20\.0 s CPU.* b\n +1\.0 s CPU.* a\n\n.*MUSTER_TEST_SEED=7 MUSTER_TEST_CASES=few\n2 passed, 0 failed\n$/,
   );
   const path = join(temporary, 'times.txt');
   keepTimes(files, path);
   keepTimes([file('b', 3)], path);
-  expect(readFileSync(path, 'utf8')).toBe('    3.0 s  b\n    1.0 s  a\n');
+  expect(readFileSync(path, 'utf8')).toBe('    3.0 s CPU    30.0 s elapsed  b\n    1.0 s CPU    30.0 s elapsed  a\n');
 });
 
 it('prints the time per folder', () => {
   const files = [file('test/a/one', 4), file('test/b/two', 2), file('test/b/nested/three', 3)];
-  expect(report({ files }).text).toMatch(/Time per folder.*\n +5\.0 s +test\/b\n +4\.0 s +test\/a\n\n/);
+  expect(report({ files }).text).toMatch(
+    /Time per folder.*\n +5\.0 s CPU +60\.0 s.* test\/b\n +4\.0 s CPU.* test\/a\n\n/,
+  );
 });
 
 it('.ci/run repeats the failed and unstable tests before the total', () => {

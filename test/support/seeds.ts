@@ -1,4 +1,5 @@
-// Seeds for random tests with their own generator. seed.cjs does the same for fast-check.
+// The two settings of random tests: MUSTER_TEST_SEED selects the cases, and MUSTER_TEST_CASES how many of them run.
+// seed.cjs passes the seed to fast-check.
 
 /** MUSTER_TEST_SEED, which `npm run test:full` draws, or else the fixed seed. */
 export const seedOr = (fixed: number): number => Number(process.env.MUSTER_TEST_SEED || fixed);
@@ -6,7 +7,11 @@ export const seedOr = (fixed: number): number => Number(process.env.MUSTER_TEST_
 export const testSeeds = (count: number, first = 1): number[] =>
   Array.from({ length: count }, (_, i) => seedOr(first) + i);
 
-export const IS_FULL_RUN = Boolean(process.env.MUSTER_TEST_SEED);
+const CASES = process.env.MUSTER_TEST_CASES || 'few';
+if (CASES !== 'few' && CASES !== 'all') throw new Error(`MUSTER_TEST_CASES must be 'few' or 'all', not '${CASES}'.`);
+
+/** `npm run test:full` sets MUSTER_TEST_CASES=all. */
+export const IS_FULL_RUN = CASES === 'all';
 
 /**
  * The number of cases for an expensive random test: `full` in a full run, and otherwise the first fifth. The fixed seed

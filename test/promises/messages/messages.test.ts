@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { eventually } from '../../support/eventually.js';
+import { sampleOf } from '../../support/seeds.js';
 import { type World, world } from '../../support/world.js';
 import { type Kind, MAX_ATTEMPTS, type Message, RECEIVERS, type Receiver } from './receivers.js';
 
@@ -12,7 +13,7 @@ const REDELIVERY_MS = 100_000;
 
 jest.setTimeout(2 * REDELIVERY_MS);
 
-describe.each(Object.entries(RECEIVERS))('a receiver in %s', (_, open) => {
+describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open) => {
   let w: World;
   let receiver: Receiver;
   let stop: () => Promise<unknown>;

@@ -1,6 +1,7 @@
 // Runs the LimitStore contract tests on Redis.
 import { RedisLimitStore } from '../../../../src/core/queue/limits/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
+import { caseCount } from '../../../support/seeds.js';
 import { testLimitBacklog } from './backlog.suite.js';
 import { testLimitInvariants } from './invariants.suite.js';
 import { testSeveralLimits } from './several.suite.js';
@@ -26,4 +27,4 @@ async function make(): Promise<LimitStoreWorld> {
 testLimitStore(make);
 testSeveralLimits(make);
 testLimitBacklog(make);
-testLimitInvariants(make, 2);
+testLimitInvariants(make, caseCount(2));

@@ -1,0 +1,45 @@
+// Installs the programs that tests need before Jest starts, because that can take longer than any test may.
+const { run, say } = require('./prepare.cjs');
+
+// Debian packages. The tests that need a missing one fail in CI, and are skipped elsewhere (test/support/skip.ts).
+const SMOKE_PACKAGES = ['python3-pika'];
+const ALL_PACKAGES = [...SMOKE_PACKAGES, 'postgresql', 'amqp-tools', 'chromium-headless-shell'];
+
+/** `projects`: those of the run that need servers. Resolves to the names of the steps that failed. */
+async function installPrograms(projects) {
+  if (projects.length === 0) return [];
+  // From the sources, because the build may have failed.
+  require('../test/support/register.cjs');
+  const needsAll = projects.some((project) => project !== 'smoke');
+  await installPackages(needsAll ? ALL_PACKAGES : SMOKE_PACKAGES);
+  // If this fails, so does every test that starts Python.
+  if (needsAll) run(process.execPath, ['scripts/python-tools.cjs']);
+  if (projects.includes('extended')) run(process.execPath, ['scripts/deploy-tools.cjs']);
+  return (await findServers()) ? [] : ['Servers'];
+}
+
+async function installPackages(names) {
+  const { installPackages: install, mayInstall, missingPackages } = require('../src/interfaces/local/install.ts');
+  if (!mayInstall()) return;
+  const missing = missingPackages(names);
+  if (missing.length === 0) return;
+  await install(missing, { log: say }).catch((error) => say(error.message));
+}
+
+/**
+ * Finds or installs RabbitMQ and Redis, unless the environment names running ones. Resolves to whether that succeeded.
+ */
+async function findServers() {
+  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
+  const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
+  const { findServices } = require('../src/interfaces/local/find-servers.ts');
+  try {
+    await findServices({ services, log: say });
+    return true;
+  } catch (error) {
+    say(error.message);
+    return false;
+  }
+}
+
+module.exports = { installPrograms };

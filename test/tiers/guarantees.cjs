@@ -1,0 +1,38 @@
+// The tests that guard each guarantee and promise of docs/operations/guarantees.md, in the notation of files.cjs. CI runs
+// all of them, and never reruns one. guarded.test.ts checks that, and `npm run test:planted` that they find a bug.
+const TASK_STORE = ['core/queue/tasks/redis-store.live.test.ts', 'core/queue/tasks/scripts-and-model.live.test.ts'];
+const PROMISE_SAMPLE = 'promises/sample.test.ts';
+
+const GUARANTEES = {
+  G1: ['faults/brokers-restarted.test.ts', 'faults/crash-points.test.ts', ...TASK_STORE],
+  G2: TASK_STORE,
+  G3: TASK_STORE,
+  G4: ['faults/two-managers.test.ts', 'core/queue/schedules/redis-store.live.test.ts'],
+  G5: ['core/queue/tasks/model.test.ts', ...TASK_STORE],
+  G6: ['core/queue/tasks/cancelling.live.test.ts', ...TASK_STORE],
+  G7: ['sim/locks.test.ts', 'core/queue/locks/redis-store.live.test.ts'],
+  G8: ['sim/lost-messages.test.ts', 'faults/agent-lost.test.ts', 'core/queue/registry/redis-store.live.test.ts'],
+  G9: ['core/queue/tasks/bad-input.live.test.ts', 'faults/poison.test.ts'],
+  G10: ['faults/broker-alarms.test.ts'],
+  G11: ['modules/collaboration/votes/rules.test.ts', 'modules/collaboration/votes/redis-store.live.test.ts'],
+  G12: [
+    'upgrade/',
+    'contracts/surface.test.ts',
+    'contracts/versions.test.ts',
+    'python/api.test.ts',
+    'access/keys.live.test.ts',
+  ],
+  G13: ['modules/views/audit/audit.live.test.ts', 'modules/views/audit/rules.test.ts'],
+
+  Once: [PROMISE_SAMPLE, ...TASK_STORE],
+  Consent: [PROMISE_SAMPLE, ...TASK_STORE],
+  Own: [PROMISE_SAMPLE, 'access/scopes.live.test.ts'],
+  Cap: [PROMISE_SAMPLE, 'core/queue/budgets/store.live.test.ts', 'modules/tenancy/tenants/store.live.test.ts'],
+  Truth: [PROMISE_SAMPLE, 'core/queue/costs/redis-store.live.test.ts'],
+
+  Messages: ['promises/messages/messages.test.ts'],
+  Recovery: ['modules/storage/recovery/recovery.live.test.ts'],
+  Erasure: ['modules/tenancy/tenants/erase.live.test.ts'],
+};
+
+module.exports = { GUARANTEES };

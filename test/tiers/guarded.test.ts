@@ -1,0 +1,78 @@
+// Every guarantee, promise and Redis store has a test that CI runs, and never reruns.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const BUGS: Record<
+  string,
+  { file: string; correct: string; test: string }
+> = require('../../scripts/planted-bugs/bugs.cjs');
+const { FILES }: { FILES: Record<string, string[]> } = require('./files.cjs');
+const { GUARANTEES }: { GUARANTEES: Record<string, string[]> } = require('./guarantees.cjs');
+const { TIERS, matches, mayRerun, projectOf } = require('./index.cjs');
+const { storeContracts } = require('./stores.cjs');
+
+const root = join(__dirname, '../..');
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const sources = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' }).filter((file) =>
+  file.endsWith('.ts'),
+);
+const filesOf = (entry: string): string[] =>
+  sources.filter((file) => file.endsWith('.test.ts') && matches([entry], file));
+
+const manual = read('docs/operations/guarantees.md');
+const NUMBERED = manual.match(/(?<=^### )G\d+/gm)!;
+const PROMISES = manual.match(/(?<=^\| \*\*)\w+/gm)!;
+
+/** Why CI could pass although a test of this entry fails. */
+function gapsOf(entry: string): string[] {
+  const files = filesOf(entry);
+  if (files.length === 0) return [`${entry} does not exist`];
+  return [
+    ...files.filter((file) => TIERS.full.includes(projectOf(file))).map((file) => `${file} is not in CI`),
+    ...files.filter((file) => mayRerun(`test/${file}`)).map((file) => `${file} may be rerun`),
+  ];
+}
+
+it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(GUARANTEES)])])('CI guards %s', (name) => {
+  const entries = GUARANTEES[name] ?? [];
+  expect(entries).not.toEqual([]);
+  expect(entries.flatMap(gapsOf)).toEqual([]);
+});
+
+it.each(Object.entries<string>(storeContracts()))('CI tests the contract of %s', (_, test) => {
+  expect(gapsOf(test)).toEqual([]);
+});
+
+it('finds a test that is missing, outside CI, or rerun', () => {
+  expect(['absent.test.ts', 'chaos/chaos.test.ts'].flatMap(gapsOf)).toEqual([
+    'absent.test.ts does not exist',
+    'chaos/chaos.test.ts is not in CI',
+    'chaos/chaos.test.ts may be rerun',
+  ]);
+});
+
+it.each(NUMBERED)('the principal test of %s in the fault matrix is among its guards', (name) => {
+  const [, cited] = new RegExp(`^\\| ${name} \\| \`test/(.+?)\``, 'm').exec(read('docs/internals/fault-matrix.md'))!;
+  expect(GUARANTEES[name]!.flatMap(filesOf)).toContain(cited!.replace('store.suite.ts', 'redis-store.live.test.ts'));
+});
+
+it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(BUGS)])])(
+  '%s has a planted bug for its guards',
+  (name) => {
+    const { file, correct, test } = BUGS[name]!;
+    expect({ file, occurrences: read(file).split(correct).length - 1 }).toEqual({ file, occurrences: 1 });
+    expect(GUARANTEES[name]!.flatMap(filesOf)).toContain(test);
+  },
+);
+
+it.each(['slow-unit', 'integration', 'long', 'extended'])('every entry of the project %s selects a file', (project) => {
+  const isUsed = (entry: string): boolean => filesOf(entry).some((file) => projectOf(file) === project);
+  expect(FILES[project]!.filter((entry) => !isUsed(entry))).toEqual([]);
+});
+
+it('tests are skipped only with a reason', () => {
+  // scripts/test-skips.cjs has the reason for upgrade/.
+  const exempt = ['support/skip.ts', 'contracts/tiers.test.ts', 'upgrade/'];
+  const skips = (file: string): boolean => /(?<!["'\w])(it|test|describe)\.(skip|todo)\b/.test(read(`test/${file}`));
+  expect(sources.filter((file) => !matches(exempt, file) && skips(file))).toEqual([]);
+});
