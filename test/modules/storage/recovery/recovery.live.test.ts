@@ -270,7 +270,7 @@ describeWithPostgres('the recovery', () => {
   it('begins if the same Redis process returns to older data', async () => {
     await open();
     await w.stopManagers();
-    const recovery = w.client.instance.ports.recovery!;
+    const recovery = w.client.instance.ports.recoveries![0]!;
     const readBeat = () => w.redis.hget(`${w.keyPrefix}:waiters:#recovery`, 'beat');
     const older = await snapshot();
     const olderBeat = await readBeat();
