@@ -34,7 +34,8 @@ describe('a capability that is not in the roster', () => {
       expect(await Promise.all(backlog.map((task) => w.client.result(task)))).toEqual(backlog.map(() => 1));
 
       const remedy = new RegExp(`Add '${farewell}' .* roster \\(agents.yaml\\), then run 'muster access apply'`);
-      expect(await probesOf(instance).ready()).toMatchObject({
+      // The agent learns of the refusal when it first reads that queue, which may be after the backlog.
+      expect(await eventually(probesOf(instance).ready, ({ ok }) => !ok)).toMatchObject({
         ok: false,
         body: { missing: [{ what: 'broker', why: expect.stringMatching(remedy) }] },
       });

@@ -73,7 +73,7 @@ it('fires every occurrence of a schedule, and starts a delayed task, on time', a
   const due = [...Array.from({ length: 30 }, (_, day) => (day + 1) * DAY), MONTH + HOUR];
   expect(starts).toHaveLength(due.length);
   for (const [index, at] of starts.entries()) expectOnTime(at, begin + due[index]!);
-}, 30_000);
+});
 
 it('expires a vote and a deadline on time', async () => {
   const { client, clock } = world;
@@ -124,7 +124,7 @@ it('rejects a promise that cannot settle, and says why', async () => {
     code: 'TIMED_OUT',
     message: expect.stringContaining('No timer is pending'),
   });
-}, 30_000);
+});
 
 it('stops at the given limit', async () => {
   const begin = world.clock.now();

@@ -58,8 +58,9 @@ beforeAll(async () => {
   await stage.reaches(tasks.versioned!, 'suspended');
   await doomed.kill();
   isDoomed = false;
-  await stage.start();
-}, 90_000);
+});
+// A separate hook with its own timeout, because each start of Python takes half a minute on a busy machine.
+beforeAll(() => stage.start());
 afterAll(() => stage.close());
 
 it.each(CALLS)('an agent that is killed during %s repeats only that call', async (point) => {

@@ -11,7 +11,8 @@ import { describeWithPostgres } from '../../../support/postgres.js';
 import type { World } from '../../../support/world.js';
 import { archiveAll, archiveWorld, keysOf } from './work.js';
 
-jest.setTimeout(90_000);
+// The process with the small heap computes for about 15 s, and may get only a tenth of a core.
+jest.setTimeout(240_000);
 
 /** It hardly compresses, and takes two bytes per character on the heap. */
 const textOf = (seed: string, bytes: number): string =>
