@@ -6,6 +6,7 @@ import { LockedWorld } from './access/locked-world.js';
 import { missing } from './protocol/foreign.js';
 import { eventually } from './support/eventually.js';
 import { JaegerCollector } from './support/jaeger-collector.js';
+import { describeUnless } from './support/skip.js';
 
 const EXIT_AFTER_SIGTERM = 143;
 const SLOTS = 4;
@@ -38,10 +39,7 @@ const DAG = [
 const dag = (id: string): Message => ({ exchange: 'submit', key: 'run', body: { id, tasks: DAG } });
 const tasksOfDag = (id: string): string[] => DAG.map(({ key }) => `${id}.${key}`);
 
-const lacksPika = missing('pika') !== undefined;
-if (lacksPika && process.env.CI) throw new Error('The acceptance test needs pika: apt-get install python3-pika');
-
-(lacksPika ? describe.skip : describe)('work that a program publishes with pika', () => {
+describeUnless(missing('pika'))('work that a program publishes with pika', () => {
   const backend = new Backend();
   let collector: JaegerCollector;
   let muster: Installation;
