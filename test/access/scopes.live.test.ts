@@ -186,6 +186,8 @@ describe("another tenant's work", () => {
       step: ['note'],
       order_key: ['x'],
       requires: ['gpu'],
+      never_retry: ['DECLINED'],
+      retry_on: ['BUSY'],
       text: ['marker'],
       agent_id: ['ann', 'eve'],
     };

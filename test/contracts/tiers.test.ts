@@ -39,14 +39,14 @@ function selectedFiles(selection: readonly string[]): string[] {
   return JSON.parse(execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
 }
 
-it('every test file is in exactly one part of test:full, besides its repetition with version 7 of the AI SDK', () => {
+it('every test file is in exactly one part of test:full', () => {
   const all = ['src', 'test'].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
       .filter((file) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(file))
       .map((file) => join(root, folder, file)),
   );
   const inParts = Object.values(PARTS).flatMap((part) => selectedFiles(selectPart(part)));
-  expect(inParts.sort()).toEqual([...all, ...selectedFiles(['--selectProjects=ai-7'])].sort());
+  expect(inParts.sort()).toEqual(all.sort());
 });
 
 describe('test:full', () => {
