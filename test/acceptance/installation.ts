@@ -61,7 +61,7 @@ export class Installation {
   async stopAgent(id: string, whileDraining?: () => void): Promise<number | null> {
     const agent = this.#processes.get(`agent.${id}`)!;
     agent.child.kill('SIGTERM');
-    await untilPrinted(agent, 'no new tasks').finally(whileDraining);
+    await untilPrinted(agent, 'SIGTERM:').finally(whileDraining);
     return (await agent.ended).code;
   }
 

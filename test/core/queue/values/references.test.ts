@@ -61,7 +61,7 @@ it("refuses another program's task whose input would be deleted with another tre
   const { parameters_blob } = (await client.instance.ports.tasks.find(id))!;
   const decode = (as: string) => {
     const body = Buffer.from(JSON.stringify({ capability: 'echo', parameters_blob, id: as }));
-    return decodeTask({ body, routingKey: '', headers: {} } as never, { maxPayload: 8192 }).id;
+    return decodeTask({ body, exchange: '', routingKey: '', headers: {} } as never, { maxPayload: 8192 }).id;
   };
   expect(() => decode('copy')).toThrow('another tree');
   expect(decode(id)).toBe(id);
