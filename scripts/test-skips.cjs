@@ -1,4 +1,6 @@
 // Says why tests were skipped. test/support/skip.ts puts the reason in their titles.
+const { maySkip } = require('../test/tiers/index.cjs');
+
 const REASON = /\[skipped: (.+?)\]/s;
 /** The tests in test/upgrade/ skip by release: see sourcesOf() in releases.ts there. */
 const EARLIER_RELEASE =
@@ -19,4 +21,10 @@ function implicitReason(name, isFiltered) {
   return name.startsWith('test/upgrade/') ? EARLIER_RELEASE : 'no reason is given. Next: use test/support/skip.ts';
 }
 
-module.exports = { skipLines };
+/** The failures of a CI run that has skipped tests of a guarantee or a store. */
+const skippedGuards = (files) =>
+  files
+    .filter(({ name, skipped }) => skipped.length > 0 && !maySkip(name))
+    .map(({ name }) => `${name}: CI may not skip its tests`);
+
+module.exports = { skipLines, skippedGuards };

@@ -9,6 +9,7 @@ const { runTests, selectsFiles } = require('./run-tests.cjs');
 const { PARTS, listParts, selectPart, selectProjects } = require('./test-parts.cjs');
 const { installPrograms } = require('./test-programs.cjs');
 const { report } = require('./test-report.cjs');
+const { skippedGuards } = require('./test-skips.cjs');
 const { keepTimes } = require('./test-times.cjs');
 
 /** The projects of each command other than `full`. */
@@ -53,6 +54,8 @@ async function main([name, ...words]) {
   failedSteps.push(...(await installPrograms(projects)));
 
   const files = isWhole ? runs.flatMap((each) => runTests([...each.selection, ...args], { mayRerun })) : runTests(args);
+  const isCi = process.env.CI || process.env.MUSTER_TEST_CI;
+  if (isCi && testNamePattern === undefined) failedSteps.push(...skippedGuards(files));
   keepTimes(files, join(root, '.muster/test-times.txt'));
   finish({ files, failedSteps, seed, cases, failsIfUnstable: isFull, isFiltered: testNamePattern !== undefined });
 }

@@ -25,7 +25,9 @@ const plans = [
   ...witnesses(),
   ...UNFINISHED_WORK.map(parsePlan),
   ...['workflow incompatible@approval redis-lost@approved', 'http incompatible@approval'].map(parsePlan),
-  // Every disturbance with one way. The full run also has every way undisturbed.
+  // There are more disturbances than ways, and the fixed seed omits this one.
+  parsePlan('handler queue@queued'),
+  // Every way with one disturbance. The full run also has every way undisturbed.
   ...WAY_NAMES.flatMap((way, i) => {
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
     return sampleOf([disturbed[(i + seed) % DISTURBANCE_NAMES.length]!, undisturbed!]);

@@ -6,6 +6,7 @@ const BUGS: Record<
   string,
   { file: string; correct: string; test: string }
 > = require('../../scripts/planted-bugs/bugs.cjs');
+const { skippedGuards } = require('../../scripts/test-skips.cjs');
 const { FILES }: { FILES: Record<string, string[]> } = require('./files.cjs');
 const { GUARANTEES }: { GUARANTEES: Record<string, string[]> } = require('./guarantees.cjs');
 const { TIERS, matches, mayRerun, projectOf } = require('./index.cjs');
@@ -28,7 +29,9 @@ function gapsOf(entry: string): string[] {
   const files = filesOf(entry);
   if (files.length === 0) return [`${entry} does not exist`];
   return [
-    ...files.filter((file) => TIERS.full.includes(projectOf(file))).map((file) => `${file} is not in CI`),
+    ...files
+      .filter((file) => ![...TIERS.fast, ...TIERS.ci].includes(projectOf(file)))
+      .map((file) => `${file} is not in CI`),
     ...files.filter((file) => mayRerun(`test/${file}`)).map((file) => `${file} may be rerun`),
   ];
 }
@@ -73,6 +76,18 @@ it.each(['slow-unit', 'integration', 'long', 'extended'])('every entry of the pr
 it('tests are skipped only with a reason', () => {
   // scripts/test-skips.cjs has the reason for upgrade/.
   const exempt = ['support/skip.ts', 'contracts/tiers.test.ts', 'upgrade/'];
-  const skips = (file: string): boolean => /(?<!["'\w])(it|test|describe)\.(skip|todo)\b/.test(read(`test/${file}`));
+  const skips = (file: string): boolean =>
+    /(?<!["'\w])(x(it|test|describe)[(.]|(it|test|describe)(\.concurrent)?\.(skip|todo)\b)/.test(read(`test/${file}`));
   expect(sources.filter((file) => !matches(exempt, file) && skips(file))).toEqual([]);
+});
+
+it('a skipped test of a guarantee fails CI', () => {
+  const names = ['test/promises/sample.test.ts', 'test/core/queue/blobs/seaweedfs.test.ts'];
+  expect(skippedGuards(names.map((name) => ({ name, skipped: ['a test'] })))).toEqual([
+    'test/promises/sample.test.ts: CI may not skip its tests',
+  ]);
+});
+
+it('no test retries itself, or passes by failing', () => {
+  expect(sources.filter((file) => /\b(jest\.retryTimes|(it|test)\.failing)\b/.test(read(`test/${file}`)))).toEqual([]);
 });

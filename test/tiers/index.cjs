@@ -30,14 +30,22 @@ function ignoredBy(project) {
   return [`(?!${patternOf(FILES[project])})`, ...earlier.map(patternOf)];
 }
 
+/** Whether a file below test/ guards a guarantee or the contract of a store. */
+const isGuard = (file) => matches([...Object.values(GUARANTEES).flat(), ...Object.values(storeContracts())], file);
+
+/** Whether CI may skip tests of a file, by its path in the checkout. Those in upgrade/ leave earlier releases to the full run. */
+function maySkip(path) {
+  const file = path.replace(/^test\//, '');
+  return !isGuard(file) || file.startsWith('upgrade/');
+}
+
 /**
  * Whether a failed file may run again, by its path in the checkout. A rerun has less load, and so hides races. That is
  * not acceptable for a guarantee, the contract of a store, a unit test or a smoke test.
  */
 function mayRerun(path) {
   const file = path.replace(/^test\//, '');
-  const guards = [...Object.values(GUARANTEES).flat(), ...Object.values(storeContracts())];
-  return ['integration', ...TIERS.full].includes(projectOf(file)) && !matches(guards, file);
+  return ['integration', ...TIERS.full].includes(projectOf(file)) && !isGuard(file);
 }
 
-module.exports = { TIERS, WITH_SERVERS, ignoredBy, matches, mayRerun, projectOf };
+module.exports = { TIERS, WITH_SERVERS, ignoredBy, matches, mayRerun, maySkip, projectOf };

@@ -3,11 +3,12 @@ const { readdirSync, readFileSync } = require('node:fs');
 const { dirname, join } = require('node:path');
 
 const SOURCES = join(__dirname, '../../src');
-const STORE = /^export (class Redis\w+ implements|class Redis\w+Store\b|function redis\w+Store\()/m;
+const STORE = /^export (class Redis\w+ implements|class Redis\w+Store\b|function redis\w+Store[<(])/m;
 
 /** The stores whose test is not redis-store.live.test.ts in the folder of the same name. */
 const ELSEWHERE = {
   'app/telemetry/unscraped.ts': 'app/telemetry/unscraped.live.test.ts',
+  'base/redis/expiring.ts': 'base/redis/expiring.live.test.ts',
   'core/queue/access/redis-store.ts': 'access/keys.live.test.ts',
   'core/queue/blobs/redis-store.ts': 'core/queue/blobs/index.live.test.ts',
   'core/queue/budgets/redis-store.ts': 'core/queue/budgets/store.live.test.ts',

@@ -3,6 +3,7 @@
 import { reportsOf } from '../../../../src/core/queue/tasks/bus-only/reports.js';
 import { runIdOfKey } from '../../../../src/core/queue/tasks/prepare.js';
 import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
+import { LATE_CONFIRM_MS } from '../../../../src/core/queue/tasks/rules/outbox.js';
 import { CAPABILITY, Fleet, KINDS, type Kind, type TestAgent, type Work } from '../../../support/three-agents.js';
 import { entriesOf, outline } from '../../queue/output/reading.js';
 
@@ -307,7 +308,8 @@ describe.each(KINDS)('an agent %s', (kind) => {
     const work = await next();
     fleet.lose('release');
     expect(await fleet.until(work.complete('done'))).toBe('counts');
-    await fleet.advance(5000);
+    // Behind the dependents that are already queued, the relay first waits for a late confirm.
+    await fleet.advance(LATE_CONFIRM_MS + 5000);
     const states = await Promise.all(run.tasks.slice(1).map(async (id) => (await stored(id)).status));
     expect(new Set(states)).toEqual(new Set(['dispatched']));
     expect(fleet.seen('task.completed')).toHaveLength(1);
