@@ -17,11 +17,6 @@ const COMMON: Alternatives = {
   callback_url: SUBSCRIBE,
 };
 
-export const SDK_ALTERNATIVES: Alternatives = {
-  id: "use 'idempotencyKey'",
-  callbackUrl: SUBSCRIBE,
-};
-
 export const HTTP_ALTERNATIVES: Alternatives = {
   ...COMMON,
   idempotency_key: "use the header 'Idempotency-Key', or 'id'",

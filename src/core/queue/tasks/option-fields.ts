@@ -3,7 +3,6 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
-import { SDK_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import type { DebounceOptions, SubmitOptions } from './client.js';
 
 export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
@@ -36,6 +35,9 @@ export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   detached: true,
   onBudgetSpent: true,
 };
+
+/** Not in base/wire/task-alternatives.ts, all of which would then be bundled with `muster/client`. */
+const SDK_ALTERNATIVES = { id: "use 'idempotencyKey'", callbackUrl: "subscribe to events such as 'task.completed'" };
 
 /** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
 export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {
