@@ -24,7 +24,7 @@ const LAYERS = [
   ['core/context', ...below('core/queue', 'tasks admission limits schedules output')],
   below('core/queue/releases', 'memory-store.ts redis-store.ts'),
   ...below('core/queue', 'formats subscriptions dead-letters'),
-  ...below('core/runtime', 'artifacts workflows mismatches outcomes'),
+  ...below('core/runtime', 'artifacts workflows mismatches outages outcomes'),
   below('core', 'stores.ts instance.ts'),
   'core/runtime/agent',
   'core/runtime/adapter',

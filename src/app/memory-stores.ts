@@ -30,6 +30,7 @@ import { MemoryTaskWorld } from '../core/queue/tasks/memory/store.js';
 import { useBudgets } from '../core/queue/tasks/memory/suspended.js';
 import { useVotes } from '../core/queue/tasks/memory/votes.js';
 import { MemoryMismatchStore } from '../core/runtime/mismatches/memory-store.js';
+import type { OutageWaits } from '../core/runtime/outages/waits.js';
 import { MemoryWorkflowStore } from '../core/runtime/workflows/memory-store.js';
 import { MemoryAnswerCache } from '../integrations/ai/models/memory-store.js';
 import { MemoryConversationStore } from '../integrations/chat/conversations/memory-store.js';
@@ -97,6 +98,8 @@ export class MemoryWorld {
   readonly streamTokens: MemoryExpiringStore<StreamGrant>;
   /** @internal */
   readonly returnAddresses: MemoryExpiringStore<string>;
+  /** @internal */
+  readonly outageWaits: OutageWaits;
   /** @deprecated Use `ManualWorld.client`. */
   readonly blobIndex: MemoryBlobIndex;
   /** @deprecated Use `ManualWorld.client`. */
@@ -196,6 +199,7 @@ export class MemoryWorld {
     this.journal = new MemoryJournal(this.clock);
     for (const store of [this.tasks, this.budgets, this.sessions]) store.recordDecision = this.journal.record;
     this.streamTokens = new MemoryExpiringStore(this.clock);
+    this.outageWaits = new MemoryExpiringStore(this.clock);
     this.returnAddresses = new MemoryExpiringStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     useVotes(this.tasks.model, this.votes);
@@ -271,6 +275,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     apiKeys: world.apiKeys,
     tenants: world.tenants,
     streamTokens: world.streamTokens,
+    outageWaits: world.outageWaits,
     returnAddresses: world.returnAddresses,
     blobIndex: world.blobIndex,
     blobStore: world.blobStore,

@@ -308,6 +308,7 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisTenantStore(redis, keys);
     }),
     streamTokens: redisExpiringStore(redis, keys.prefix, keys.streamToken, 'stream tokens'),
+    outageWaits: redisExpiringStore(redis, keys.prefix, keys.outageWait, 'outages'),
     returnAddresses: redisExpiringStore(redis, keys.prefix, keys.returnAddress, 'requests'),
     votes: atFirstUse(() => {
       const { RedisVoteStore } =

@@ -38,6 +38,7 @@ import { subscriptionKeys } from './queue/subscriptions/keys.js';
 import { taskEvents } from './queue/tasks/events.js';
 import { taskKeys } from './queue/tasks/keys.js';
 import { mismatchKeys } from './runtime/mismatches/keys.js';
+import { outageKeys } from './runtime/outages/keys.js';
 import { workflowEvents } from './runtime/workflows/events.js';
 import { workflowKeys } from './runtime/workflows/keys.js';
 
@@ -63,6 +64,7 @@ export const CORE_KEYS = {
   ...costKeys,
   ...workflowKeys,
   ...mismatchKeys,
+  ...outageKeys,
   ...outputKeys,
 };
 

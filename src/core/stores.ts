@@ -27,6 +27,7 @@ import type { SubscriptionStore } from './queue/subscriptions/store.js';
 import type { TaskStore } from './queue/tasks/store.js';
 import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
+import type { OutageWaits } from './runtime/outages/waits.js';
 import type { WorkflowStore } from './runtime/workflows/store.js';
 
 /** The partitions of an installation in a Redis Cluster. */
@@ -75,6 +76,7 @@ export interface CoreStores extends ModuleReads {
   readonly blobStore?: BlobStore;
   readonly workflows: WorkflowStore;
   readonly mismatches: MismatchStore;
+  readonly outageWaits: OutageWaits;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
   /** Set only with PostgreSQL. */

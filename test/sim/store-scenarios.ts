@@ -2,6 +2,8 @@
 // but the task must end with the same result.
 
 import type { Stores } from '../../src/app/stores.js';
+import { StoreUnavailable } from '../../src/base/errors/errors.js';
+import { throughOutages } from '../../src/core/runtime/agent/durable/outage.js';
 import type { Context } from '../../src/index.js';
 import type { Self } from '../../src/interfaces/testing/index.js';
 import { beginReplay } from '../../src/modules/dead-letters/replays/begin.js';
@@ -21,6 +23,17 @@ async function until(self: Self, isDone: () => Promise<boolean>): Promise<void> 
 }
 
 export const SCENARIOS: readonly Scenario[] = [
+  {
+    title: 'a call outlasts an outage whose wait cannot be recorded',
+    stores: ['outageWaits'],
+    handle(context) {
+      let calls = 0;
+      return throughOutages(context.client.instance, context.signal, () =>
+        ++calls < 8 ? Promise.reject(StoreUnavailable('it restarts')) : 'reserved',
+      );
+    },
+    result: 'reserved',
+  },
   {
     title: 'a session records each change once',
     stores: ['sessions'],

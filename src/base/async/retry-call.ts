@@ -12,26 +12,32 @@ export interface RetryCallOptions {
   readonly shouldRetry: (error: unknown) => boolean;
   /** Called before each delay. */
   readonly onRetry?: (error: unknown) => void;
+  /** Called when the call has succeeded, or has failed for the last time. */
+  readonly onEnd?: () => void;
   /** Once it has aborted, no retry starts and the call rejects with its last error. */
   readonly signal?: AbortSignal;
   /** Default: RETRY_DELAY_MS. */
-  readonly delayMs?: number;
+  readonly delayMs?: number | ((error: unknown) => number);
 }
 
 /** Repeats `call` until it succeeds or the options rule out a retry. */
 export async function retryCall<T>(
-  { clock, shouldRetry, onRetry, signal, delayMs = RETRY_DELAY_MS }: RetryCallOptions,
+  { clock, shouldRetry, onRetry, onEnd, signal, delayMs = RETRY_DELAY_MS }: RetryCallOptions,
   call: () => T | Promise<T>,
 ): Promise<T> {
-  for (;;) {
-    try {
-      return await call();
-    } catch (error) {
-      if (!shouldRetry(error) || signal?.aborted) throw error;
-      onRetry?.(error);
-      await sleep(clock, delayMs);
-      if (signal?.aborted) throw error;
+  try {
+    for (;;) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!shouldRetry(error) || signal?.aborted) throw error;
+        onRetry?.(error);
+        await sleep(clock, typeof delayMs === 'number' ? delayMs : delayMs(error));
+        if (signal?.aborted) throw error;
+      }
     }
+  } finally {
+    onEnd?.();
   }
 }
 

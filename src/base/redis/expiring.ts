@@ -19,5 +19,8 @@ export function redisExpiringStore<T>(
       const text = await withStoreErrors(() => redis.get(keyOf(id)), what);
       return text === null ? undefined : (JSON.parse(text) as T);
     },
+    async delete(id) {
+      await withStoreErrors(() => redis.del(keyOf(id)), what);
+    },
   };
 }

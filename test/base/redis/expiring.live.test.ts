@@ -26,6 +26,11 @@ describe.each(Object.entries(STORES))('a record in %s', (_, open) => {
     expect([await store.find('kept'), await store.find('other')]).toEqual([{ task: 'a' }, undefined]);
   });
 
+  it('can be deleted', async () => {
+    await store.delete('kept');
+    expect(await store.find('kept')).toBeUndefined();
+  });
+
   it('expires after its own time', async () => {
     await store.put('brief', { task: 'b' }, 50);
     await eventually(

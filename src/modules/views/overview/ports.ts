@@ -18,6 +18,7 @@ import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
 import type { SubscriptionStore } from '../../../core/queue/subscriptions/store.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { MismatchStore } from '../../../core/runtime/mismatches/store.js';
+import type { OutageWaits } from '../../../core/runtime/outages/waits.js';
 import type { WorkflowStore } from '../../../core/runtime/workflows/store.js';
 import type { Reading } from '../../../core/stores.js';
 import type { StoredRule } from '../../automation/notifications/contract.js';
@@ -39,6 +40,7 @@ export interface OverviewStores {
   readonly limits: LimitStore;
   readonly locks: LockStore;
   readonly mismatches: MismatchStore;
+  readonly outageWaits: OutageWaits;
   readonly recoveries?: readonly RecoveryStore[];
   readonly releases: ReleaseStore;
   readonly schedules: ScheduleStore;

@@ -6,6 +6,7 @@ import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/recovery/contract.js';
 import { formatProblems } from '../../../core/queue/formats/rules.js';
+import { latestWait } from '../../../core/runtime/outages/waits.js';
 import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
 import { outboxProblems } from './outbox.js';
@@ -16,6 +17,8 @@ import { serverProblems } from './servers.js';
 
 /** How long a loss of data is listed. */
 const RECENT_MS = 3_600_000;
+/** Longer than a usual failover. */
+const LONG_WAIT_MS = 15_000;
 
 /** The problems that take connections to other servers to find, so that a frequent caller may cache them. */
 export async function probeServers(
@@ -41,7 +44,28 @@ export async function readProblems(
 ): Promise<ServerProblem[]> {
   const hasPostgres = config.MUSTER_POSTGRES_URL !== undefined;
   const formats = stores.formats.readers().then((readers) => formatProblems(readers, hasPostgres));
-  return (await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats])).flat();
+  const problems: ServerProblem[] = (
+    await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats])
+  ).flat();
+  // An unavailable server already explains why tasks wait.
+  return problems.some(({ isUnavailable }) => isUnavailable)
+    ? problems
+    : [...problems, ...(await waitProblems(stores))];
+}
+
+/** Covers what only an agent can see, such as its own login or the application's database. */
+async function waitProblems({ outageWaits }: OverviewStores): Promise<ServerProblem[]> {
+  const wait = await latestWait(outageWaits);
+  if (wait === undefined || wait.waitedMs < LONG_WAIT_MS) return [];
+  return [
+    {
+      check: 'waiting tasks',
+      cause: `Task ${wait.task} is waiting for a server: ${wait.error.replace(/\.$/, '')}`,
+      effect: 'every task with this error repeats its call, and makes no progress',
+      next: 'fix the cause, and the tasks continue automatically',
+      command: `muster task why ${wait.task}`,
+    },
+  ];
 }
 
 async function lossProblems({ recoveries = [], overviews, schedules }: OverviewStores): Promise<ServerProblem[]> {

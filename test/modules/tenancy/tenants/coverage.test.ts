@@ -33,6 +33,7 @@ const REDIS = {
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
     'releases releaseCapabilities pinned traits kinds routes',
   ),
+  expiringWithinAMinute: words('outageWait'),
   ofTheInstallation: words(
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',

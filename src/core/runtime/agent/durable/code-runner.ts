@@ -180,7 +180,8 @@ export class CodeRunner {
             run = { scope: STEP + name, step: name, abandoned };
             return host.calls.within(key, () => host.emitting(run!, () => step.act(key)), name);
           };
-      const traced = () => traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
+      const shown = isInternal(name) ? undefined : name;
+      const traced = () => traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act, shown));
       const value = await (host.files?.run(name, traced) ?? traced());
       end = this.#endWith(step, value);
     } catch (error) {

@@ -1,13 +1,18 @@
 // Outages of Muster's own infrastructure. They delay a step, but never become its outcome.
 
-import { retryCall } from '../../../../base/async/retry-call.js';
+import { RETRY_DELAY_MS, retryCall } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
 import { propertyOf } from '../../../../base/errors/record.js';
 import { STORE_OUTAGES } from '../../../../base/errors/store-outage.js';
+import { isDenied } from '../../../../base/redis/store-errors.js';
+import { currentWork } from '../../../context/running-work.js';
 import type { CoreInstance } from '../../../instance.js';
+import { WaitRecorder } from '../../outages/waits.js';
 import type { Host } from './host.js';
 
 const MAX_CAUSES = 10;
+/** Outdated Redis rules last until an operator applies the roster, and each retry runs the code of a step again. */
+const DENIED_DELAY_MS = 5000;
 const OUTAGES: ReadonlySet<unknown> = new Set([
   ...STORE_OUTAGES,
   'BROKER_UNAVAILABLE',
@@ -18,24 +23,43 @@ const OUTAGES: ReadonlySet<unknown> = new Set([
 ]);
 
 /** Whether an error, or one of its causes, reports that Redis, PostgreSQL or RabbitMQ is unavailable. */
-export function isOutage(thrown: unknown): boolean {
+export const isOutage = (thrown: unknown): boolean => outageIn(thrown) !== undefined;
+
+function outageIn(thrown: unknown): unknown {
   for (let [at, depth] = [thrown, 0]; at !== undefined && depth <= MAX_CAUSES; depth++) {
     // Compares names, not classes, since a program may have loaded Muster twice.
-    if (propertyOf(at, 'name') === 'MusterError') return OUTAGES.has(propertyOf(at, 'code'));
+    if (propertyOf(at, 'name') === 'MusterError') return OUTAGES.has(propertyOf(at, 'code')) ? at : undefined;
     at = propertyOf(at, 'cause');
   }
-  return false;
+  return undefined;
 }
 
-/** Repeats a call during an outage. Rejects with the outage once `signal` has aborted. */
+/**
+ * Repeats a call during an outage, and shows its last error in `muster task why` for the running task. Rejects with the
+ * outage once `signal` has aborted.
+ */
 export function throughOutages<T>(
-  { ports, emitter }: CoreInstance,
+  instance: CoreInstance,
   signal: AbortSignal,
   call: () => T | Promise<T>,
+  step?: string,
 ): Promise<T> {
-  const onRetry = (error: unknown) => reportFailure(emitter, 'step', error);
-  return retryCall({ clock: ports.clock, shouldRetry: isOutage, onRetry, signal }, call);
+  let recorder: WaitRecorder | undefined;
+  const onRetry = (error: unknown): void => {
+    reportFailure(instance.emitter, 'step', error);
+    const task = currentWork()?.tasks[0];
+    if (task === undefined) return;
+    recorder ??= new WaitRecorder(instance, { task, step });
+    recorder.failed(outageIn(error));
+  };
+  const onEnd = () => recorder?.end();
+  return retryCall(
+    { clock: instance.ports.clock, shouldRetry: isOutage, onRetry, onEnd, signal, delayMs: delayAfter },
+    call,
+  );
 }
+
+const delayAfter = (error: unknown): number => (isDenied(outageIn(error)) ? DENIED_DELAY_MS : RETRY_DELAY_MS);
 
 /** The same for a call to the history. While PostgreSQL is unavailable, the attempt lends its slot to plain tasks. */
 export function throughDatabaseOutages<T>(host: Host, signal: AbortSignal, call: () => Promise<T>): Promise<T> {

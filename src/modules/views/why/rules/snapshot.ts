@@ -15,6 +15,7 @@ import type { DataTerms } from '../../../../core/queue/tasks/approvals/contract.
 import type { CancelMark } from '../../../../core/queue/tasks/cancellation/store.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
+import type { OutageWait } from '../../../../core/runtime/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
 import type { OpenApproval } from './approval.js';
 
@@ -51,6 +52,8 @@ export interface WhySnapshot {
   readonly nowMs: number;
   readonly task?: Task;
   readonly path?: string | undefined;
+  /** For a running task that waits for a server. */
+  readonly outage?: OutageWait | undefined;
   /** A run whose submission was started but not finished. */
   readonly open?: boolean;
   /** All registered agents, including those without the capability. */

@@ -307,7 +307,8 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
   const silentMs = agent === undefined ? undefined : msSince(agent.last_heartbeat, nowMs);
   const patienceMs = sendsHeartbeats(agent) ? heartbeatMs * 2 : (agent?.lease_ms ?? leaseMs) * 0.8;
   const gone = agent === undefined || agent.status === 'offline';
-  if (!gone && (silentMs ?? 0) <= patienceMs) return { reason: 'running', sentence: `Running: ${on}`, facts };
+  if (!gone && (silentMs ?? 0) <= patienceMs)
+    return explainOutage(snapshot, on, facts) ?? { reason: 'running', sentence: `Running: ${on}`, facts };
   const heard = silentMs === undefined ? 'which is not registered' : `silent for ${formatDuration(silentMs)}`;
   const silent = { ...facts, silent_ms: silentMs ?? null, managers };
   if (managers === 0) {
@@ -327,6 +328,21 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
     reason: 'running_silent',
     sentence: `Running, but its agent is silent: ${on}, ${heard}; ${then}`,
     facts: silent,
+  };
+}
+
+function explainOutage(
+  { task, outage }: StoredTaskSnapshot,
+  on: string,
+  facts: Explained['facts'],
+): Explained | undefined {
+  if (outage === undefined || outage.holder !== task.agent) return undefined;
+  const { step, error, waitedMs } = outage;
+  const waiter = step === undefined ? 'it' : `step '${step}'`;
+  return {
+    reason: 'running',
+    sentence: `Running, but ${waiter} has waited for a server for ${formatDuration(waitedMs)}: ${on}. The last error: ${error.replace(/\.$/, '')}`,
+    facts: { ...facts, outage: { step, error, waited_ms: waitedMs } },
   };
 }
 
