@@ -4,7 +4,7 @@ const { openTree } = require('./lint/tree.cjs');
 const { installDependencies, root, run, say } = require('./prepare.cjs');
 
 /** Each module maps a checkout to its rules, and each rule to the places that violate it. */
-const RULE_MODULES = ['imports', 'source', 'manual', 'packages', 'python'].map((name) => `lint/${name}.cjs`);
+const RULE_MODULES = ['imports', 'source', 'manual', 'packages', 'python', 'lua'].map((name) => `lint/${name}.cjs`);
 
 /** One message for each rule that the checkout in `folder` violates. */
 function violations(folder) {
@@ -22,6 +22,7 @@ if (require.main === module) {
   installDependencies();
   const biome = join(root, 'node_modules/@biomejs/biome/bin/biome');
   const code = run(process.execPath, [biome, 'check', '.', '--error-on-warnings', ...process.argv.slice(2)]);
+  if (process.argv.includes('--write')) require('./lint/lua.cjs').formatLua(root);
   const messages = violations(root);
   for (const message of messages) say(message);
   process.exitCode = code === 0 && messages.length === 0 ? 0 : 1;

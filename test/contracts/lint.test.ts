@@ -73,6 +73,7 @@ it.each([
   ['named exports', ['export default']],
   ['with a comment', ['src/unknown/a.ts', 'a.lua']],
   ['scan or flush', ['a.lua']],
+  ['Format Lua', ['a.lua']],
   ['Links', ['gone.md', 'CHANGELOG.md#gone']],
   ['page names', ['src/gone.ts']],
   ['page cites', ['is gone']],

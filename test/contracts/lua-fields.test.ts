@@ -15,7 +15,7 @@ const scripts = (readdirSync(src, { recursive: true }) as string[])
 /** HMGET results have the same variable names in all scripts: `task` has the fields of TASK. */
 const records = new Map(
   scripts.flatMap(({ text }) =>
-    [...text.matchAll(/local (\w+) = HMGET\(.*?\b([A-Z]+)\.\w/g)].map(
+    [...text.matchAll(/local (\w+) =\s+HMGET\(.*?\b([A-Z]+)\.\w/gs)].map(
       ([, variable, hash]) => [variable!, hash!] as const,
     ),
   ),

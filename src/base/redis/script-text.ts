@@ -1,11 +1,12 @@
 // Prepares the text of a Lua script for Redis.
 import { hashes } from './fields.js';
 
-const COMMENT = /^ *--.*$/gm;
+/** Directives remain, for includes.ts. */
+const COMMENT = /^ *--(?! @).*$/gm;
 const FIELD = /\b([A-Z]+)\.(\w+)/g;
 const FIELDS = String.raw`[A-Z]+\.\w+(?:,\s*[A-Z]+\.\w+)*`;
 const NAMES = /\bNAMES\(([A-Z]+)\)/g;
-const HMGET = new RegExp(String.raw`(local (\w+) =|return) HMGET\((.+?),\s*(${FIELDS})\)`, 'g');
+const HMGET = new RegExp(String.raw`(?:local (\w+) =|return)(\s+)HMGET\((\s*.+?,)(\s*${FIELDS}\s*)\)`, 'g');
 
 /**
  * Removes comments, and replaces the names of fields, which Redis does not know: TASK.state becomes 's', and `local
@@ -15,11 +16,11 @@ const HMGET = new RegExp(String.raw`(local (\w+) =|return) HMGET\((.+?),\s*(${FI
 export function withFields(script: string, path: string): string {
   // Keeps the number of lines, since Redis names lines in its errors.
   const code = script.replace(COMMENT, '');
-  const read = code.replace(HMGET, (_, _begin: string, variable: string | undefined, key: string, fields: string) => {
+  const read = code.replace(HMGET, (_, variable: string | undefined, gap: string, key: string, fields: string) => {
     const values = variable ?? 'values';
     const record = [...fields.matchAll(FIELD)].map(([, , name], i) => `${name} = ${values}[${i + 1}]`).join(', ');
     const then = variable === undefined ? 'return' : `${variable} =`;
-    return `local ${values} = redis.call('HMGET', ${key}, ${fields}) ${then} { ${record} }`;
+    return `local ${values} =${gap}redis.call('HMGET', ${key}${fields}) ${then} { ${record} }`;
   });
   const named = read.replace(NAMES, (_, hash: string) => {
     const fields = Object.entries(hashes.get(hash) ?? {});

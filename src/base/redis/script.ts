@@ -1,11 +1,11 @@
 // Loads Lua scripts from the .lua files beside their store, and runs them by digest (EVALSHA).
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { assemble, resolveLua } from './includes.js';
 import { luaText } from './lua.js';
 import { slotKey } from './slot.js';
 import { rejectsWrites, storeError, withStoreErrors } from './store-errors.js';
 
-const SHEBANG = /^#!lua.*\n/;
 const NO_WRITES = '#!lua flags=no-writes\n';
 const ALLOW_OOM = '#!lua flags=allow-oom\n';
 
@@ -21,48 +21,32 @@ export interface Script {
 }
 
 /**
- * Files that most calls do not need. Their functions are defined only when the script calls `loads`, which an earlier
- * file declares as a local. That call returns the value that the last file returns.
- */
-export interface LuaModule {
-  readonly loads: string;
-  /** Paths relative to src/, without the extension. */
-  readonly files: readonly string[];
-}
-/** A string is a file in the script's own folder or, if it has a slash, a path relative to src/. */
-type Shared = readonly (string | LuaModule)[];
-
-/**
- * Loads the script `name.lua` from a folder of src/, preceded by the files in `shared`. Every script runs even when
+ * Loads the script `name.lua` from a folder of src/, with the files that it includes. Every script runs even when
  * Redis is out of memory; memory.ts explains what bounds the memory instead. A script that only reads begins with
  * `#!lua flags=no-writes`, and then also runs when Redis rejects writes.
  */
-export function loadScript(folder: string, name: string, shared: Shared = []): Script {
-  return scriptOf(folder, name, shared);
+export function loadScript(folder: string, name: string): Script {
+  return scriptOf(folder, name);
 }
 
 /**
  * Loads a script that mainly reads, and writes only if MAY_WRITE is true. When Redis rejects writes, the script runs
  * with `flags=no-writes` and skips those parts.
  */
-export function loadReader(folder: string, name: string, shared: Shared = []): Script {
-  const script = scriptOf(folder, name, shared, 'local MAY_WRITE = true\n');
-  const readOnly = scriptOf(folder, name, shared, 'local MAY_WRITE = false\n', NO_WRITES);
+export function loadReader(folder: string, name: string): Script {
+  const script = scriptOf(folder, name, 'local MAY_WRITE = true\n');
+  const readOnly = scriptOf(folder, name, 'local MAY_WRITE = false\n', NO_WRITES);
   return Object.assign(script, { readOnly });
 }
 
-function scriptOf(folder: string, name: string, shared: Shared, first = '', shebang?: string): Script {
-  const textOf = (part: string | LuaModule): string => {
-    if (typeof part === 'string') return luaText(part.includes('/') ? part : `${folder}/${part}`);
-    return `function ${part.loads}()\n${part.files.map(luaText).join('\n')}\nend`;
-  };
+function scriptOf(folder: string, name: string, first = '', shebang?: string): Script {
   // Built when the script is first run.
   let source: string | undefined;
   let digest: string | undefined;
   return {
     name,
     get source() {
-      source ??= concatenate([...shared, name].map(textOf), first, shebang);
+      source ??= scriptSource(resolveLua(folder, name), first, shebang);
       return source;
     },
     get digest() {
@@ -72,18 +56,10 @@ function scriptOf(folder: string, name: string, shared: Shared, first = '', sheb
   };
 }
 
-function concatenate(parts: readonly string[], first: string, shebang: string | undefined): string {
-  const flags = shebang ?? (parts.at(-1)!.startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM);
-  return `${flags}${first}${nestScopes(parts.map((part) => part.replace(SHEBANG, '')).join('\n'))}`;
-}
-
-/**
- * Runs what follows a line `NEW_SCOPE()` as a nested function. Redis creates a script's functions on every call, and
- * for each variable that one captures, Lua searches the captured variables of the scope, which is quadratic. Those of
- * an outer scope need no search. Lua allows a scope to use 60 of them.
- */
-function nestScopes(source: string): string {
-  return source.split(/^NEW_SCOPE\(\)$/m).reduceRight((inner, outer) => `${outer}return (function()${inner}\nend)()`);
+function scriptSource(path: string, first: string, shebang: string | undefined): string {
+  const flags = shebang ?? (luaText(path).startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM);
+  const lines = assemble(path, luaText).map(({ text }) => text);
+  return `${flags}${first}${lines.join('\n')}`;
 }
 
 /**

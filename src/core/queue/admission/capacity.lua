@@ -1,4 +1,8 @@
 -- The capacity of a limit: its definition or pattern, its slots and tokens, and its pause. Part of the module limits().
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include hash-writes
+
 local REFILLS, LIMITS = PREFIX .. ':refills', PREFIX .. ':limits'
 
 local function limit_key(key) return PREFIX .. ':limit:' .. key end

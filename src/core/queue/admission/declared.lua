@@ -4,6 +4,10 @@
 -- TASK.limit holds the result, so the rest of admission sees one list. TASK.declared records the declaration that it
 -- includes, and try_start refuses a task whose record is outdated.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include capacity
+-- @include lending
+
 -- The tasks whose limits this call changed. They have spent no tokens of those, even if they resume.
 local has_new_limits = {}
 

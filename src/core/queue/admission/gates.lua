@@ -7,6 +7,9 @@
 --
 -- A breaker whose probe is due is a limit of one: its ticket names the one task that may be published, and then run.
 -- The ticket is void once the breaker has moved on, which it does when an agent reports the start or end of the probe.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local GATES, TICKETS = PREFIX .. ':waiters:#gates', PREFIX .. ':waiters:#probes'
 local NEVER = math.huge
 -- Resuming a capability or changing a breaker makes the gate due, unless an earlier version does it.

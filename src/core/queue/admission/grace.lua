@@ -2,6 +2,9 @@
 -- the end, or the grace period is over. limits.lua does the same for slots. A lazy module; the model is memory/grace.ts.
 --
 -- An entry includes the order key, because the task may be deleted before its grace period ends.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local STOPPING = PREFIX .. ':waiters:#stopping'
 -- Equals GRACE_MS in grace.ts.
 local GRACE_MS = 30000

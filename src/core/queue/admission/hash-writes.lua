@@ -2,6 +2,8 @@
 -- written once, at the end, so the module must read these fields from its own tables. The first file of the module
 -- limits(), see limits.lua.
 
+-- @include core/queue/tasks/redis/lua/common
+
 -- By Redis key and field: the value | false: delete the field
 local unwritten = {}
 

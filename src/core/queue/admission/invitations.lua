@@ -4,6 +4,10 @@
 -- counts against later tasks on the same route, which the same agents would take after it. It counts against other
 -- routes only briefly, so that busy or absent agents do not block a limit that they share.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include hash-writes
+-- @include capacity
+
 -- How long an invitation counts against other routes. Four times as long after each refused claim, so that a task
 -- eventually finds a free agent and room at the same time.
 local HOLD_MS, MAX_REFUSALS = 250, 4

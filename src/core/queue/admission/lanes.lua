@@ -5,6 +5,12 @@
 -- does. A backlog therefore costs one move, not one per task.
 --
 -- `task`: the result of read_task, or the same fields.
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include capacity
+-- @include invitations
+-- @include wait-queues
+
 local LOCKS_PLACE, HEAD = '#locks', -1
 -- How long a limit first keeps capacity for a task. Each further move adds as much. For P0 it keeps capacity from the
 -- first move, and for at least as long as the task has waited.

@@ -2,6 +2,11 @@
 -- fill a limit and wait forever. It keeps its other slots, which may stand for something that it still uses. Part of the
 -- module limits().
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include capacity
+-- @include invitations
+-- @include core/queue/tasks/redis/lua/blockers
+
 -- How long a limit keeps its next free slot for a handler that has asked for it. The handler asks more often.
 local RETURN_MS = 1000
 -- How many tasks are searched for the limits that a wait needs.

@@ -7,6 +7,18 @@
 -- slots under undefined keys, so that a limit defined later counts them.
 -- `task`: the result of read_task, or the same fields.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include hash-writes
+-- @include capacity
+-- @include invitations
+-- @include class-order
+-- @include wait-queues
+-- @include lanes
+-- @include core/queue/tasks/redis/lua/blockers
+-- @include lending
+-- @include declared
+-- @include core/queue/admission/release-0.1/mixed-fleet
+
 -- Records what follows from the state that a task leaves: whether it needs tokens, and its age.
 -- -> whether it has just arrived at its limits
 local function prepare(id, task)

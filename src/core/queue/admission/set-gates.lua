@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: the number of paused capabilities; their names; then, per breaker that is not closed: name, state JSON
 -- Reply: 0
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local PAUSED, OPEN, BREAKERS = PREFIX .. ':paused', PREFIX .. ':open-breakers', PREFIX .. ':breakers'
 local function changed(gate) redis.call('ZADD', PREFIX .. ':waiters:#gates', 'XX', NOW, gate) end
 

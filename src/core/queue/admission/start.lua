@@ -2,6 +2,9 @@
 --
 -- `task`: the result of read_task for a ready task. A task that is being submitted has the same fields, but no state.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/tasks/redis/lua/cancel-gate
+
 local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
 
 -- A manager checks this for a bus-only agent that asks. An eager one has already started.

@@ -7,6 +7,9 @@
 --
 -- A suspect that finds no process is withheld at the gate SUSPECTS (gates.lua). Otherwise it gets a seat in one process,
 -- and its message goes to that agent, so that no agent receives a suspect that it may not start.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local SEATS = PREFIX .. ':waiters:#seats'
 -- The first turn. It is TURN_GROWTH times as long after each further loss, so that it outlasts a task that crashes late.
 local TURN_MS, TURN_GROWTH = 30000, 8

@@ -8,6 +8,12 @@
 -- A suspended task that resumes needs a slot but no token. While it waits it is also listed in `resumed`, so that it can
 -- overtake tasks that wait for a token. That key is accessed with redis.pcall: see common.lua.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include hash-writes
+-- @include capacity
+-- @include invitations
+-- @include class-order
+
 -- Greater than any time, so that `resumed` is ordered by class first.
 local CLASS_MS = 1e13
 -- The smallest step that a score of this size can represent. It orders the tasks that arrive in one ms.

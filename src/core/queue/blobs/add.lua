@@ -2,5 +2,8 @@
 -- Adds a blob to its tree. Runs when Redis is out of memory, because ending a task may depend on it.
 --
 -- ARGV[4..5]: root, key of the blob
+
+-- @include common
+
 redis.call('SADD', blobs_key(ARGV[4]), ARGV[5])
 write_tree(ARGV[4], now)

@@ -3,6 +3,9 @@
 --
 -- ARGV[4]: maximum number of trees
 -- Reply: {{root, when it was last in use}, ...}
+
+-- @include common
+
 local trees = {}
 for i, root in ipairs(redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[4])) do
   trees[i] = { root, read_tree(root) or now }

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..6]: root, 'used' | 'gone' | 'unknown', maximum number of keys in the reply
 -- Reply: the keys of blobs to delete
+
+-- @include common
+
 local root, use = ARGV[4], ARGV[5]
 -- Also ends the checks of a tree whose other keys were evicted or deleted, which would otherwise stay due forever.
 if forget_if_empty(root) then return {} end

@@ -12,7 +12,7 @@ import {
   type TreeUse,
 } from './store.js';
 
-const script = (name: string) => loadScript('core/queue/blobs', name, ['common']);
+const script = (name: string) => loadScript('core/queue/blobs', name);
 const scripts = { add: script('add'), due: script('due'), record: script('record'), remove: script('remove') };
 const locate = loadScript('core/queue/blobs', 'locate');
 

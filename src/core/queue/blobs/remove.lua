@@ -2,6 +2,9 @@
 -- Removes deleted blobs, and the tree with its last blob.
 --
 -- ARGV[4..]: root, keys of the blobs
+
+-- @include common
+
 local root = ARGV[4]
 for i = 5, #ARGV do redis.call('SREM', blobs_key(root), ARGV[i]) end
 forget_if_empty(root)

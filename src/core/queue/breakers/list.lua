@@ -3,6 +3,9 @@
 -- that have no task left to probe with.
 --
 -- Reply: ms now; then, per breaker: name, state JSON
+
+-- @include common
+
 local DAY_MS, UNPROBED_MS = 86400000, 300000
 local answers = { ms(now) }
 local all = redis.call('HGETALL', BREAKERS)

@@ -9,6 +9,9 @@
 --   rules: JSON, for a breaker that has no state yet
 --   open_ms: how long it stays open | '': until an operator closes it
 -- Reply: state JSON | "", "open" | "closed" if this call changed it | "", ms now
+
+-- @include common
+
 local name, to, by, reason, rules, open_ms = unpack(ARGV, 3, 8)
 local before, json = read(name)
 local state

@@ -7,6 +7,9 @@
 --   state JSON | ""
 --   "half_open" if this call changed it | ""
 --   ms now
+
+-- @include common
+
 local name, holder, lease_ms = ARGV[3], ARGV[4], tonumber(ARGV[5])
 local before, json = read(name)
 if not is_open(before) then return { 'closed', json or '', '', ms(now) } end

@@ -9,6 +9,9 @@
 --   random: a number from 0 to 1
 --   err: JSON | ""
 -- Reply: state JSON | "", "closed" | "open" if this call changed it | "", ms now
+
+-- @include common
+
 local name, holder, result, random, err = unpack(ARGV, 3, 7)
 local before, json = read(name)
 local is_mine = before and before.probe and before.probe.holder == holder

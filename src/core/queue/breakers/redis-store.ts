@@ -13,13 +13,13 @@ import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
 import type { BreakerAnswer, BreakerChange, BreakerReport, BreakerStore, ProbeAnswer } from './store.js';
 
-const script = (name: string) => loadScript('core/queue/breakers', name, ['common']);
+const script = (name: string) => loadScript('core/queue/breakers', name);
 const scripts = {
   report: script('report'),
   probe: script('probe'),
   probed: script('probed'),
   order: script('order'),
-  list: loadReader('core/queue/breakers', 'list', ['common']),
+  list: loadReader('core/queue/breakers', 'list'),
 };
 
 /** Keeps the run time of the script short. */

@@ -19,6 +19,9 @@
 --
 -- The window is divided into slices. Its hash counts '<ms of the slice> s' (succeeded) and '<ms> f' (failed).
 -- A second hash holds each agent's latest report: '<ms> <1 if failing> <number of calls>'.
+
+-- @include common
+
 local SLICES = 6
 
 -- -> whether this has begun the count

@@ -1,6 +1,10 @@
 -- The prelude of the scripts that change a budget. keys.ts describes the fields, and memory-store.ts is the model.
 --
 -- ARGV[1..3], in every script: key prefix, root | '#tenant:<name> <the caller's day>', 1 with PostgreSQL | 0
+
+-- @include core/ports/archive/marks
+-- @include core/queue/ledger/outbox
+
 local prefix, has_postgres = ARGV[1], ARGV[3] == '1'
 local tenant, day = string.match(ARGV[2], '^#tenant:(.+) (%S+)$')
 local root = tenant and '#tenant:' .. tenant or ARGV[2]

@@ -7,6 +7,12 @@
 --   "refuse", who refused and why, round
 --   "ask", task, round, the finished asker that it replaces | '', offers as JSON | '': unchanged
 -- Reply: "changed" | "unchanged", {all fields and values}
+
+-- @include open-budget
+-- @include core/ports/archive/marks
+-- @include core/queue/ledger/outbox
+-- @include budget-common
+
 local change, subject, round = ARGV[4], ARGV[5], ARGV[6]
 
 if change == 'open' then

@@ -22,17 +22,11 @@ import type {
 } from './store.js';
 import { chargeIdOfTenant, ofTenant, tenantBudget, tenantOfBudget } from './tenant.js';
 
-const ARCHIVE_MARKS = 'core/ports/archive/marks';
-const COMMON = [ARCHIVE_MARKS, 'core/queue/ledger/outbox', 'budget-common'];
-const terms = loadScript('core/queue/budgets', 'budget', ['open-budget', ...COMMON]);
-const restore = loadScript('core/queue/budgets', 'restore', ['core/queue/costs/tree-costs', ...COMMON]);
-const usage = loadScript('core/queue/budgets', 'usage', [
-  'core/queue/costs/tree-costs',
-  'core/queue/costs/record-cost',
-  ...COMMON,
-]);
-const periods = loadScript('core/queue/budgets', 'tenant', COMMON);
-const descend = loadScript('core/queue/budgets', 'descend', [ARCHIVE_MARKS, 'descendants']);
+const terms = loadScript('core/queue/budgets', 'budget');
+const restore = loadScript('core/queue/budgets', 'restore');
+const usage = loadScript('core/queue/budgets', 'usage');
+const periods = loadScript('core/queue/budgets', 'tenant');
+const descend = loadScript('core/queue/budgets', 'descend');
 
 export class RedisBudgetStore implements BudgetStore {
   readonly #redis: Redis;

@@ -4,6 +4,11 @@
 --
 -- ARGV[4..]: the recorded fields as JSON, then the charges of the tree as for record_cost()
 -- Reply: "changed" if usage was missing | "unchanged", {all fields and values}
+
+-- @include core/queue/costs/tree-costs
+-- @include core/ports/archive/marks
+-- @include budget-common
+
 local recorded = cjson.decode(ARGV[4])
 local function is_behind(field)
   -- The two sums may differ in their last digit.

@@ -7,6 +7,10 @@
 --   "restore", period, amounts as JSON, the value for `checked`
 --   "forget"
 -- Reply: "changed" | "unchanged", {all fields and values}, the tenant's record
+
+-- @include core/ports/archive/marks
+-- @include budget-common
+
 local change, stopped = ARGV[4], prefix .. ':budget:tenants:stopped'
 
 if change == 'stop' then

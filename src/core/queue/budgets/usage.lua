@@ -7,6 +7,11 @@
 --   "reserve", id, reservation as JSON, 1 to grant it even beyond the limit | 0
 --   "release", id, id, ...
 -- Reply: "done" | "repeated" | JSON of the estimate that a repeated charge was | "granted" | "blocked" | "spent", {all fields and values}
+
+-- @include core/queue/costs/record-cost
+-- @include core/ports/archive/marks
+-- @include budget-common
+
 local change = ARGV[4]
 
 if change == 'release' then

@@ -1,5 +1,8 @@
 -- Records a charge by task, and without PostgreSQL also by day. Prepended, after tree-costs.lua, to the script that adds
 -- usage to a budget. memory-store.ts has the same rules, and rules.ts explains the constants.
+
+-- @include tree-costs
+
 local REPEAT_WINDOW_MS, ROWS_PER_STAGE, STAGES = 900000, 5000, 4
 local SPLIT_BUCKETS, VALUES_PER_BUCKET, MAX_SPLIT_DIMENSIONS = 64, 1024, 64
 local DAY_TOTALS_MS = 91 * DAY_MS

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: ids
 -- Reply: {the ids of indexed dead letters whose tenant is not recorded}, the number of dead letters minus that of tenants
+
+-- @include common
+
 local unknown = {}
 for i = 4, #ARGV do
   local id = ARGV[i]

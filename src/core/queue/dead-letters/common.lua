@@ -3,6 +3,9 @@
 -- A dead letter is identified by its id and its time of death in ms. A replay or discard leaves the tombstone
 -- '<id>@<ms>', which prevents the message from being indexed again. The id alone is not enough: its count of deaths
 -- restarts if the record of the task is lost.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local LETTERS, LETTER, EDITED = PREFIX .. ':letters', PREFIX .. ':letter', PREFIX .. ':edited'
 local REDRIVEN, DISCARDED = PREFIX .. ':redriven', PREFIX .. ':discarded'
 -- Longer than a message can stay in its queue before a manager removes it.

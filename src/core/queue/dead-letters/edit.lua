@@ -8,6 +8,9 @@
 --   edited: JSON of the new body and all edits
 --   edits_read: the number of edits when it was read
 -- Reply: 'edited' | 'changed' | 'gone'
+
+-- @include common
+
 local id, died_at, task, death, edited, edits_read = unpack(ARGV, 4, 9)
 if not is_indexed(id, died_at) or not is_valid(id, died_at, task, death) then return 'gone' end
 local kept = redis.call('HGET', EDITED, id)

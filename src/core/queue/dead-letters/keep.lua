@@ -9,6 +9,10 @@
 --   queue | '' with json ''
 --   tenant | ''
 -- Reply, per dead letter: "known": already indexed | "kept": added | "missing": not indexed, with json '' | "gone"
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include common
+
 local answers = {}
 for i = 4, #ARGV, 7 do
   local id, died_at, task, death, json, queue, tenant = unpack(ARGV, i, i + 6)

@@ -2,6 +2,9 @@
 --
 -- ARGV[4..]: ids
 -- Reply, per id: {its JSON | '', its tenant | ''}
+
+-- @include common
+
 local answers = {}
 for i = 4, #ARGV do
   local id = ARGV[i]

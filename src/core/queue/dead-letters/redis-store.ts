@@ -15,15 +15,14 @@ import {
   type Success,
 } from './store.js';
 
-const SHARED = ['core/queue/tasks/redis/lua/common', 'common'];
-const script = (name: string) => loadScript('core/queue/dead-letters', name, SHARED);
-const load = loadReader('core/queue/dead-letters', 'load', SHARED);
+const script = (name: string) => loadScript('core/queue/dead-letters', name);
+const load = loadReader('core/queue/dead-letters', 'load');
 const scripts = {
   keep: script('keep'),
   replace: script('replace'),
   settle: script('settle'),
   load,
-  checkTenants: loadReader('core/queue/dead-letters', 'check-tenants', SHARED),
+  checkTenants: loadReader('core/queue/dead-letters', 'check-tenants'),
   edit: script('edit'),
   success: script('success'),
 };

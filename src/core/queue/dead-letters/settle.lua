@@ -3,6 +3,10 @@
 -- ARGV[4]: "redriven" | "discarded"
 -- ARGV[5..], per dead letter: id, time of death in ms
 -- Reply, per dead letter: 1 if it was indexed | 0
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include common
+
 local settled = ARGV[4] == 'discarded' and DISCARDED or REDRIVEN
 local answers = {}
 for i = 5, #ARGV, 2 do

@@ -2,6 +2,10 @@
 --
 -- ARGV[4..]: capability, time of the success in ISO 8601, JSON of the success
 -- Reply: 0
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include common
+
 local capability, at, success = unpack(ARGV, 4, 6)
 local successes = PREFIX .. ':successes'
 local stored = redis.call('HGET', successes, capability)

@@ -15,6 +15,9 @@
 --   {1, id of the entry}
 --   {0, number of the last entry, its SHA-256, the current time in ms}: retry with these
 --   {2}: the decision was appended before
+
+-- @include common
+
 local known_number, entry, hash, max_entries, is_copied, decision_actions, content, mark = unpack(ARGV, 4, 11)
 local MARK_MS, MAX_TRIMMED = 86400000, 10
 local number, last_hash, copied = unpack(redis.call('HMGET', HEAD, 'n', 'hash', 'copied'))

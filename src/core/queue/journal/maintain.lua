@@ -6,6 +6,9 @@
 --   "copied", id: PostgreSQL has the entries up to this one
 --   "expire", ms, limit: removes up to `limit` entries from before this time; 1 means that more may remain
 -- Reply: 1 | 0
+
+-- @include common
+
 local operation, subject, limit = unpack(ARGV, 4, 6)
 if operation == 'may-read' then return redis.acl_check_cmd('XLEN', JOURNAL) and 1 or 0 end
 if operation == 'copied' then

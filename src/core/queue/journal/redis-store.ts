@@ -32,8 +32,8 @@ const MAX_ENTRIES = 100_000;
 const PAGE = 1000;
 /** Maximum attempts to append. An attempt fails if another process appends concurrently. */
 const TRIES = 200;
-const APPEND = loadScript('core/queue/journal', 'append', ['common']);
-const MAINTAIN = loadScript('core/queue/journal', 'maintain', ['common']);
+const APPEND = loadScript('core/queue/journal', 'append');
+const MAINTAIN = loadScript('core/queue/journal', 'maintain');
 
 export interface RedisJournalOptions {
   /** The outboxes of the other partitions. */

@@ -5,7 +5,7 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import type { Outbox, OutboxEntry, Topic } from './outbox.js';
 
-const ADD = loadScript('core/queue/ledger', 'add', ['outbox']);
+const ADD = loadScript('core/queue/ledger', 'add');
 
 export class RedisOutbox implements Outbox {
   readonly #redis: Redis;

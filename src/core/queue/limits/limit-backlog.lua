@@ -8,6 +8,9 @@
 --   for each group of tasks: { capability, class, limits as in TASK.limit, 1 in a side line | 0, number of tasks }
 --   for each of their limits: { key, pattern | '', ms until its pause ends | 0, concurrency | -1, slots that are held or
 --     promised, 1 if half of its burst is available | 0 }
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local max_keys, max_limits, max_reads = tonumber(ARGV[4]), tonumber(ARGV[5]), tonumber(ARGV[6])
 local is_more = redis.call('SCARD', limits().LIMITS) > max_keys
 local keys = {}

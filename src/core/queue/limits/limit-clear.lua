@@ -2,6 +2,9 @@
 --
 -- ARGV[4]: limit
 -- Reply: 1 | 0 if the limit does not exist
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local limit = ARGV[4]
 local key = limits().limit_key(limit)
 if redis.call('HDEL', key, LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms) == 0 then return 0 end

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: id; the token of the attempt; "lend" | "take_back"; the ids that the handler waits for
 -- Reply: 0 if the handler must ask for its slots again | 1, {tasks that are now ready}
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local id, token, what = unpack(ARGV, 4, 6)
 local task, ready, is_done = read_task(id), {}, true
 if task.state == 'running' and task.token == token and task.limit then

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: limit; the duration in ms | 0: resume
 -- Reply: the ms for which it is now paused; for a resume, 1 if it was paused | 0
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local limit, ms = ARGV[4], tonumber(ARGV[5])
 local key = limits().limit_key(limit)
 local before = tonumber(redis.call('HGET', key, LIMIT.paused_until) or '') or 0

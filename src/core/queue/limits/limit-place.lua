@@ -12,6 +12,9 @@
 --   number of ready tasks that precede it: on its route if it waits for its own agents, otherwise on all
 --   1 if it waits for its own agents | 0
 --   the oldest of those ready tasks | ''
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local MAX_TENANTS = 1000
 local id = ARGV[4]
 local task = read_task(id)

@@ -7,6 +7,9 @@
 --   per_ms: length of the period
 --   burst
 -- Reply: "set" | "changed"
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local limit, concurrency, tokens, per_ms, burst = unpack(ARGV, 4, 8)
 local key = limits().limit_key(limit)
 local is_known = redis.call('HEXISTS', key, LIMIT.concurrency) == 1 or redis.call('HEXISTS', key, LIMIT.tokens) == 1

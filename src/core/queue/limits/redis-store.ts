@@ -7,7 +7,6 @@ import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js
 import type { CoreKeys } from '../../catalog.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { readyTasks } from '../tasks/redis/replies.js';
-import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import { LIMIT } from './keys.js';
 import {
   byTenant,
@@ -30,8 +29,7 @@ import {
 } from './store.js';
 import { readUses } from './uses.js';
 
-const script = (name: string) =>
-  loadScript('core/queue/limits', name, ['core/queue/tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
+const script = (name: string) => loadScript('core/queue/limits', name);
 const scripts = {
   set: script('limit-set'),
   clear: script('limit-clear'),

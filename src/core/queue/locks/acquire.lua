@@ -19,6 +19,12 @@
 --   "busy", end of the recovery in ms or ''
 --   "deadlock", JSON of the cycle
 --   "no_lease"
+
+-- @include common
+-- @include locks
+-- @include lease
+-- @include deadlocks
+
 local ticket, lock, mode, instance, lease_ms, task, priority, began, ttl, waits, within = unpack(ARGV, 3, 13)
 local at = whole(now)
 

@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: locks
 -- Reply: the locks that may have more waiters to admit
+
+-- @include common
+-- @include locks
+
 local more = {}
 for i = 3, #ARGV do
   if admit_waiting(ARGV[i]) then more[#more + 1] = ARGV[i] end

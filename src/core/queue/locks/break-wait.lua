@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: ticket, description of the cycle
 -- Reply: 1 | 0: the ticket is not waiting, or a recovery is in progress
+
+-- @include common
+-- @include locks
+
 local ticket, cycle = ARGV[3], ARGV[4]
 local t = read_ticket(ticket)
 if not t.lock or t.token or t.together or is_recovering() then return 0 end

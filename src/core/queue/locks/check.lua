@@ -3,6 +3,10 @@
 --
 -- ARGV[3]: the maximum number of locks to visit
 -- Reply: the locks that a task holds across attempts, and that may therefore be part of a deadlock
+
+-- @include common
+-- @include locks
+
 local MAX_HOLDERS = 100
 local function is_kept(lock)
   for _, ticket in ipairs(redis.call('ZRANGE', holders_key(lock), 0, MAX_HOLDERS - 1)) do

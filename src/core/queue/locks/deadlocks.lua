@@ -4,6 +4,9 @@
 -- held ticket is not released before its holder's nested requests (`lock-inner`) finish. A new wait therefore closes a
 -- cycle if these edges lead from it to a ticket that its own caller holds. memory-store.ts does the same.
 
+-- @include locks
+-- @include lease
+
 -- -> list of waiting tickets, each for a lock that the next one's caller holds | nil
 local function find_cycle(ticket, t)
   local own, seen = {}, {}

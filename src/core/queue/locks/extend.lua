@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: instance, ticket, ms from now
 -- Reply: {current time in ms, expiry in ms | '' without a TTL}, or {} if the ticket does not hold the lock
+
+-- @include common
+-- @include locks
+
 local instance, ticket, ms = unpack(ARGV, 3, 5)
 local t = read_ticket(ticket)
 if not t.token or t.instance ~= instance or t.forced then return {} end

@@ -8,6 +8,10 @@
 --   what: "lock" | "task" | "instances"
 --   the lock name; or the task, and the instances that may hold locks for it; or the instances
 -- Reply, per holding ticket: lock, mode, instance, task or '', token, time of the grant in ms
+
+-- @include common
+-- @include locks
+
 local by, reason, after_ms, what = unpack(ARGV, 3, 6)
 local tickets = {}
 if what == 'lock' then

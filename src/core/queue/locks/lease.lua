@@ -1,5 +1,8 @@
 -- The lease of an instance, which also covers its locks. Loaded after locks.lua.
 
+-- @include common
+-- @include locks
+
 -- Renews the lease, unless the agent was declared dead and must rejoin first. -> whether the instance has a lease
 local function renew_lease(instance, lease_ms)
   local GIVEN_UP = 2

@@ -12,6 +12,13 @@
 --   "waits"
 --   "ended", JSON of the reason
 --   "stale": the attempt has ended
+
+-- @include common
+-- @include locks
+-- @include lease
+-- @include deadlocks
+-- @include attempt
+
 local ticket, lock, mode, instance, lease_ms, task, priority, began, ttl, waits, within = unpack(ARGV, 3, 13)
 local task_key, token, wait_ms = unpack(ARGV, 14, 16)
 local at = whole(now)

@@ -5,6 +5,11 @@
 -- Reply: the current time in ms, 1 | 0: the instance was declared dead; then per ticket:
 --   token | "waits" | "gone": no such ticket, or held but unconfirmed since a recovery (see regain.lua)
 --   expiry in ms or ''
+
+-- @include common
+-- @include locks
+-- @include lease
+
 local instance, lease_ms = ARGV[3], ARGV[4]
 local reply = { whole(now), renew_lease(instance, lease_ms) and 1 or 0 }
 record_lease(lease_ms)

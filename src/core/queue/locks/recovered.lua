@@ -5,6 +5,10 @@
 --   what: "locks" | "tasks" (waiting tasks)
 --   cursor, initially '': the last lock visited | the number of tasks left
 -- Reply: the next cursor | '' at the end; then the locks that may have more waiters to admit
+
+-- @include common
+-- @include locks
+
 local what, from = ARGV[3], ARGV[4]
 local PAGE = 50
 local reply = { '' }

@@ -35,15 +35,14 @@ import {
   type WaitingTicket,
 } from './store.js';
 
-const script = (name: string, ...shared: string[]) =>
-  loadScript('core/queue/locks', name, ['common', 'locks', ...shared]);
+const script = (name: string) => loadScript('core/queue/locks', name);
 const scripts = {
-  acquire: script('acquire', 'lease', 'deadlocks'),
-  poll: script('poll', 'lease'),
-  regain: script('regain', 'lease'),
-  own: script('own', 'lease', 'deadlocks', 'attempt'),
-  revision: script('revision', 'attempt'),
-  keep: script('keep', 'attempt'),
+  acquire: script('acquire'),
+  poll: script('poll'),
+  regain: script('regain'),
+  own: script('own'),
+  revision: script('revision'),
+  keep: script('keep'),
   release: script('release'),
   releaseOwned: script('release-owned'),
   check: script('check'),

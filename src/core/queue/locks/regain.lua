@@ -7,6 +7,11 @@
 --   token
 --   ends_at: ms
 -- Reply: 1 | 0: the lock is lost
+
+-- @include common
+-- @include locks
+-- @include lease
+
 local ticket, lock, mode, instance, lease_ms, task, priority, began, ttl, _, within, token, ends_at = unpack(ARGV, 3, 15)
 if not renew_lease(instance, lease_ms) then return 0 end
 record_lease(lease_ms)

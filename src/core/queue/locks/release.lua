@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: instance, tickets
 -- Reply, per ticket: 1 | 0: the instance has no such ticket; then the locks that may have more waiters to admit
+
+-- @include common
+-- @include locks
+
 local instance = ARGV[3]
 local reply, more = {}, {}
 for i = 4, #ARGV do

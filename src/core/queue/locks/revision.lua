@@ -3,6 +3,11 @@
 --
 -- ARGV[3..]: key of the task, unless it is in another partition; token of its attempt
 -- Reply: the current time in ms; the revision, unless the attempt has ended or the revision cannot be read
+
+-- @include common
+-- @include locks
+-- @include attempt
+
 if is_stale(ARGV[3], ARGV[4]) then return { whole(now) } end
 read_recovery()
 local fields = redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.interpreter, RECOVERY.number,

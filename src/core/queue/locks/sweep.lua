@@ -7,6 +7,10 @@
 --   gone_ms: how long an instance whose process is gone keeps its tickets, because it may be reconnecting
 -- Reply: the next cursor | 0: done | -1: restart | -2: call recovered.lua, then restart; then per released lock:
 --   lock, mode, instance, task or '', "forced" | "expired" | "agent_gone" | "lease_expired"
+
+-- @include common
+-- @include locks
+
 local from, gone_ms = tonumber(ARGV[3]), tonumber(ARGV[4])
 local MAX_INSTANCES, MAX_TICKETS = 500, 250
 local GONE = 2

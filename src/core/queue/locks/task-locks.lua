@@ -2,6 +2,10 @@
 -- scripts load this file with locks.lua; see their common.lua.
 --
 -- `names`: the field TASK.locks. The tickets of a task are '<id>#1', '<id>#2', ...
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include locks
+
 local LOCK_TASKS = PREFIX .. ':lock-tasks'
 
 -- Releases a task's locks or its queue positions, when it ends or starts waiting.

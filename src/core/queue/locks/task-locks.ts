@@ -1,15 +1,5 @@
 // The interface between tasks and locks. A task acquires all its locks or none.
 import type { PriorityClass } from '../../../base/priority.js';
-import type { LuaModule } from '../../../base/redis/script.js';
-
-/**
- * @internal Loaded by the task scripts after common.lua. Excluded from the published types, so that they do not depend
- * on ioredis.
- */
-export const TASK_LOCKS: LuaModule = {
-  loads: 'load_task_locks',
-  files: ['core/queue/locks/locks', 'core/queue/locks/task-locks'],
-};
 
 /** What the lock store needs from the task store. */
 export interface LockOwners {

@@ -4,6 +4,9 @@
 -- ARGV[2..4]: id, the version that unmerged.lua returned, the last position that it read
 -- Then for each merged record: its first and last position, how many records it replaces, the record
 -- Reply: nothing
+
+-- @include common
+
 local id, version, up_to = unpack(ARGV, 2, 4)
 local key = state_key('chunks', id)
 local output = HMGET(key, OUTPUT.born, OUTPUT.root, OUTPUT.merged)

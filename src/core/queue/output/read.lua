@@ -6,6 +6,9 @@
 --   1 to ignore a gap | 0
 -- Reply, for each reader: 'gone <position>' | 'unknown' | '<next> <1 if there is more>', and for each record a
 --   line '<task> <dropped lines> <header>' and a line with its JSON
+
+-- @include common
+
 local MAX_RECORDS, MAX_BYTES = tonumber(ARGV[2]), tonumber(ARGV[3])
 -- Records are fetched a few at a time, since each may be large.
 local STEP = 16

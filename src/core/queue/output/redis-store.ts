@@ -28,7 +28,7 @@ import {
   type Written,
 } from './store.js';
 
-const script = (name: string) => loadScript('core/queue/output', name, ['common']);
+const script = (name: string) => loadScript('core/queue/output', name);
 const scripts = {
   write: script('write'),
   read: script('read'),

@@ -5,6 +5,9 @@
 -- ARGV[5]: 1 to keep the streams with a model's answer as long as their tasks | 0
 -- ARGV[6..], for a review: 1 to delete only the output of deleted tasks | 0, then the entries to check, due or not
 -- Reply: 1 if more may remain | 0
+
+-- @include common
+
 local RETENTION, TASK_RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3]), tonumber(ARGV[4])
 local KEEPS_ANSWERS = ARGV[5] == '1'
 local MAX_TASKS, STEP = 250, 100

@@ -3,6 +3,9 @@
 --
 -- ARGV[2]: only records that are this old, in ms
 -- Reply, for each task: id, version, and for each record its rank in the tree's index and the record
+
+-- @include common
+
 local MAX_TASKS, STEP = 20, 16
 local records_left, bytes_left = 2000, 1048576
 local seconds, micros = unpack(redis.call('TIME'))

@@ -9,6 +9,9 @@
 --   note | ''
 --   JSON of the record
 -- Reply: 'stored', 'stale' or 'full' for each batch
+
+-- @include common
+
 local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
 local HEADER, CHANGE = 7, 5
 -- As in rules.ts.

@@ -4,6 +4,9 @@
 --
 -- ARGV[3..]: instance, lease in ms
 -- Reply: "renewed" | "lost"
+
+-- @include common
+
 local instance, lease_ms = ARGV[3], tonumber(ARGV[4])
 local agent = redis.call('HGET', OWNERS, instance)
 if agent then

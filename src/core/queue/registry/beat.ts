@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { InstanceBeat } from './store.js';
 
-const script = loadScript('core/queue/registry', 'beat', ['common']);
+const script = loadScript('core/queue/registry', 'beat');
 
 /** `nowMs` (tests only) replaces the Redis clock. Rejects with STORE_UNAVAILABLE. */
 export async function beat(

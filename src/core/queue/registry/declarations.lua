@@ -3,6 +3,9 @@
 --
 -- In effect is the union of the declarations of the agents that offer the capability. It outlasts the last of them, so
 -- that tasks stay limited across a restart.
+
+-- @include common
+
 local DECLARED = PREFIX .. ':turns:declared'
 
 -- `texts`: such as 'customer:Acme,openai=1200'. -> each key once, sorted, with its largest weight

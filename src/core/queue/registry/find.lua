@@ -3,6 +3,9 @@
 --
 -- ARGV[3..]: agent, an instance whose record to read instead if it is registered | ''
 -- Reply: JSON of its record | nil
+
+-- @include common
+
 local agent = ARGV[4] ~= '' and redis.call('HGET', OWNERS, ARGV[4]) or ARGV[3]
 local stored = redis.call('HGET', AGENTS, agent)
 if not stored then return false end

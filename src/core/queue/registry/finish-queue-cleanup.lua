@@ -6,6 +6,9 @@
 --   later_ms: if kept, the delay before their idle time starts again
 --   are_swept: 1 if the messages of ended tasks were removed | 0
 -- Reply: 1 if an agent now consumes from them | 0
+
+-- @include common
+
 local name, outcome, later_ms, are_swept = unpack(ARGV, 3, 6)
 if outcome == 'gone' then
   redis.call('ZREM', QUEUES, name)

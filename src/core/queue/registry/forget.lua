@@ -4,6 +4,10 @@
 --
 -- ARGV[3]: instance
 -- Reply: 1 | 0: the instance stays, or was unknown
+
+-- @include common
+-- @include core/queue/routes/traits
+
 local instance = ARGV[3]
 if lease_of(instance) > now then return 0 end
 if redis.call('EXISTS', PREFIX .. ':held:' .. instance) == 1 then return 0 end

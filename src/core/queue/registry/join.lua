@@ -15,6 +15,11 @@
 -- Reply: JSON of its record | nil if it did not join
 --
 -- The JSON is built by concatenation: cjson would turn empty lists into objects and truncate long numbers.
+
+-- @include common
+-- @include declarations
+-- @include core/queue/routes/traits
+
 local agent, instance, kind, lease_ms, capacity, card, if_free, traits = unpack(ARGV, 3, 10)
 lease_ms, capacity = tonumber(lease_ms), tonumber(capacity)
 local old_json = redis.call('HGET', AGENTS, agent)

@@ -6,6 +6,11 @@
 -- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired", ms to keep exposed capabilities and guards
 -- ARGV[7..]: name and JSON of each capability that a stopping agent exposes
 -- Reply: 1: the instance was the agent's current one; or it stopped, and an offline record was deleted | 0
+
+-- @include common
+-- @include declarations
+-- @include core/queue/routes/traits
+
 local agent, instance, reason = unpack(ARGV, 3, 5)
 local json = redis.call('HGET', AGENTS, agent)
 local record = json and cjson.decode(json)

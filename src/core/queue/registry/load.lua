@@ -3,6 +3,9 @@
 --
 -- ARGV[3..], per agent: agent, instance
 -- Reply, per agent: occupied slots, ms of its last heartbeat | ""
+
+-- @include common
+
 local answers = {}
 for i = 3, #ARGV, 2 do
   local agent, instance = unpack(ARGV, i, i + 1)

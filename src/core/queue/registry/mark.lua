@@ -3,6 +3,9 @@
 --
 -- ARGV[3..]: agent, "draining", 1 | 0, the only instance that it may concern | ''; or agent, "health", its health status
 -- Reply: 1 | 0 if there is no such agent
+
+-- @include common
+
 local agent, what, value, only = unpack(ARGV, 3, 6)
 local json = redis.call('HGET', AGENTS, agent)
 if not json or (only or '') ~= '' and cjson.decode(json).instance ~= only then return 0 end

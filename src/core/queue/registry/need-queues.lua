@@ -3,6 +3,9 @@
 -- ARGV[3]: maximum number of capabilities that may have queues | ''
 -- ARGV[4..]: capabilities
 -- Reply, per capability whose queues must not be declared: its name, 'removing' | 'too_many'
+
+-- @include common
+
 local max = tonumber(ARGV[3])
 local refused = {}
 for i = 4, #ARGV do

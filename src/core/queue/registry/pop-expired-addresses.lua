@@ -4,6 +4,9 @@
 --   ttl_ms: how long an address outlives its inbox
 --   the maximum number to remove
 -- Reply: the agents among them that have not returned
+
+-- @include common
+
 local ADDRESSES = PREFIX .. ':addresses'
 local ttl_ms, max = tonumber(ARGV[3]), ARGV[4]
 local expired = {}

@@ -5,19 +5,11 @@ import { batched } from '../../../base/async/batch.js';
 import { isAlive, keepsStoreConnection } from '../../../base/instances.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
-import {
-  type Argument,
-  jsonForLua,
-  type LuaModule,
-  loadScript,
-  type Reply,
-  runScript,
-} from '../../../base/redis/script.js';
+import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
 import { writeTraits } from '../routes/names.js';
-import { ROUTES, TRAITS, WAITING } from '../routes/scripts.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -33,18 +25,17 @@ import {
   type RegistryChange,
 } from './store.js';
 
-const script = (name: string, ...shared: (string | LuaModule)[]) =>
-  loadScript('core/queue/registry', name, ['common', ...shared]);
+const script = (name: string) => loadScript('core/queue/registry', name);
 const scripts = {
-  join: script('join', 'declarations', TRAITS),
-  leave: script('leave', 'declarations', TRAITS),
+  join: script('join'),
+  leave: script('leave'),
   load: script('load'),
-  reserve: script('reserve', ROUTES, WAITING),
+  reserve: script('reserve'),
   silent: script('silent'),
   find: script('find'),
   mark: script('mark'),
   lent: script('lent'),
-  forget: script('forget', TRAITS),
+  forget: script('forget'),
   needQueues: script('need-queues'),
   unneededQueues: script('unneeded-queues'),
   finishQueueCleanup: script('finish-queue-cleanup'),

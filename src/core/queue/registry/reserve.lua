@@ -9,6 +9,10 @@
 -- ARGV[4..], per task: capability, id, key of its hash, 1 if its earlier message is known to be lost | 0
 -- Reply, per task: {"agent", agent} | {"none", "no_agent" | "all_full" | "reserved" | "listed": see routes/waiting.lua}
 
+-- @include common
+-- @lazy core/queue/routes/routes
+-- @include core/queue/routes/waiting
+
 -- Up to 32 agents are compared exhaustively. Beyond that, 16 are sampled: the best of them is in the top fifth with a
 -- probability of 97%, and with 1,000 agents this takes 60 us instead of 900. If all 16 are full, up to 1,000 are read.
 local EXACT, SAMPLE, MAX_OFFERS = 32, 16, 1000

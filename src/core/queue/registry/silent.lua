@@ -4,6 +4,9 @@
 -- ARGV[3]: for how many ms after a loss of data an instance without a record is not listed
 -- ARGV[4..], per instance whose process is gone: instance, its lease when polled; a renewal since then proves it alive
 -- Reply, per instance, at most 1000: {instance, agent | "", "lease_expired" | "agent_gone"}
+
+-- @include common
+
 for i = 4, #ARGV, 2 do
   local instance, lease = unpack(ARGV, i, i + 1)
   if redis.call('ZSCORE', INSTANCES, instance) == lease then redis.call('ZADD', INSTANCES, GONE, instance) end

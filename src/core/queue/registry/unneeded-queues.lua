@@ -6,6 +6,9 @@
 --   hold_ms: how long they are reserved for the caller
 --   maximum number to return
 -- Reply, per capability or 'inbox:<agent>': its name, the number of tasks that ended while queued there
+
+-- @include common
+
 local idle_ms, hold_ms, max = tonumber(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
 local found = {}
 for _, name in ipairs(redis.call('ZRANGEBYSCORE', QUEUES, -now, now - idle_ms, 'LIMIT', 0, max)) do

@@ -3,6 +3,9 @@
 --
 -- ARGV[3..]: release, cursor, the size of a page
 -- Reply: next cursor, {ids}, the number of all its tasks
+
+-- @include core/queue/registry/common
+
 local release, cursor, size = unpack(ARGV, 3, 5)
 local key, ids = PREFIX .. ':waiters:#pinned:' .. release, {}
 local page = redis.call('SSCAN', key, cursor, 'COUNT', size)

@@ -1,4 +1,7 @@
 -- Pins tasks to releases. A lazy module of the task scripts, used as pins(); tasks/memory/pins.ts is its model.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local function pinned_key(release) return PREFIX .. ':waiters:#pinned:' .. release end
 
 -- `release`: nil unpins the task.

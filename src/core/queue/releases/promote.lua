@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: name, percent, note
 -- Reply: 0
+
+-- @include core/queue/registry/common
+-- @include core/queue/routes/traits
+
 local name, percent, note = unpack(ARGV, 3, 5)
 local seen, rank = string.match(redis.call('HGET', RELEASES, name) or '', '^(%d+) (%d+)')
 if percent ~= '0' or not rank then rank = next_rank() end

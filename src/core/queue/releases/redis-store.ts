@@ -4,16 +4,14 @@ import { type Argument, loadReader, loadScript, type Reply, runScript } from '..
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { waitingRouteOf } from '../routes/names.js';
-import { ROUTES, TRAITS } from '../routes/scripts.js';
 import type { ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
 
 const FOLDER = 'core/queue/releases';
-const COMMON = 'core/queue/registry/common';
 const scripts = {
-  promote: loadScript(FOLDER, 'promote', [COMMON, TRAITS]),
-  remove: loadScript(FOLDER, 'remove', [COMMON, TRAITS]),
-  pinned: loadReader(FOLDER, 'pinned', [COMMON]),
-  superseded: loadReader(FOLDER, 'superseded', [COMMON, ROUTES]),
+  promote: loadScript(FOLDER, 'promote'),
+  remove: loadScript(FOLDER, 'remove'),
+  pinned: loadReader(FOLDER, 'pinned'),
+  superseded: loadReader(FOLDER, 'superseded'),
 };
 
 const PAGE_SIZE = 200;

@@ -3,6 +3,10 @@
 --
 -- ARGV[3]: name
 -- Reply: 1 | 0
+
+-- @include core/queue/registry/common
+-- @include core/queue/routes/traits
+
 local name = ARGV[3]
 if redis.call('EXISTS', PREFIX .. ':waiters:#pinned:' .. name) == 1 then return 0 end
 local traits = redis.call('HGETALL', TRAITS)

@@ -1,6 +1,9 @@
 -- Records what an agent has that a task may need: see routes.lua. Included by the registry scripts.
 --
 -- Redis users created by an earlier version may lack these keys, so agents without traits access them with redis.pcall.
+
+-- @include core/queue/registry/common
+
 local TRAITS, RELEASES = PREFIX .. ':waiters:#traits', PREFIX .. ':waiters:#releases'
 local NO_TRAITS = '- , ,'
 

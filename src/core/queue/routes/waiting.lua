@@ -2,6 +2,10 @@
 --
 -- A listed task has no message. Agents pick it when a slot becomes free (pick.lua). For agents that do not, a manager
 -- dispatches the first task of each list regularly (due.lua), and each success makes two more tasks due.
+
+-- @include core/queue/registry/common
+-- @lazy routes
+
 local ROUTES = PREFIX .. ':waiters:#routes'
 -- As ROUTE_CHECK_MS in due.lua.
 local ROUTE_CHECK_MS = 500

@@ -10,33 +10,19 @@ import type { BudgetTerms } from '../budgets/contract.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
-import { DEBOUNCE, LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import type { NewTask, SubmitContext } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
 import { SCHEDULE } from './keys.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './store.js';
 
-const script = (name: string, ...shared: string[]) =>
-  loadScript('core/queue/schedules', name, [
-    'core/queue/tasks/redis/lua/common',
-    ...LIMITS_AND_LOCKS,
-    DEBOUNCE,
-    'schedule-common',
-    ...shared,
-  ]);
+const script = (name: string) => loadScript('core/queue/schedules', name);
 const scripts = {
   put: script('schedule-put'),
   change: script('schedule-change'),
   due: script('schedule-due'),
   postpone: script('schedule-postpone'),
   track: script('schedule-track'),
-  fire: script(
-    'schedule-fire',
-    'base/redis/watermark',
-    'core/queue/budgets/open-budget',
-    'core/queue/tasks/redis/lua/run-indexes',
-    'core/queue/tasks/redis/lua/accept',
-  ),
+  fire: script('schedule-fire'),
 };
 
 export class RedisScheduleStore implements ScheduleStore {

@@ -2,6 +2,11 @@
 --
 -- ARGV[4..]: name, "pause" | "resume" | "remove", ms of the next occurrence after resuming | ''
 -- Reply: 1 | 0 if the schedule does not exist
+
+-- @include core/queue/tasks/redis/lua/prelude
+-- @lazy core/queue/tasks/redis/lua/debounce
+-- @include schedule-common
+
 local name, change, next_at = unpack(ARGV, 4, 6)
 local key = schedule_key(name)
 if redis.call('EXISTS', key) == 0 then return 0 end

@@ -1,4 +1,7 @@
 -- Shared code of the schedule scripts. Loaded after the tasks' common.lua.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local SCHEDULES = PREFIX .. ':schedules'
 -- How often a manager checks whether the task that blocks a queued occurrence has ended.
 local RECHECK_MS = 1000

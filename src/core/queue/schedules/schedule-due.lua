@@ -3,5 +3,10 @@
 --
 -- ARGV[4]: maximum number of schedules
 -- Reply: ms now, {name, ...}
+
+-- @include core/queue/tasks/redis/lua/prelude
+-- @lazy core/queue/tasks/redis/lua/debounce
+-- @include schedule-common
+
 local max = tonumber(ARGV[4])
 return { now, redis.call('ZRANGEBYSCORE', SCHEDULES, '-inf', now, 'LIMIT', 0, max) }

@@ -21,6 +21,14 @@
 --   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
+
+-- @include core/queue/tasks/redis/lua/prelude
+-- @lazy core/queue/tasks/redis/lua/debounce
+-- @include schedule-common
+-- @include base/redis/watermark
+-- @include core/queue/budgets/open-budget
+-- @include core/queue/tasks/redis/lua/accept
+
 local name, revision, kind, decided_on, moment, next_at, skipped, overlap, busy = unpack(ARGV, 4, 12)
 local terms, watermark, id = unpack(ARGV, 13, 15)
 local key = schedule_key(name)

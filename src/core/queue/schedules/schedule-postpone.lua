@@ -2,6 +2,11 @@
 --
 -- ARGV[4..]: name, delay in ms
 -- Reply: 0
+
+-- @include core/queue/tasks/redis/lua/prelude
+-- @lazy core/queue/tasks/redis/lua/debounce
+-- @include schedule-common
+
 local name, ms = unpack(ARGV, 4, 5)
 local at = redis.call('ZSCORE', SCHEDULES, name)
 -- If the schedule is no longer due, another manager processed it, or it was paused or removed.

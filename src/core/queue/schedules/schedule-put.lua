@@ -7,6 +7,11 @@
 --   next_at: ms of its next occurrence
 --   replace: 1 | 0
 -- Reply: "stored" | "exists"
+
+-- @include core/queue/tasks/redis/lua/prelude
+-- @lazy core/queue/tasks/redis/lua/debounce
+-- @include schedule-common
+
 local name, spec, anchor_at, next_at, replace = unpack(ARGV, 4, 8)
 local key = schedule_key(name)
 local schedule = HMGET(key, SCHEDULE.revision, SCHEDULE.paused, SCHEDULE.queued_at)

@@ -2,6 +2,10 @@
 --
 -- ARGV[3..]: how long it is kept in ms, maximum number of types, maximum number of workflows per type, type, id,
 --   then pairs of a detail ("behind", "unreached" or "tenant") and its value
+
+-- @include core/runtime/workflows/common
+-- @include common
+
 local kept_ms, max_types, max_workflows, type, id = unpack(ARGV, 3, 7)
 local workflows, details = workflows_key(type), details_key(type)
 redis.call('ZADD', TYPES, now, type)

@@ -1,5 +1,8 @@
 #!lua
 -- The prelude of the mismatch scripts, after that of the workflow scripts.
+
+-- @include core/runtime/workflows/common
+
 local TYPES = PREFIX .. ':workflow-log:#mismatches'
 
 local function workflows_key(type) return TYPES .. ':' .. type end

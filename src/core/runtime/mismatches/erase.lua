@@ -2,6 +2,9 @@
 -- Deletes the mismatches of a tenant's workflows of one type.
 --
 -- ARGV[3..]: type, tenant
+
+-- @include common
+
 local type, tenant = unpack(ARGV, 3, 4)
 for _, id in ipairs(redis.call('ZRANGE', workflows_key(type), 0, -1)) do
   if redis.call('HGET', details_key(type), 'tenant ' .. id) == tenant then forget(type, id) end

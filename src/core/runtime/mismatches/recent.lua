@@ -3,6 +3,10 @@
 --
 -- ARGV[3]: how long a mismatch is recent, in ms
 -- Reply, per type: {type, count, its latest workflow, the ms of that, its step behind | nil, its unreached step | nil}
+
+-- @include core/runtime/workflows/common
+-- @include common
+
 local since, reply = string.format('(%.0f', now - ARGV[3]), {}
 for _, type in ipairs(redis.call('ZRANGEBYSCORE', TYPES, since, '+inf')) do
   local count = redis.call('ZCOUNT', workflows_key(type), since, '+inf')

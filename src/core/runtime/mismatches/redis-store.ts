@@ -16,8 +16,7 @@ import {
   type MissingVersion,
 } from './store.js';
 
-const script = (name: string) =>
-  loadScript('core/runtime/mismatches', name, ['core/runtime/workflows/common', 'common']);
+const script = (name: string) => loadScript('core/runtime/mismatches', name);
 const scripts = { add: script('add'), recent: script('recent'), erase: script('erase') };
 
 type Row = [type: string, count: number, id: string, at: string, behind: string | null, unreached: string | null];

@@ -2,6 +2,9 @@
 -- Deletes a workflow.
 --
 -- ARGV[3..]: id, expected start time | ''
+
+-- @include common
+
 local id, started_at = unpack(ARGV, 3, 4)
 local workflow = HMGET(workflow_key(id), WORKFLOW.started_at)
 if started_at ~= '' and tonumber(started_at) ~= tonumber(workflow.started_at or '') then return 0 end

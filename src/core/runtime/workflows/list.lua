@@ -3,6 +3,9 @@
 --
 -- ARGV[3..]: start of the range, as for ZRANGE BYLEX; maximum number to find; type | ''
 -- Reply: {their ids}, the last entry examined if more may follow | ''
+
+-- @include common
+
 local MAX_EXAMINED = 1000
 local from, limit, wanted = ARGV[3], tonumber(ARGV[4]), ARGV[5]
 local count = wanted == '' and limit or MAX_EXAMINED

@@ -26,7 +26,7 @@ import {
   type Written,
 } from './store.js';
 
-const script = (name: string) => loadScript('core/runtime/workflows', name, ['common']);
+const script = (name: string) => loadScript('core/runtime/workflows', name);
 const scripts = { write: script('write'), due: script('due'), delete: script('delete'), list: script('list') };
 
 /** The approximate size limit of one page of a history. */

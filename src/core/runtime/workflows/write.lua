@@ -20,6 +20,8 @@
 -- Reply, per change: "written", the names and values of its fields as a JSON array
 --   | "stale" | "changed" | "exists" | "unknown" | "full" | "foreign" | "repeated" | "completed"
 
+-- @include common
+
 -- Lua can pass at most 8,000 arguments in one call.
 local MAX_PUSHED = 1000
 

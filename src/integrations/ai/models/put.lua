@@ -3,6 +3,9 @@
 --
 -- ARGV: key prefix, key, answer, its size, its lifetime in ms, the capacity of the cache, the watermark of Redis
 -- Reply: 1 | 0: Redis needs its memory for accepted work
+
+-- @include base/redis/watermark
+
 if above_watermark(ARGV[7]) then return 0 end
 local prefix, key, answer = ARGV[1], ARGV[2], ARGV[3]
 local size, ttl_ms, capacity = tonumber(ARGV[4]), tonumber(ARGV[5]), tonumber(ARGV[6])

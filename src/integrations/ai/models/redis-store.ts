@@ -7,7 +7,7 @@ import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type AnswerCache, MAX_ANSWER_BYTES, MAX_CACHE_BYTES, sizeOf } from './store.js';
 
-const put = loadScript('integrations/ai/models', 'put', ['base/redis/watermark']);
+const put = loadScript('integrations/ai/models', 'put');
 
 export class RedisAnswerCache implements AnswerCache {
   readonly #redis: Redis;

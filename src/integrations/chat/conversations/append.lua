@@ -2,6 +2,10 @@
 -- Adds an open turn, unless a turn has its task.
 --
 -- -> the turn | the reply of above_watermark()
+
+-- @include common
+-- @include base/redis/watermark
+
 local watermark, about, lists, retention, replaces, task, request, outcome = unpack(ARGV, 4)
 local known = redis.call('HGET', STATE, '#' .. task)
 if known then return read_turn(known) end

@@ -28,10 +28,9 @@ import type {
   TurnQuery,
 } from './store.js';
 
-const script = (name: string, ...shared: string[]) =>
-  loadScript('integrations/chat/conversations', name, ['common', ...shared]);
+const script = (name: string) => loadScript('integrations/chat/conversations', name);
 const scripts = {
-  append: script('append', 'base/redis/watermark'),
+  append: script('append'),
   change: script('change'),
   turns: script('turns'),
   find: script('find'),

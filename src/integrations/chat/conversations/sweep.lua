@@ -2,6 +2,9 @@
 -- Deletes at most ARGV[4] expired conversations.
 --
 -- -> how many
+
+-- @include common
+
 local expired = redis.call('ZRANGEBYSCORE', TIMES, '-inf', whole(now), 'LIMIT', 0, ARGV[4])
 for _, name in ipairs(expired) do delete(name) end
 return #expired

@@ -2,6 +2,9 @@
 -- Reads turns, oldest first.
 --
 -- ARGV[4..]: 'open' | 'task', task | 'current' or 'all', the number after the last turn, limit
+
+-- @include common
+
 local which, numbers = ARGV[4], {}
 if which == 'open' then
   numbers = redis.call('ZRANGE', OPEN, 0, -1)

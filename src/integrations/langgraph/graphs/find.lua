@@ -3,6 +3,9 @@
 --
 -- ARGV[5..]: namespace, id | '' for the newest
 -- Reply: nil | {id, text, {name of a value, ...}, {value | nil, ...}, {name of a write, ...}, {text, ...}}
+
+-- @include common
+
 local namespace, id = ARGV[5], ARGV[6]
 local function names_from(start, limit)
   return redis.call('ZRANGE', NAMES, '(' .. start .. '\1', '[' .. start .. '\0', 'BYLEX', 'REV', 'LIMIT', 0, limit)

@@ -2,6 +2,9 @@
 -- Sets the expiry time of a thread, or deletes it.
 --
 -- ARGV[5]: ms from now | '' to delete it
+
+-- @include common
+
 if ARGV[5] == '' then
   delete(thread)
 elseif redis.call('ZSCORE', THREADS, thread) then

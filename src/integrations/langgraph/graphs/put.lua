@@ -9,6 +9,9 @@
 --   uses: JSON list of the names of its values
 --   name, value, name, value, ...: the new values
 -- Reply: 1 | 0: a newer attempt owns the thread
+
+-- @include common
+
 local token, namespace, id, text, uses = unpack(ARGV, 5, 9)
 if is_stale(token) then return 0 end
 local name = namespace .. '\0' .. id

@@ -15,7 +15,7 @@ import type {
   Write,
 } from './store.js';
 
-const script = (name: string) => loadScript('integrations/langgraph/graphs', name, ['common']);
+const script = (name: string) => loadScript('integrations/langgraph/graphs', name);
 const scripts = {
   open: script('open'),
   put: script('put'),

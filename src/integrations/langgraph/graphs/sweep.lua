@@ -4,6 +4,9 @@
 -- ARGV[5]: maximum number of due threads | '' for a review
 -- ARGV[6..], for a review: 1 to change nothing | 0, the threads
 -- Reply: {number of threads examined, {threads of tasks}}
+
+-- @include common
+
 local function apply_policy(name)
   local due_at = redis.call('ZSCORE', THREADS, name)
   if not due_at then return end

@@ -7,6 +7,9 @@
 --   id of the checkpoint
 --   task, number, text, task, number, text, ...
 -- Reply: 1 | 0: a newer attempt owns the thread
+
+-- @include common
+
 local token, namespace, id = unpack(ARGV, 5, 7)
 if is_stale(token) then return 0 end
 for i = 8, #ARGV, 3 do

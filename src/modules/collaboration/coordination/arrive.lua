@@ -12,6 +12,9 @@
 --   tenant | ''
 -- Reply: {"arrived", round number, closing time in ms, 1 if the round is new | 0, JSON of the parties if it passes now}
 --   | {"stranger"} | {"conflict"} | {"foreign"}
+
+-- @include common
+
 local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted, tenant = unpack(ARGV, 4, 13)
 local function ms(value) return string.format('%.0f', value) end
 local function has(list, wanted)

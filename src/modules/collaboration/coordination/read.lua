@@ -2,6 +2,9 @@
 --
 -- ARGV[4..]: number of the round, ms when it closes
 -- Reply: {"passed", JSON list of the parties, JSON of their mark | nil} | {"waiting", ms until it closes} | {"expired"}
+
+-- @include common
+
 local round = read_round(ARGV[4])
 if round.closes_at ~= tonumber(ARGV[5]) then return { 'expired' } end
 if round.passed then

@@ -10,7 +10,7 @@ import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
 import type { SyncKeys } from './keys.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
 
-const script = (name: string) => loadScript('modules/collaboration/coordination', name, ['common']);
+const script = (name: string) => loadScript('modules/collaboration/coordination', name);
 const scripts = { arrive: script('arrive'), read: script('read'), review: script('review') };
 
 export interface SyncStoreOptions {

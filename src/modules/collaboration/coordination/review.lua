@@ -2,6 +2,9 @@
 -- Applies the policy to keys of sync points.
 --
 -- ARGV[4..]: retention_ms, then the keys as the index names them
+
+-- @include common
+
 local retention_ms = retention_or(ARGV[4])
 for i = 5, #ARGV do
   local closes_at = redis.call('ZSCORE', KEPT, ARGV[i])

@@ -10,6 +10,9 @@
 --     attempt takes over the claims of earlier attempts of the same task
 -- Reply: {"done", 1 if the caller is a new participant | 0, 1 if the caller has the claim now | 0, JSON of the claim}
 --   | {"unknown"} | {"completed"} | {"full", "participants" | "questions"}
+
+-- @include common
+
 local question, claim, for_ms, call = unpack(ARGV, 6, 9)
 local refused = refusal()
 if refused then return refused end

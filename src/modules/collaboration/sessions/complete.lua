@@ -9,6 +9,9 @@
 --   numbers of the correct findings, separated by spaces
 -- Reply: {"done", 1 if this call completed it | 0, number of findings, ms when it was started, {participants}}
 --   | {"missing", number}: there is no such finding | {"unknown"} | {"completed"}
+
+-- @include common
+
 local outcome, digest, is_judged = unpack(ARGV, 6, 8)
 local EXPERTISE_MS = 90 * 86400000
 local session = HMGET(SESSION_KEY, SESSION.started_at, SESSION.completed_at, SESSION.completion, SESSION.findings)

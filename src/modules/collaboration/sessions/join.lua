@@ -3,6 +3,9 @@
 --
 -- ARGV[6]: focus: JSON | '' to leave it as it is
 -- Reply: {"done", 1 if it is new | 0} | {"unknown"} | {"completed"} | {"full", "participants"}
+
+-- @include common
+
 local refused = refusal()
 if refused then return refused end
 if is_full() then return { 'full', 'participants' } end

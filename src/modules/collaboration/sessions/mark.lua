@@ -3,6 +3,9 @@
 --
 -- ARGV[6]: JSON of the mark
 -- Reply: 1 | 0: there is no such session
+
+-- @include common
+
 if redis.call('EXISTS', SESSION_KEY) == 0 then return 0 end
 redis.call('HSETNX', SESSION_KEY, SESSION.untrusted, ARGV[6])
 return 1

@@ -10,6 +10,10 @@
 --   target: the target of a rejected action | ''
 --   decision: JSON for the journal | ''
 -- Reply: {"done", 1 if this call changed it | 0} | {"conflict", status} | {"missing"} | {"unknown"}
+
+-- @include common
+-- @include core/queue/ledger/outbox
+
 local number, from, to, part, details, target, decision = unpack(ARGV, 6, 12)
 if redis.call('EXISTS', SESSION_KEY) == 0 then return { 'unknown' } end
 local status = redis.call('HGET', ACTIONS, 's' .. number)

@@ -13,6 +13,9 @@
 --   result: "validated" | "refuted" | ''
 -- Reply: {"done", 1 if the caller is a new participant | 0, number of the finding, 1 if it is new | 0}
 --   | {"missing"}: there is no such hypothesis | {"unknown"} | {"completed"} | {"full", "participants" | "findings"}
+
+-- @include common
+
 local category, digest, finding, weight, weighted, question, answer, tested, result = unpack(ARGV, 6, 14)
 local refused = refusal()
 if refused then return refused end

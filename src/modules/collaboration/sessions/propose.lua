@@ -11,6 +11,9 @@
 --   digests that identify the same action by this proposer
 -- Reply: {"done", 1 if the caller is a new participant | 0, number of the action, 1 if it is new | 0}
 --   | {"unknown"} | {"completed"} | {"full", "participants" | "actions"}
+
+-- @include common
+
 local action, type, target, asks, ask_again, user = unpack(ARGV, 6, 11)
 local refused = refusal()
 if refused then return refused end

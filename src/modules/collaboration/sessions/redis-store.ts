@@ -36,7 +36,7 @@ import type {
   Weight,
 } from './store.js';
 
-const script = (name: string) => loadScript('modules/collaboration/sessions', name, ['common']);
+const script = (name: string) => loadScript('modules/collaboration/sessions', name);
 const scripts = {
   start: script('start'),
   mark: script('mark'),
@@ -47,7 +47,7 @@ const scripts = {
   post: script('post'),
   propose: script('propose'),
   use: script('use'),
-  move: loadScript('modules/collaboration/sessions', 'move', ['common', 'core/queue/ledger/outbox']),
+  move: script('move'),
   complete: script('complete'),
   review: script('review'),
 };

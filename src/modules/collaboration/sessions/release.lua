@@ -3,6 +3,9 @@
 --
 -- ARGV[6]: question: digest
 -- Reply: {"done", 0, 1 if the caller had claimed it | 0} | {"unknown"} | {"completed"}
+
+-- @include common
+
 local question = ARGV[6]
 local refused = refusal()
 if refused then return refused end

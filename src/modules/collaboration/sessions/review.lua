@@ -3,6 +3,9 @@
 --
 -- ARGV[6..]: purge it if it was completed before this ms | '', 1 for a dry run | 0
 -- Reply: "deleted" | "open" | "kept"
+
+-- @include common
+
 local before, is_dry = tonumber(ARGV[6]), ARGV[7] == '1'
 local session = HMGET(SESSION_KEY, SESSION.changed_at, SESSION.completed_at)
 local changed_at = tonumber(session.changed_at or '')

@@ -5,6 +5,9 @@
 --   policy: JSON | '', tenant | ''
 --   untrusted: JSON | ''
 -- Reply: "started" | "repeated": the same caller already started it with the same options | "exists"
+
+-- @include common
+
 local topic, context, digest, focus, policy, tenant, untrusted = unpack(ARGV, 6, 12)
 local session = HMGET(SESSION_KEY, SESSION.digest, SESSION.started_at)
 if session.started_at then return session.digest == digest and 'repeated' or 'exists' end

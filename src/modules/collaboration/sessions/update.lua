@@ -5,6 +5,9 @@
 --   is_durable: 1 to recognize the id after later updates too | 0
 -- Reply: {"done", 1 if the caller is a new participant | 0, the new version} | {"changed", 0, version}
 --   | {"unknown"} | {"completed"} | {"full", "participants"}
+
+-- @include common
+
 local version, context, update, is_durable = unpack(ARGV, 6, 9)
 local refused = refusal()
 if refused then return refused end

@@ -2,6 +2,9 @@
 --
 -- ARGV[6..]: number, user
 -- Reply: 1 if this user has it | 0
+
+-- @include common
+
 local number, user = unpack(ARGV, 6, 7)
 if redis.call('HEXISTS', ACTIONS, number) == 0 then return 0 end
 redis.call('HSETNX', ACTIONS, 'x' .. number, user)

@@ -2,6 +2,9 @@
 --
 -- ARGV[5..]: id, identity of the caller
 -- Reply: 1 | 0: it had already ended | -1: there is no such thread
+
+-- @include common
+
 local id, by = unpack(ARGV, 5, 6)
 local status = redis.call('HGET', thread_key(id), THREAD.status)
 if not status then return -1 end

@@ -3,6 +3,9 @@
 --
 -- ARGV[5..]: id, number after which to begin, maximum number of messages
 -- Reply: for each message: thread, number, "<ms> <JSON>", receipts
+
+-- @include common
+
 local id, after, limit = ARGV[5], tonumber(ARGV[6]), tonumber(ARGV[7])
 local last = tonumber(redis.call('HGET', thread_key(id), THREAD.messages) or 0)
 local answer, bytes = {}, 0

@@ -12,6 +12,9 @@
 --   tenant | ''
 --   untrusted: JSON | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
+
+-- @include common
+
 local id, subject, task, ticket, digest, participants, kind, metadata, tenant, untrusted = unpack(ARGV, 5, 14)
 local key = thread_key(id)
 local thread = HMGET(key, THREAD.opened_at, THREAD.digest)

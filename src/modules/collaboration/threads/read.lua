@@ -2,6 +2,9 @@
 --
 -- ARGV[5..]: thread id, message number, reader
 -- Reply: "read" | "repeated": already read | "stranger": the reader is not a recipient | "unknown": no such message
+
+-- @include common
+
 local id, number, who = unpack(ARGV, 5, 7)
 if redis.call('HEXISTS', log_key(id), number) == 0 then return 'unknown' end
 local entry = '[' .. cjson.encode(who) .. ','

@@ -31,7 +31,7 @@ import type {
   UnreadPage,
 } from './store.js';
 
-const script = (name: string) => loadScript('modules/collaboration/threads', name, ['common']);
+const script = (name: string) => loadScript('modules/collaboration/threads', name);
 const scripts = {
   open: script('open'),
   send: script('send'),

@@ -11,6 +11,9 @@
 -- Reply:
 --   {"sent" | "repeated", its number}
 --   {"unknown" | "ended" | "full" | "crowded" | "stranger" | "conflict"}, see store.ts
+
+-- @include common
+
 local id, from, to, json, send, digest = unpack(ARGV, 5, 10)
 local max_messages, max_bytes, max_participants = tonumber(ARGV[11]), tonumber(ARGV[12]), tonumber(ARGV[13])
 local key, sends = thread_key(id), PREFIX .. ':thread-sends:' .. id

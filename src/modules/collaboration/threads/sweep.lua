@@ -4,6 +4,9 @@
 -- ARGV[5]: maximum number of due threads | '' for a review
 -- ARGV[6..], for a review: purge what ended before this ms | '', 1 for a dry run | 0, the threads
 -- Reply: number of threads examined, ids of the archived threads, numbers of deleted and open threads
+
+-- @include common
+
 local before, is_dry = tonumber(ARGV[6] or ''), ARGV[7] == '1'
 local is_review = ARGV[8]
 local ids = is_review and { unpack(ARGV, 8) } or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, ARGV[5])

@@ -8,6 +8,9 @@
 --   number of the last message on that page
 -- Reply: {for each message: thread, number, "<ms> <JSON>", receipts},
 --   opening time in ms of the last thread if there may be more | 0
+
+-- @include common
+
 local who, limit, from, after = ARGV[5], tonumber(ARGV[6]), ARGV[7], ARGV[8]
 local answer, bytes, count = {}, 0, 0
 local places = redis.call('ZRANGE', unread_threads_key(who), from == '' and '-' or '[' .. from, '+', 'BYLEX', 'LIMIT', 0,

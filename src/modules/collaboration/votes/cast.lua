@@ -11,6 +11,9 @@
 --   {"stranger"}: not one of the voters
 --   {"over"}
 --   {"unknown"}: there is no such vote
+
+-- @include common
+
 local id, voter, choice, ballot, untrusted, accepts_late = unpack(ARGV, 4, 9)
 local key = vote_key(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.closes_at, VOTE.decision, VOTE.quorum, VOTE.thousandths)

@@ -2,6 +2,9 @@
 -- Records whether a task still has to read the result of a vote. sweep.lua keeps a vote that has such readers.
 --
 -- ARGV[4..]: id, reader, 1 if the reader needs the result | 0
+
+-- @include common
+
 local id, reader, is_needed = unpack(ARGV, 4, 6)
 local vote = HMGET(vote_key(id), VOTE.opened_at, VOTE.ended_at, VOTE.readers)
 if not vote.opened_at then return 0 end

@@ -12,6 +12,9 @@
 --   tenant | ''
 --   untrusted: JSON | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
+
+-- @include common
+
 local id, question, quorum, thousandths, opened_by, timeout_ms, digest, voters, tenant, untrusted = unpack(ARGV, 4, 13)
 local key = vote_key(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.digest)

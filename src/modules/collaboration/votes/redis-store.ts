@@ -17,7 +17,7 @@ import type { VoteKeys } from './keys.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 
-const script = (name: string) => loadScript('modules/collaboration/votes', name, ['common']);
+const script = (name: string) => loadScript('modules/collaboration/votes', name);
 const scripts = { open: script('open'), cast: script('cast'), keep: script('keep'), sweep: script('sweep') };
 
 export interface VoteStoreOptions {

@@ -4,6 +4,9 @@
 -- ARGV[4]: maximum number of due votes | '' for a review
 -- ARGV[5..], for a review: purge what ended before this ms | '', 1 for a dry run | 0, the votes
 -- Reply: number of votes examined, {id, all fields of a vote that expired, ...}, numbers of deleted, open and needed votes
+
+-- @include common
+
 local KEPT_MS = 90 * 86400000
 local before, is_dry = tonumber(ARGV[5] or ''), ARGV[6] == '1'
 local is_review = ARGV[7]

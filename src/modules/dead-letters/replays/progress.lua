@@ -2,6 +2,9 @@
 --
 -- ARGV[3..]: id, manager that runs it, progress: JSON, lease in ms | '' if the replay has ended, retention in ms
 -- Reply: "continue" | "stop": a stop was requested | "lost": the replay has ended, or another manager runs it
+
+-- @include common
+
 local id, runner, progress, lease_ms, kept_ms = unpack(ARGV, 3, 7)
 local key = replay_key(id)
 local replay = HMGET(key, REPLAY.runner, REPLAY.ended_at, REPLAY.stops)

@@ -7,7 +7,7 @@ import { type Argument, loadScript, type Reply, runScript } from '../../../base/
 import { REPLAY, type ReplayKeys } from './keys.js';
 import { KEPT_MS, type ReplayCounts, type ReplayEnd, type ReplayStore, type StoredReplay } from './store.js';
 
-const script = (name: string) => loadScript('modules/dead-letters/replays', name, ['common']);
+const script = (name: string) => loadScript('modules/dead-letters/replays', name);
 const scripts = { begin: script('begin'), take: script('take'), progress: script('progress'), stop: script('stop') };
 
 export class RedisReplayStore implements ReplayStore {

@@ -2,6 +2,9 @@
 --
 -- ARGV[3]: id
 -- Reply: "stopping" | "over" | "unknown"
+
+-- @include common
+
 local key = replay_key(ARGV[3])
 local replay = HMGET(key, REPLAY.began_at, REPLAY.ended_at)
 if not replay.began_at then return 'unknown' end

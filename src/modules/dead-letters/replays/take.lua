@@ -2,6 +2,9 @@
 --
 -- ARGV[3..]: manager, lease in ms
 -- Reply: {id, all its fields} | {}
+
+-- @include common
+
 local runner, lease_ms = unpack(ARGV, 3, 4)
 local id = redis.call('ZRANGEBYSCORE', REPLAYS, '-inf', now, 'LIMIT', 0, 1)[1]
 if not id then return {} end

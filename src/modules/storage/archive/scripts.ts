@@ -2,13 +2,12 @@
 import { loadScript } from '../../../base/redis/script.js';
 
 const FOLDER = 'modules/storage/archive/lua';
-const script = (name: string, ...shared: string[]) =>
-  loadScript(FOLDER, name, ['core/ports/archive/marks', 'common', ...shared]);
+const script = (name: string) => loadScript(FOLDER, name);
 
 export const scripts = {
-  claim: script('claim', 'survey'),
-  read: loadScript(FOLDER, 'read'),
-  move: script('move', 'survey'),
+  claim: script('claim'),
+  read: script('read'),
+  move: script('move'),
   reserve: script('reserve'),
   locate: script('locate'),
   checkMarks: script('check-marks'),

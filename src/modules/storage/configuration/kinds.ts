@@ -1,8 +1,7 @@
 // The kinds of configuration. To add one, declare it here, and name the store methods that change it in stores.ts, and
 // those that read it in recovery/configured.ts.
 
-import { type LuaModule, loadScript, type Script } from '../../../base/redis/script.js';
-import { LIMITS_AND_LOCKS } from '../../../core/queue/tasks/redis/scripts.js';
+import { loadScript, type Script } from '../../../base/redis/script.js';
 import type { ConfigurationKeys } from './ports.js';
 import type { Kind } from './store.js';
 
@@ -15,10 +14,7 @@ export interface KindDeclaration {
   readonly isFinal?: (value: string) => boolean;
 }
 
-const FOLDER = 'modules/storage/configuration';
-const script = (kind: string, ...shared: (string | LuaModule)[]): Script =>
-  loadScript(FOLDER, 'sync', [...shared, `${FOLDER}/kinds/${kind}`]);
-const TASKS = 'core/queue/tasks/redis/lua/common';
+const script = (kind: string): Script => loadScript('modules/storage/configuration/kinds', kind);
 const hash = script('hash');
 
 export const KINDS = {
@@ -30,13 +26,13 @@ export const KINDS = {
   'routing-mode': { keys: ['routingModes'], script: hash },
   schedule: {
     keys: ['schedule', 'schedules'],
-    script: script('schedule', TASKS, 'core/queue/schedules/schedule-common'),
+    script: script('schedule'),
   },
-  limit: { keys: ['limit', 'limits'], script: script('limit', TASKS, ...LIMITS_AND_LOCKS) },
-  'limit-pause': { keys: ['limit', 'limits'], script: script('limit-pause', TASKS, ...LIMITS_AND_LOCKS) },
-  pause: { keys: ['paused', 'pauses'], script: script('pause', TASKS) },
-  breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker', 'core/queue/breakers/common') },
-  release: { keys: ['releases', 'releaseCapabilities'], script: script('release', TASKS) },
+  limit: { keys: ['limit', 'limits'], script: script('limit') },
+  'limit-pause': { keys: ['limit', 'limits'], script: script('limit-pause') },
+  pause: { keys: ['paused', 'pauses'], script: script('pause') },
+  breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker') },
+  release: { keys: ['releases', 'releaseCapabilities'], script: script('release') },
 } as const satisfies Record<Kind, KindDeclaration>;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];

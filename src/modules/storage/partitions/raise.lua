@@ -3,6 +3,9 @@
 --
 -- ARGV[4]: the number
 -- Reply: 1
+
+-- @include core/queue/tasks/redis/lua/common
+
 local used = tonumber(ARGV[4])
 local epoch = PREFIX .. ':epoch'
 if used > tonumber(redis.call('HGET', epoch, EPOCH.partitions) or 1) then

@@ -14,7 +14,7 @@ import type { PartitionStores } from './ports.js';
 const READ_MS = 10_000;
 const STARTUP_TIMEOUT_MS = 10_000;
 const STARTUP_POLL_MS = 250;
-const raise = loadScript('modules/storage/partitions', 'raise', ['core/queue/tasks/redis/lua/common']);
+const raise = loadScript('modules/storage/partitions', 'raise');
 
 /** The number of partitions in use, stored in Redis. */
 export class PartitionsUsed {

@@ -6,6 +6,9 @@
 -- ARGV[6..]: keys of its presumed dependencies
 -- Reply, per key: {1 if the task still waits for it | 0, state of the dependency | '',
 --   "listed" | "not" | "unsure": the list is longer than the maximum}
+
+-- @include core/queue/tasks/redis/lua/common
+
 local id, most = ARGV[4], tonumber(ARGV[5])
 local run, own_key = split(id)
 local open = key_of('open', id)

@@ -10,19 +10,14 @@ import { loadScript, type Reply, runScript } from '../../../base/redis/script.js
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { RUN, TASK } from '../../../core/queue/tasks/keys.js';
-import { LIMITS_AND_LOCKS } from '../../../core/queue/tasks/redis/scripts.js';
 import { isConfirmed, RECHECK_MS } from '../../../core/queue/tasks/rules/outbox.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
 import { walkAll } from './walk.js';
 
-const snapshot = loadScript('modules/views/audit', 'snapshot', [
-  'core/queue/tasks/redis/lua/common',
-  'core/queue/tasks/redis/lua/run-indexes',
-  ...LIMITS_AND_LOCKS,
-]);
-const edges = loadScript('modules/views/audit', 'edges', ['core/queue/tasks/redis/lua/common']);
+const snapshot = loadScript('modules/views/audit', 'snapshot');
+const edges = loadScript('modules/views/audit', 'edges');
 
 /** Tasks per script call. Redis needs a few ms for a batch. */
 const BATCH = 100;

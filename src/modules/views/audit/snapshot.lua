@@ -24,6 +24,19 @@
 --   its lock state: "waits" | "none" | "kept" | "part", see task-locks.lua
 --   {where it waits as the head of its lane | '', 1 if it is in its lane | 0} | 0 if it needs no lane
 --   its fault in the queue of its order key | '', see order.lua
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/tasks/redis/lua/run-indexes
+-- @lazy core/queue/locks/task-locks
+-- @lazy core/queue/admission/limits
+-- @lazy core/queue/tasks/redis/lua/order
+-- @lazy core/queue/admission/gates
+-- @lazy core/queue/admission/suspects
+-- @lazy core/queue/tasks/redis/lua/upstream
+-- @lazy core/queue/admission/grace
+-- @lazy core/queue/routes/routes
+-- @lazy core/queue/releases/pins
+
 local INDEXES = { 'timers', 'deadlines', 'releasing', 'retention', 'runs', 'burying', 'suspended' }
 local function exists(key) return redis.call('EXISTS', key) end
 local function score(index, id) return redis.call('ZSCORE', index, id) or '' end

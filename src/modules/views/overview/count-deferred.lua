@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: the longest deferral in ms, maximum number of tasks to scan among timers and among ready tasks, the codes
 -- Reply: 1 if tasks were left out | 0, then for each group: {capability, count, one of its tasks, JSON of its error}
+
+-- @include core/queue/tasks/redis/lua/common
+
 local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
 local codes, groups, reply = {}, {}, { 0 }
 for i = 6, #ARGV do codes[ARGV[i]] = true end

@@ -4,6 +4,9 @@
 -- ARGV[4..]: number of tasks to skip, maximum number to scan
 -- Reply: the number scanned, then for each capability: name, count, and the time (ms) at which its oldest task that
 --   any agent may run became ready | 0, and how many are withheld
+
+-- @include core/queue/tasks/redis/lua/common
+
 local skip, left = tonumber(ARGV[4]), tonumber(ARGV[5])
 local scanned, counts, oldest, withheld, reply = 0, {}, {}, {}, {}
 for class = 0, 3 do

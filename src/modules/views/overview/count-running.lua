@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: instances
 -- Reply: capability and count of each
+
+-- @include core/queue/tasks/redis/lua/common
+
 local counts, reply = {}, {}
 for i = 4, #ARGV do
   for _, id in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do

@@ -12,7 +12,7 @@ import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { OverviewKeys } from './keys.js';
 import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
 
-const script = (name: string) => loadScript('modules/views/overview', name, ['core/queue/tasks/redis/lua/common']);
+const script = (name: string) => loadScript('modules/views/overview', name);
 const scripts = {
   countReady: script('count-ready'),
   countDeferred: script('count-deferred'),

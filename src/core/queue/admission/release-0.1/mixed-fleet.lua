@@ -1,6 +1,12 @@
 -- Keeps limits working beside processes of release 566a41e1, which know neither invitations nor side lines. Part of the
 -- module limits().
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/admission/capacity
+-- @include core/queue/admission/invitations
+-- @include core/queue/admission/wait-queues
+-- @include core/queue/admission/lanes
+
 local POLL_MS = 100
 
 -- Such processes start and end tasks without withdrawing their invitations.

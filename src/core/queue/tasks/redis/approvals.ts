@@ -7,7 +7,7 @@ import type { TaskConnection } from './connection.js';
 import { indexedTenant, taskPages } from './pages.js';
 import { taskReader, taskScript } from './scripts.js';
 
-const read = taskReader('approvals', 'open-approvals');
+const read = taskReader('approvals');
 const entriesOfTasks = taskScript('tenant-approvals');
 /** The number of entries read per call. */
 const PAGE = 200;

@@ -11,12 +11,12 @@ import type {
 } from '../cancellation/store.js';
 import type { StoredState } from '../rules/states.js';
 import type { TaskConnection } from './connection.js';
-import { CANCEL_GATE, taskScript } from './scripts.js';
+import { taskScript } from './scripts.js';
 
 const scripts = {
-  mark: taskScript('mark-cancelled', ...CANCEL_GATE),
-  covered: taskScript('covered', ...CANCEL_GATE),
-  sweeps: taskScript('sweeps', ...CANCEL_GATE),
+  mark: taskScript('mark-cancelled'),
+  covered: taskScript('covered'),
+  sweeps: taskScript('sweeps'),
 };
 
 /** The number of tasks or marks per script call. */

@@ -12,8 +12,8 @@ import { indexNames } from './run-indexes.js';
 import { taskScript } from './scripts.js';
 
 const scripts = {
-  find: taskScript('find-unindexed', 'run-indexes'),
-  reindex: taskScript('reindex', 'run-indexes'),
+  find: taskScript('find-unindexed'),
+  reindex: taskScript('reindex'),
 };
 const BATCH = 250;
 

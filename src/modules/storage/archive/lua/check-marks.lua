@@ -6,6 +6,10 @@
 --   the progress after this page
 --   pairs of a run and its root
 -- Reply: the time of the last loss, and the last run that was checked since then | '': none | '*': all
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local loss, progress = mark_check()
 if ARGV[2] ~= loss or ARGV[3] ~= progress then return { loss, progress } end
 for i = 5, #ARGV, 2 do

@@ -6,6 +6,11 @@
 --   trees: the results of survey(), each with `root` and `token`
 --   interrupted: the roots of trees that a process has stopped moving halfway
 --   shared: the roots of trees that share a run with another tree
+
+-- @include core/ports/archive/marks
+-- @include common
+-- @include survey
+
 local latest, max = now - ARGV[2], tonumber(ARGV[3])
 local RETRY_MS = 5000
 local due = redis.call('ZRANGEBYSCORE', DUE, '-inf', latest, 'LIMIT', 0, max)

@@ -4,6 +4,9 @@
 -- then checks the token and the digest, sets the marks, and removes the tree from all indexes. Further scripts delete
 -- the tasks of a large tree. A restore takes a new token, writes the tasks, and in its last script adds the indexes and
 -- removes the marks. A row is replaced only by one that was read later.
+
+-- @include core/ports/archive/marks
+
 local PREFIX = ARGV[1]
 local DUE, RUNS = PREFIX .. ':once:#archive-due', PREFIX .. ':runs'
 local seconds, micros = unpack(redis.call('TIME'))

@@ -4,6 +4,10 @@
 -- ARGV[2..]: ids
 -- Reply: now, the number of restores, the number of deletions from the archive, 1 if anything was ever archived | 0,
 --   and per id: 1: it is archived | 0: it is not | 2: it is not in Redis, and marks may be missing
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local state = redis.call('HMGET', ARCHIVED, '#restores', '#deletions', '#used')
 local is_complete = select(2, mark_check()) == '*'
 local places = {}

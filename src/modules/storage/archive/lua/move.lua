@@ -6,6 +6,11 @@
 --   opens: the marks to remove, after which the tree is in Redis again
 --   ends: true in the last step of either direction
 -- Reply, per step: 1 if it has run | 0
+
+-- @include core/ports/archive/marks
+-- @include common
+-- @include survey
+
 local function run(step)
   local root = step.root
   if tonumber(redis.call('ZSCORE', DUE, root)) ~= tonumber(step.token) then return 0 end

@@ -2,5 +2,9 @@
 -- Counts the runs that managers should have archived.
 --
 -- ARGV[2]: at least this long ago, in ms
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local after_ms = redis.call('HGET', ARCHIVED, '#after')
 return after_ms and redis.call('ZCOUNT', DUE, '-inf', now - after_ms - ARGV[2]) or 0

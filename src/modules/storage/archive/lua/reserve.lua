@@ -3,6 +3,10 @@
 --
 -- ARGV[2..4]: its root; the id by which it was found; 1 if a copy in Redis is outdated | 0
 -- Reply: the token | '': the tree is in Redis
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local root, id = ARGV[2], ARGV[3]
 -- A manager completes an interrupted restore after this time. Any process that needs the tree does so earlier.
 local RESTORE_MS = 60000

@@ -1,4 +1,8 @@
 -- Finds out whether a tree can be archived. Included after common.lua.
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local function tag(id)
   local run, key = string.match(id, '^([^.]*)%.(.*)$')
   return run and '{' .. run .. '}:' .. key or '{' .. id .. '}'

@@ -4,6 +4,10 @@
 --
 -- ARGV[2..3]: for how long, in ms | 0: stop; how long after its end a tree is archived, in ms
 -- Reply: 1 if more runs remain to be added | 0
+
+-- @include core/ports/archive/marks
+-- @include common
+
 local ms = tonumber(ARGV[2])
 if ms == 0 then
   redis.call('HDEL', ARCHIVED, '#until', '#after', '#scan')

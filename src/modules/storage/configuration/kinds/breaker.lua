@@ -1,4 +1,7 @@
 -- A breaker that an operator holds open. The value is the JSON of its state.
+
+-- @include core/queue/breakers/common
+
 local kind = {}
 
 function kind.names() return redis.call('SMEMBERS', OPEN) end
@@ -16,3 +19,5 @@ function kind.write(name, value)
   local version = math.max(before and before.version or 0, state.version or 0)
   write(name, { state = before and before.state or 'closed', version = version }, state)
 end
+
+-- @include modules/storage/configuration/sync

@@ -12,3 +12,5 @@ function kind.read(name) return redis.call('HGET', ARGV[4], name) end
 function kind.write(name, value)
   if value then redis.call('HSET', ARGV[4], name, value) else redis.call('HDEL', ARGV[4], name) end
 end
+
+-- @include modules/storage/configuration/sync

@@ -1,4 +1,7 @@
 -- The pause of a limit. The value is the time in ms at which it ends.
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local kind = {}
 
 function kind.names() return redis.call('SMEMBERS', limits().LIMITS) end
@@ -18,3 +21,5 @@ function kind.write(name, ends)
     limits().apply_change(name)
   end
 end
+
+-- @include modules/storage/configuration/sync

@@ -1,4 +1,7 @@
 -- The definition of a limit or pattern. The value is the JSON list of FIELDS, with false for those that are not set.
+
+-- @include core/queue/tasks/redis/lua/prelude
+
 local kind, FIELDS = {}, { LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst }
 
 function kind.names() return redis.call('SMEMBERS', limits().LIMITS) end
@@ -22,3 +25,5 @@ function kind.write(name, value)
   end
   limits().apply_change(name)
 end
+
+-- @include modules/storage/configuration/sync

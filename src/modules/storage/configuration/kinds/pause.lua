@@ -1,4 +1,7 @@
 -- The pause of a capability. The value is the JSON of its reason, actor and start.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local kind, PAUSED, PAUSES = {}, PREFIX .. ':paused', PREFIX .. ':pauses'
 
 function kind.names() return redis.call('SMEMBERS', PAUSED) end
@@ -14,3 +17,5 @@ function kind.write(name, value)
   redis.call('ZADD', PREFIX .. ':waiters:#gates', 'XX', NOW, 'paused:' .. name)
   redis.call('PUBLISH', PREFIX .. ':registry', cjson.encode({ kind = value and 'paused' or 'resumed', capability = name }))
 end
+
+-- @include modules/storage/configuration/sync

@@ -1,4 +1,7 @@
 -- A release. The value is the members of its set of capabilities, separated by commas, then a space and its record.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local kind, RELEASES = {}, PREFIX .. ':waiters:#releases'
 local function capabilities_key(name) return PREFIX .. ':waiters:#release:' .. name end
 
@@ -27,3 +30,5 @@ function kind.write(name, value)
   end
   redis.call('PUBLISH', PREFIX .. ':registry', cjson.encode({ kind = 'promoted', release = name }))
 end
+
+-- @include modules/storage/configuration/sync

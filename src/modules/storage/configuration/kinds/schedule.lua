@@ -1,4 +1,7 @@
 -- A schedule, with its next occurrence and counters. The value is the JSON list of the fields and values of its hash.
+
+-- @include core/queue/schedules/schedule-common
+
 local kind = {}
 
 function kind.names() return redis.call('ZRANGE', SCHEDULES, 0, -1) end
@@ -18,3 +21,5 @@ function kind.write(name, value)
   redis.call('HSET', schedule_key(name), unpack(cjson.decode(value)))
   schedule_check(name)
 end
+
+-- @include modules/storage/configuration/sync

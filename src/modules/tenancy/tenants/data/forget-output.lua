@@ -3,6 +3,9 @@
 --
 -- ARGV[2..]: task ids
 -- Reply: how many of the tasks are dealt with
+
+-- @include core/queue/output/common
+
 local STEP = 100
 local records_left = 2000
 for i = 2, #ARGV do

@@ -25,7 +25,7 @@ import { rewriteStream } from './rewrite-stream.js';
 import type { Conversation, Fields, Found, TenantData } from './store.js';
 import { selected } from './visit.js';
 
-const FORGET_OUTPUT = loadScript('modules/tenancy/tenants/data', 'forget-output', ['core/queue/output/common']);
+const FORGET_OUTPUT = loadScript('modules/tenancy/tenants/data', 'forget-output');
 const DRY_RUN_MS = 7 * 86_400_000;
 
 export interface TenantDataOptions {

@@ -1,4 +1,10 @@
 -- Stores a standalone task. Included after run-indexes.lua; the including script must call `write_accepted` at its end.
+
+-- @include common
+-- @lazy debounce
+-- @include base/redis/watermark
+-- @include run-indexes
+
 local RUNS, DEADLINES, TIMERS = PREFIX .. ':runs', PREFIX .. ':deadlines', PREFIX .. ':timers'
 local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
 

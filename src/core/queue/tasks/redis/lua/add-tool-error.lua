@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: id, token, line
 -- Reply: 1 | 0 if the token is stale
+
+-- @include prelude
+
 local MAX_TOOL_ERRORS = 10
 local id, token, line = unpack(ARGV, 4, 6)
 local key = key_of('task', id)

@@ -8,6 +8,11 @@
 --   accepted: 1 | 0
 --   capability, agent | '', body: the task's new values, if accepted
 -- Reply: "answered" | "not_waiting": already answered or expired | "unknown", {the task, if it is now ready}
+
+-- @include prelude
+-- @lazy suspended
+-- @include transfer
+
 local id, number, answer, accepted, capability, agent, body = unpack(ARGV, 4, 10)
 local target = '#handoff:' .. number
 local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.asks)

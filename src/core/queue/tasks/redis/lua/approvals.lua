@@ -4,6 +4,10 @@
 -- ARGV[4..]: entries of `approvals`
 -- Reply, per entry: 0 | {capability, JSON of [its labels, those of its run], risk of the task | '', tenant | '',
 --   per approval that its handler waits for: key, risk as JSON | '', question as JSON | ''}
+
+-- @include prelude
+-- @include open-approvals
+
 local answers = {}
 for i = 4, #ARGV do
   local since, id = string.match(ARGV[i], '^(%d+) (.+)$')

@@ -10,6 +10,12 @@
 --   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
 --   {key and JSON of each answer to the handler}
+
+-- @include prelude
+-- @include core/queue/ledger/outbox
+-- @lazy suspended
+-- @include open-approvals
+
 local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_agent = unpack(ARGV, 4, 11)
 local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end

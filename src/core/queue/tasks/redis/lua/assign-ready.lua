@@ -1,5 +1,7 @@
 -- Assigns ready tasks to agents with free slots. Included after start.lua.
 
+-- @include core/queue/admission/start
+
 -- RabbitMQ keeps assignment messages in memory, so larger bodies go through a queue.
 local MAX_BYTES = 65536
 

@@ -1,5 +1,7 @@
 -- Resolves the open waits of a blocked task, for searches for deadlocks. Included after common.lua.
 
+-- @include common
+
 -- -> the ids of the tasks that it waits for, and '#approval' if it needs one
 local function blockers(id, open, order_key)
   local found = {}

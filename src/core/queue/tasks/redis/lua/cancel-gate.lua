@@ -1,5 +1,8 @@
 -- Tests whether a task is in a cancelled tree (cancellation/store.ts). Included after common.lua, and followed by the
 -- lazy module cancel-marks.lua.
+
+-- @include common
+
 local load_cancel_marks
 local has_marks = {}
 
@@ -27,3 +30,5 @@ local function cancelled_above(lineage)
   local marks = marks_of(root)
   return marks ~= nil and marks.top(marks.along(root, path, detached))
 end
+
+-- @lazy cancel-marks

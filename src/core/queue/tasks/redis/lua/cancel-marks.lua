@@ -2,6 +2,9 @@
 --
 -- A mark is '<ms> <size> <top> <requester>'. `size`: for a run, the number of tasks that it had.
 -- An exemption is stored like the mark that it refers to, with '<top>><task id>' as its top.
+
+-- @include common
+
 local SWEEP_DELAY_MS = 5000
 
 local function marks_key(root) return PREFIX .. ':cancelled:{' .. root .. '}' end

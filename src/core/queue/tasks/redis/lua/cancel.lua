@@ -14,6 +14,12 @@
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
 --   {"unknown"}
+
+-- @include prelude
+-- @include core/queue/ledger/outbox
+-- @lazy suspended
+-- @include finish-task
+
 local id, ends_as, reason, err, only, decision, fingerprint = unpack(ARGV, 4, 10)
 local task = read_task(id)
 local state = task.state

@@ -21,6 +21,10 @@
 --   {"unknown"}: also if the task does not have the fingerprint
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
 
+-- @include prelude
+-- @include cancel-gate
+-- @include core/queue/admission/start
+
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
 local EARLY_MS = 50
 

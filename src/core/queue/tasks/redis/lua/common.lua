@@ -1,5 +1,4 @@
-#!lua
--- The prelude of every task script, prepended by base/redis/script.ts.
+-- What all task scripts share.
 --
 -- ARGV[1..3], in every script:
 --   prefix of all keys
@@ -75,7 +74,7 @@ end
 -- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
 local function read_task(id) return to_task(redis.call('HGETALL', key_of('task', id))) end
 
--- Makes the names above cheap to use in functions: see base/redis/script.ts.
+-- Makes the names above cheap to use in functions: see base/redis/includes.ts.
 NEW_SCOPE()
 
 -- Matches the priority in a body. The field precedes all text that users choose.
@@ -144,7 +143,7 @@ local function notify_watchers(id, owner, watched, json)
   end
 end
 
--- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
+-- Lazy modules (`@lazy`). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents, load_routes, load_pins
 local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace, load_suspects

@@ -11,6 +11,12 @@
 --   err: JSON
 --   mark: JSON, if it is untrusted
 --   death: which death of the task this is
+
+-- @include prelude
+-- @lazy suspended
+-- @lazy untrusted
+-- @include finish-task
+
 local id, state, reason, output, field, err, mark, death = unpack(ARGV, 4, 11)
 local task = read_task(id)
 if not task.state or task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled' then return 0 end

@@ -2,6 +2,9 @@
 --
 -- ARGV[4..]: agent, its instance | '', capabilities
 -- Reply: {} if the lists are empty | {started tasks by class}, {addressed tasks by class}, {capabilities with tasks}
+
+-- @include prelude
+
 local own, holder, ROUTES = pick_list('@' .. ARGV[4]), ARGV[5], PREFIX .. ':waiters:#routes'
 local keys = { own, ROUTES }
 for i = 6, #ARGV do keys[#keys + 1] = pick_list(ARGV[i]) end

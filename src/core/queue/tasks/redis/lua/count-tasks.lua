@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: run, first and last position among its tasks
 -- Reply: the number of tasks in this range, {capability, state, count}, ...
+
+-- @include prelude
+
 local run, first, last = unpack(ARGV, 4, 6)
 local keys = redis.call('LRANGE', PREFIX .. ':members:{' .. run .. '}', first, last)
 if #keys == 0 and first == '0' then keys = { '' } end

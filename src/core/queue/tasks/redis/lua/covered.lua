@@ -3,6 +3,10 @@
 --
 -- ARGV[4..]: root, then task ids
 -- Reply, per covered task: {id, mark, state, its own root, hops}
+
+-- @include prelude
+-- @include cancel-gate
+
 local root = ARGV[4]
 local marks = marks_of(root)
 local found = {}

@@ -4,6 +4,9 @@
 --
 -- ARGV[4..], per dead letter: task id, death number, 1 if the caller has recorded it as retired | 0
 -- Reply: 0
+
+-- @include prelude
+
 for i = 4, #ARGV, 3 do
   local id, death, is_retired = unpack(ARGV, i, i + 2)
   local task = HMGET(key_of('task', id), TASK.deaths, TASK.retired_by)

@@ -1,6 +1,8 @@
 -- Merges a debounced submission into the task that holds its key. A lazy module for accept.lua. The model is
 -- memory/debounce.ts.
 
+-- @include common
+
 -- The index of the last byte before the parameters. The fields before them contain no text chosen by users.
 local function before_parameters(body) return select(2, string.find(body, '"parameters":', 1, true)) end
 

@@ -11,6 +11,9 @@
 --   the epoch number, which increases with each detected loss
 --   "" | "emptied" | "rewound": older data | "restarted": a new process; only one manager receives the cause
 --   ms | '': this manager must redispatch the tasks whose messages the broker confirmed up to this time
+
+-- @include prelude
+
 local manager, process, last, new = unpack(ARGV, 4, 7)
 local pulse_key, epoch_key = PREFIX .. ':pulse:' .. manager, PREFIX .. ':epoch'
 local HEARTBEAT_MS, HOLD_MS, SAME_MS, HEARTBEAT_TTL_MS = 1000, 5000, 10000, 3600000

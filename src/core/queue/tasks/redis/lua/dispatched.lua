@@ -13,6 +13,9 @@
 --     '': presumably still queued
 --   checks: how many times a manager found the task unclaimed (rules/outbox.ts)
 -- Reply: 0
+
+-- @include prelude
+
 local function read_to_confirm(key)
   return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at)
 end

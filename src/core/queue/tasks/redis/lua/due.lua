@@ -6,6 +6,9 @@
 --   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed,
 --     by how many ms its message has been overtaken in its queue | 0, 1 if its confirm may only be late | 0,
 --     if its only message is its publisher's: the class of that message's queue}
+
+-- @include prelude
+
 local max = tonumber(ARGV[4])
 local found = {}
 -- LATE_CONFIRM_MS in rules/outbox.ts.

@@ -8,6 +8,12 @@
 --   their root
 --   task ids
 -- Reply: how many of the tasks are dealt with
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @include run-indexes
+-- @include expiry
+
 local how, root = ARGV[6], ARGV[7]
 
 local function delete_run_of(id)

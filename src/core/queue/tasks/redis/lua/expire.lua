@@ -3,6 +3,13 @@
 --
 -- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0
 -- Reply: the number of deleted tasks, or that maximum if more may remain
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @lazy merges
+-- @include run-indexes
+-- @include expiry
+
 local windows = PREFIX .. ':windows'
 for _, unique in ipairs(redis.call('ZRANGEBYSCORE', windows, '-inf', now, 'LIMIT', 0, max)) do
   redis.call('HDEL', PREFIX .. ':uniques', unique)

@@ -3,6 +3,11 @@
 --
 -- The score of a run in `retention` is only the time of its next check. Its end time and the policy decide.
 -- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0
+
+-- @include common
+-- @include run-indexes
+-- @include core/queue/budgets/forget-budget
+
 local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
 local visited, deleted = 0, 0
 local retention, burying = PREFIX .. ':retention', PREFIX .. ':burying'

@@ -4,6 +4,9 @@
 --
 -- ARGV[4..]: id, token, ms from now
 -- Reply: 1 | 0 if the token is stale
+
+-- @include prelude
+
 local id, token, ms = unpack(ARGV, 4, 6)
 local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.timeout, TASK.deadline_at, TASK.limit,
   TASK.order_key, TASK.finished_at)

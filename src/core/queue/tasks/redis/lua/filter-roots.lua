@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: ids from an index of runs
 -- Reply: the ids of the roots
+
+-- @include prelude
+
 local found = {}
 for i = 4, #ARGV do
   local id = ARGV[i]

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: ids from an index of runs
 -- Reply: the ids that have a run record
+
+-- @include prelude
+
 local found = {}
 for i = 4, #ARGV do
   if redis.call('EXISTS', key_of('run', ARGV[i])) == 1 then found[#found + 1] = ARGV[i] end

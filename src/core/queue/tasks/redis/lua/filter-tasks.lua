@@ -9,6 +9,9 @@
 --   a tenant that it must not have | ''
 --   task ids
 -- Reply: the 1-based positions of the matching ids
+
+-- @include prelude
+
 local states, capability, parent, tenant, except_tenant = unpack(ARGV, 4, 8)
 local found = {}
 for i = 9, #ARGV do

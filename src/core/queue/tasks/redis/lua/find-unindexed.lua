@@ -4,6 +4,10 @@
 -- ARGV[4..]: task ids
 -- Reply: the number of tasks added to `approvals`, {ids of the tasks that are missing from another index},
 --   {the root of each unfinished task with a budget}
+
+-- @include prelude
+-- @include run-indexes
+
 local added, unindexed, budgeted = 0, {}, {}
 for i = 4, #ARGV do
   local id = ARGV[i]

@@ -1,5 +1,9 @@
 -- Ends tasks and releases their dependents. Included after common.lua.
 
+-- @include common
+-- @lazy suspended
+-- @lazy untrusted
+
 -- The state of each task that this call ended, and its mark if it is untrusted, by id.
 local ended_as, marks_of_ended = {}, {}
 -- Set by scripts that end many tasks, to buffer the changes to `retention` and to the sets of running tasks.

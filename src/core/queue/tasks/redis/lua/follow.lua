@@ -8,6 +8,11 @@
 --
 -- The arguments of each call (calls.lua): reader, cursor | '', ids
 -- Its reply: {cursor, 1 if the given cursor matches | 0, {entries since}, {per id: finished_at | '' | 0: not stored}}
+
+-- @include prelude
+-- @lazy suspended
+-- @include calls
+
 local LOG_TTL_MS = 600000
 
 local function follow_task(reader, id)

@@ -3,6 +3,10 @@
 --
 -- The arguments of each call (calls.lua): id, then the keys
 -- Its reply: 1
+
+-- @include prelude
+-- @include calls
+
 return each_call(function(given)
   local CALL = '#call:'
   local results = key_of('once', given[1])

@@ -5,6 +5,8 @@
 -- buffers some beyond its slots. After a task finds no free slot, later tasks go through queues for a while, so that
 -- they do not overtake it.
 
+-- @include common
+
 -- With more agents than this, a random sample of this size is compared.
 local MAX_COMPARED = 32
 

@@ -8,6 +8,11 @@
 --   answer: JSON, if the handoff takes effect immediately | '': it waits for an answer
 --   capability, agent | '', body: the task's new values
 -- Reply: {"noted", number of the handoff} | {"stale"} | {"full"}: the task has reached its handoff limit
+
+-- @include prelude
+-- @lazy suspended
+-- @include transfer
+
 local id, token, max_handoffs, request, answer, capability, agent, body = unpack(ARGV, 4, 11)
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.token, TASK.handoffs, TASK.handed_over)

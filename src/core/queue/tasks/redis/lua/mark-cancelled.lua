@@ -3,6 +3,10 @@
 --
 -- ARGV[4..]: id; 1 if it names a run | 0; the requester
 -- Reply: {"marked", root, mark} | {"unknown"} | {"denied"}: the caller's Redis user has no access to the marks
+
+-- @include prelude
+-- @include cancel-gate
+
 local id, is_run, by = unpack(ARGV, 4, 6)
 local top, first, size = id, id, 0
 local total = is_run == '1' and redis.call('HGET', key_of('run', id), RUN.total)

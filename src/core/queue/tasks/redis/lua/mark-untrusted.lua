@@ -2,6 +2,10 @@
 --
 -- ARGV[4..]: id, token, mark: JSON
 -- Reply: 1 | 0: the token is stale
+
+-- @include prelude
+-- @lazy untrusted
+
 local id, token, mark = unpack(ARGV, 4, 6)
 local task = HMGET(key_of('task', id), TASK.state, TASK.token)
 if task.state ~= 'running' or task.token ~= token then return 0 end

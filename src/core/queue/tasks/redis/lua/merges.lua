@@ -1,5 +1,9 @@
 -- The ids of submissions that were merged into the task that holds their unique key. Such an id is an alias of that
 -- task, the survivor, for exactly as long as the survivor is stored. A lazy module. The model is memory/merges.ts.
+
+-- @include common
+-- @include core/ports/archive/marks
+
 local MERGES, CHECKS = PREFIX .. ':waiters:#merged', PREFIX .. ':waiters:#merged-checks'
 -- The minimum interval between two checks of an alias.
 local RECHECK_MS = 60000

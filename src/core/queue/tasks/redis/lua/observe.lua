@@ -16,6 +16,9 @@
 --     the release that `pins` has pinned it to | '', its holder if it is cached and cannot resume yet | '',
 --     {per other task: {submitted_at} if it is unfinished | {submitted_at, finished_at, outcome} if it has completed | 0}}
 
+-- @include prelude
+-- @include calls
+
 -- -> the list of requested approvals after these changes
 local function changed_list(effects, changes)
   local is_replaced, list = {}, {}

@@ -14,6 +14,10 @@
 --   {"recorded"}
 --   {"full"}: the task has too many steps
 --   {"stale"}: the token is stale
+
+-- @include prelude
+-- @include calls
+
 return each_call(function(given)
   local id, token, step, result, max, max_calls = unpack(given, 1, 6)
   local task = HMGET(key_of('task', id), TASK.state, TASK.token)

@@ -1,6 +1,8 @@
 -- Reads the approvals that a task's handler is waiting for. Included after common.lua. The model is
 -- memory/approvals.ts.
 
+-- @include common
+
 local function requests_of(id, approval)
   local requested = (tonumber(approval) or 0) > 0 and redis.call('HGET', key_of('once', id), '#requested')
   return requested and cjson.decode(requested) or {}

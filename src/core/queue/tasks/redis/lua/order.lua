@@ -7,6 +7,9 @@
 --
 -- A workflow that fails or is cancelled passes its key to its compensation task. That task has the position FIRST, so it
 -- holds back the others and never waits for them: a replayed workflow may be waiting for it.
+
+-- @include common
+
 local WAIT = '#order'
 -- Must match MAX_PER_ORDER_KEY in rules/order.ts.
 local MAX_TASKS = 10000

@@ -11,6 +11,11 @@
 --   capabilities whose tasks are skipped unless they have a route, separated by spaces
 --   capabilities
 -- Reply: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
+
+-- @include prelude
+-- @include cancel-gate
+-- @include core/queue/admission/start
+
 local holder, level, kind, class, agent, failing = unpack(ARGV, 4, 9)
 -- The maximum number of outdated entries that one call removes, and of failing ones that it skips.
 local MAX_SKIPPED = 100

@@ -3,5 +3,8 @@
 --
 -- ARGV[4]: the maximum number of runs
 -- Reply, per run: JSON, oldest first
+
+-- @include prelude
+
 local max = ARGV[4]
 return redis.call('LPOP', PREFIX .. ':endings', max) or {}

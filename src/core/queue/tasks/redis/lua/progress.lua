@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: id, token, fraction from 0 to 1, note | ''
 -- Reply: 1 | 0 if the token is stale
+
+-- @include prelude
+
 local id, token, fraction, note = unpack(ARGV, 4, 7)
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.token)

@@ -8,6 +8,9 @@
 --   JSON of its past attempts without their errors, separated by commas
 --   its outcome if it is dead or cancelled | false
 --   its error if it is retrying | false
+
+-- @include prelude
+
 local fields, tasks = {}, {}
 for field in string.gmatch(ARGV[4], '%S+') do fields[#fields + 1] = field end
 for i = 5, #ARGV do

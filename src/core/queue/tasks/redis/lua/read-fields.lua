@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: stored field names, separated by spaces; task ids (at least one)
 -- Reply: JSON, per task an array with each field's value or false
+
+-- @include prelude
+
 local fields, tasks = {}, {}
 for field in string.gmatch(ARGV[4], '%S+') do fields[#fields + 1] = field end
 for i = 5, #ARGV do tasks[i - 4] = redis.call('HMGET', key_of('task', ARGV[i]), unpack(fields)) end

@@ -2,6 +2,11 @@
 --
 -- ARGV[4]: the id of the submission
 -- Reply: the id of that task | ''
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @lazy merges
+
 local id = ARGV[4]
 if redis.call('EXISTS', key_of('task', id)) == 1 then return '' end
 return module(load_merges).find(id) or ''

@@ -2,6 +2,9 @@
 --
 -- ARGV[4..5]: the id of the task that would claim the key, the digest of the key
 -- Reply: the id of the holder | ''
+
+-- @include prelude
+
 local id, unique = ARGV[4], ARGV[5]
 local holder = redis.call('HGET', PREFIX .. ':uniques', unique)
 local ends = redis.call('ZSCORE', PREFIX .. ':windows', unique)

@@ -2,6 +2,10 @@
 --
 -- ARGV[4..]: id, the maximum number of targets
 -- Reply: {1 if one target is enough | 0, {targets}} | {}: there is no such wait, or it has too many targets
+
+-- @include prelude
+-- @include blockers
+
 local id, max_targets = ARGV[4], tonumber(ARGV[5])
 local task = HMGET(key_of('task', id), TASK.state, TASK.resumes_on, TASK.resumes_at, TASK.order_key)
 local is_blocked = task.state == 'blocked'

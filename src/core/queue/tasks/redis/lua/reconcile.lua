@@ -6,6 +6,9 @@
 --   recheck_ms: the time from a confirm to the task's next check
 --   the maximum number of tasks
 -- Reply: the number of tasks to be redispatched, 1 if there are more | 0
+
+-- @include prelude
+
 local until_ms, recheck_ms, max = ARGV[4], tonumber(ARGV[5]), tonumber(ARGV[6])
 local first_check, last_check = string.format('%.0f', now), string.format('%.0f', until_ms + recheck_ms + 1)
 local epoch_key = PREFIX .. ':epoch'

@@ -5,6 +5,9 @@
 --   total, done, failed: the stored counters that the caller saw
 --   total, done, failed: the actual counts
 -- Reply: "counted" | "moved": the run has changed
+
+-- @include prelude
+
 local id, seen_total, seen_done, seen_failed, total, done, failed = unpack(ARGV, 4, 10)
 local key = key_of('run', id)
 local run = HMGET(key, RUN.state, RUN.total, RUN.done, RUN.failed, RUN.submitted_at)

@@ -23,6 +23,11 @@
 --   {"not_dead", state}
 --   {"archived", id}
 --   {"unknown"}
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @include cancel-gate
+
 local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
 if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)

@@ -5,6 +5,10 @@
 --   id
 --   its indexes, as run-indexes.lua reads them | '': only remove it if it is gone
 -- Reply: the number of tasks that were missing from an index
+
+-- @include prelude
+-- @include run-indexes
+
 local added = 0
 for i = 4, #ARGV, 2 do
   local id, names = ARGV[i], ARGV[i + 1]

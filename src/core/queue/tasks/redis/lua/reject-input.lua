@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: id, token
 -- Reply: 1: the agent must decline the task | 0: it must run the task, or the token is stale
+
+-- @include prelude
+
 local id, token = unpack(ARGV, 4, 5)
 local task = read_task(id)
 if task.state ~= 'running' or task.token ~= token or task.release or task.assigned_to then return 0 end

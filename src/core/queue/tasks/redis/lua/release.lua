@@ -5,6 +5,15 @@
 --
 -- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
 -- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
+
+-- @include prelude
+-- @lazy suspended
+-- @include finish-task
+-- @include cancel-gate
+-- @include core/queue/admission/start
+-- @lazy free-agents
+-- @include assign-ready
+
 local LIMIT_BATCH_SIZE, EARLY_MS = 50, 50
 local max = tonumber(ARGV[4])
 if ARGV[5] == '1' then assign_directly = assign_task end

@@ -12,6 +12,9 @@
 --   line_seen: key suffix of a wait queue that appears to contain it
 --   no_letter: 1: its dead letter is missing
 -- Reply: {what was repaired}, {the task, if it is now ready}
+
+-- @include prelude
+
 local id, holder_seen, agent_seen, dependency = unpack(ARGV, 4, 7)
 local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 8, 12)
 local task = read_task(id)

@@ -2,6 +2,9 @@
 --
 -- ARGV[4..]: id, from: its release | '', to: a release | '' unpins it, attempt: its number of attempts | '' any
 -- Reply: {"moved", {tasks that are now ready}} | {"running"} | {"changed"} | {"unknown"}
+
+-- @include prelude
+
 local id, from, to, attempt = unpack(ARGV, 4, 7)
 local key, task = key_of('task', id), read_task(id)
 if not task.state or is_open(id) then return { 'unknown' } end

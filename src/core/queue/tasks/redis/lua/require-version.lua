@@ -2,6 +2,9 @@
 --
 -- ARGV[4..]: id, token, version
 -- Reply: 1 | 0: the token is stale
+
+-- @include prelude
+
 local id, token, version = unpack(ARGV, 4, 6)
 local task = HMGET(key_of('task', id), TASK.state, TASK.token)
 if task.state ~= 'running' or task.token ~= token then return 0 end

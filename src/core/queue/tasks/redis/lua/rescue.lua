@@ -9,6 +9,11 @@
 --   only_ended: 1: do nothing if the instance's lease is valid | 0
 --   for a heartbeat: lease_ms, and the tasks that it lists. Only attempts that none has listed for that long are lost
 -- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0, {{id, capability} of withheld suspects}
+
+-- @include prelude
+-- @lazy suspended
+-- @include finish-task
+
 local holder, max_lost, max, only_ended, lease_ms = unpack(ARGV, 4, 8)
 -- The instance may have renewed its lease since the caller checked, and may still be running its tasks.
 if only_ended == '1' then

@@ -5,6 +5,9 @@
 -- ARGV[4]: the maximum number of tasks
 -- ARGV[5..]: tasks whose dead letters the caller is still publishing; their reservations are renewed
 -- Reply, per task: {id, death number starting at 1, 1 if it is retired | 0}
+
+-- @include prelude
+
 local max = tonumber(ARGV[4])
 local burying = PREFIX .. ':burying'
 local found = {}

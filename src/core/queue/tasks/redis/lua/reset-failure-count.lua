@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: id, token
 -- Reply: 1 | 0 if the token is stale
+
+-- @include prelude
+
 local id, token = unpack(ARGV, 4, 5)
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.token)

@@ -7,6 +7,12 @@
 --   class: the priority that the code has seen | '': any
 --   drops: 1 if the holder has dropped the code instead | 0
 -- Reply: a grant | "held": an earlier call has resumed it | "gone", {tasks that are now ready}
+
+-- @include prelude
+-- @lazy suspended
+-- @include cancel-gate
+-- @include core/queue/admission/start
+
 local id, token, holder, class, drops = unpack(ARGV, 4, 8)
 local task, ready = read_task(id), {}
 if not task.cached or task.token ~= token or task.holder ~= holder then return { 'gone', ready } end

@@ -2,6 +2,10 @@
 --
 -- ARGV[4]: the target, such as '#vote:<id>'
 -- Reply: {tasks that are now ready}
+
+-- @include prelude
+-- @lazy suspended
+
 awaited_ends[1] = ARGV[4]
 local ready = {}
 resume_waiters(ready)

@@ -6,6 +6,9 @@
 --
 -- ARGV[4..]: id, id of the workflow
 -- Reply: {"retired"} | {"not_dead", state} | {"unknown"}
+
+-- @include prelude
+
 local id, workflow = unpack(ARGV, 4, 5)
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.reason, TASK.retired_by)

@@ -2,5 +2,10 @@
 -- Deletes those of these aliases whose tasks are gone.
 --
 -- ARGV[4..]: aliases
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @lazy merges
+
 for i = 4, #ARGV do module(load_merges).check(ARGV[i]) end
 return 0

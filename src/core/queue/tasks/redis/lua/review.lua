@@ -9,6 +9,11 @@
 --   the capabilities whose queues are empty, each surrounded by spaces
 --   run ids
 -- Reply: how many of the runs are dealt with; the numbers of deleted runs and tasks; of needed, replayable and queued runs
+
+-- @include prelude
+-- @include run-indexes
+-- @include expiry
+
 local before, is_dry, drained = tonumber(ARGV[6]), ARGV[7] == '1', ARGV[8]
 local runs, tasks, needed, replayable, queued = 0, 0, 0, 0, 0
 

@@ -1,4 +1,7 @@
 -- Maintains the indexes of runs by root, label and tenant. A standalone task counts as a run of its own.
+
+-- @include common
+
 local INDEXED = PREFIX .. ':indexed'
 
 -- `names`: keys without the prefix, separated by spaces (run-indexes.ts). `at`: the run's score in the index of all

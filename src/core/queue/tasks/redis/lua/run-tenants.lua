@@ -3,6 +3,9 @@
 --
 -- ARGV[4..], per run: its id, the number of its first tasks that are known to have the same tenant
 -- Reply, per run: {tenant | '' if they share none, 0 | that number, if more tasks must be read}
+
+-- @include prelude
+
 local answers, budget = {}, 2000
 for i = 4, #ARGV, 2 do
   local run, known = ARGV[i], tonumber(ARGV[i + 1])

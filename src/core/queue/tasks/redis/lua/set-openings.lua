@@ -4,6 +4,9 @@
 -- ARGV[4..]: agent, instance, the index of its level of defaults
 -- ARGV[7..], per capability: its name, slots, slots for P0, the number of additional tasks to buffer
 -- Reply: 1 | 0: the instance is no longer an agent
+
+-- @include prelude
+
 local agent, instance, level = unpack(ARGV, 4, 6)
 -- The level is a count of leading zeros, because the scripts of release 0.2 fail on an entry with a further field.
 local zeros = string.rep('0', tonumber(level))

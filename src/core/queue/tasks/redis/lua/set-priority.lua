@@ -8,6 +8,9 @@
 --   {"refused", state}: it is running or has ended
 --   {"published"}: a bus-only agent would run both messages
 --   {"unknown"}
+
+-- @include prelude
+
 local id, class = unpack(ARGV, 4, 5)
 local key, task = key_of('task', id), read_task(id)
 if not task.state or is_open(id) then return { 'unknown' } end

@@ -30,6 +30,15 @@
 --   {ready task, ms}: its message must be delayed in the broker for this long | 0
 --   1 if the task is dead because its next attempt would miss its deadline | 0
 
+-- @include prelude
+-- @lazy suspended
+-- @lazy wait-cycles
+-- @include finish-task
+-- @include cancel-gate
+-- @include core/queue/admission/start
+-- @lazy free-agents
+-- @include assign-ready
+
 -- If the broker has not returned a retry this long after it was due, a manager makes the task ready.
 local BACKSTOP_MS = 2000
 -- The longest delay that the broker supports (base/bus/delay-ladder.ts).

@@ -36,6 +36,20 @@
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
 --   {"unknown_dependency", key, key of the dependency}
+
+-- @include prelude
+-- @include base/redis/watermark
+-- @include run-indexes
+-- @include core/ports/archive/marks
+-- @lazy merges
+-- @lazy suspended
+-- @lazy untrusted
+-- @include finish-task
+-- @include cancel-gate
+-- @include core/queue/admission/start
+-- @lazy free-agents
+-- @include assign-ready
+
 local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered,
   watermark, shared = unpack(ARGV, 4, 18)
 local archived = archived_among(run, indexes)

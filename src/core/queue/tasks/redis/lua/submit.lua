@@ -6,6 +6,18 @@
 --   its ancestors, as cancel-gate.lua reads them
 --   then the arguments of accept.lua
 -- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
+
+-- @include prelude
+-- @include cancel-gate
+-- @include core/queue/admission/start
+-- @include core/queue/budgets/descendants
+-- @lazy free-agents
+-- @lazy debounce
+-- @include core/ports/archive/marks
+-- @lazy merges
+-- @include base/redis/watermark
+-- @include accept
+
 local answers = {}
 local i = 4
 write_after(function()

@@ -6,6 +6,9 @@
 -- A target is what a task waits for: a task id, '#run:<id>', '#vote:<id>', '#budget:<root>:<round>',
 -- '#approval:<key>', '#handoff:<number>', '#event:<name>', '#inbox:<name>' or '#lock:<ticket>'. The last five are
 -- answered directly to the task.
+
+-- @include common
+
 local SUSPENDED = PREFIX .. ':suspended'
 -- The interval at which a manager checks each suspended task, in case a target finished without a notice, as it does
 -- under an earlier version.

@@ -6,6 +6,10 @@
 --   "postpone", root
 --   "due", the maximum number. Reply: {ms until which they are reserved, {roots}}
 --   "finish", root, ms until which it was reserved, 1 to keep its marks | 0
+
+-- @include prelude
+-- @include cancel-gate
+
 local LEASE_MS = 10000
 local SWEEPS = PREFIX .. ':sweeps'
 local marks = module(load_cancel_marks)

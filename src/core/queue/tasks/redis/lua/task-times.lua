@@ -6,6 +6,11 @@
 --   watcher: with `reader`, the instance that is notified when they end
 --   ids
 -- Its reply, per id: 0: it is not stored | {submitted_at, finished_at | ''}
+
+-- @include prelude
+-- @lazy suspended
+-- @include calls
+
 return each_call(function(given)
   local reader, watcher = unpack(given, 1, 2)
   -- A task is reserved before it is submitted. If the submission never happens, the reservation expires.

@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: tenant, task ids
 -- Reply: the entries
+
+-- @include prelude
+
 local entries = {}
 for i = 5, #ARGV do
   local task = HMGET(key_of('task', ARGV[i]), TASK.tenant, TASK.approval)

@@ -1,5 +1,7 @@
 -- Transfers a task to another capability or agent, keeping its handler's recorded state. Included after common.lua.
 
+-- @include common
+
 -- `number`: the handoff's index in the task. `answer`: JSON.
 local function record_answer(id, number, answer)
   redis.call('HSET', key_of('handoffs', id), number .. ':answer', answer)

@@ -2,6 +2,9 @@
 --
 -- A mark is JSON as `markJson` in untrusted/rules.ts writes it. It is edited as a string, because cjson rejects some
 -- strings and does not keep the order of fields. Its source has no unescaped quote, and task ids have no comma.
+
+-- @include common
+
 local MAX_VIA = 8
 
 -- -> the mark that task `id` passes on

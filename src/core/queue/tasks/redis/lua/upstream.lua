@@ -3,6 +3,8 @@
 --
 -- An operator may cancel a dependency to get past an approval, so above such a task, blocked tasks do not count.
 
+-- @include common
+
 -- The tasks that this call has found to be ended, together with everything above them.
 local is_settled = {}
 

@@ -1,6 +1,9 @@
 -- Finds cycles of tasks that wait for each other without a timeout. Loaded by suspended.lua when a task starts to wait
 -- for a task that is itself waiting. The model is memory/deadlocks.ts.
 
+-- @include common
+-- @include blockers
+
 -- The maximum number of tasks that one call visits. Further tasks are assumed not to be waiting.
 local MAX_VISITED = 1000
 

@@ -4,6 +4,10 @@
 --   id
 --   target: a suspended task resumes only if it waits for this | '': it resumes in any case
 -- Reply: {the task, if it is ready now}
+
+-- @include prelude
+-- @lazy suspended
+
 local id, target = unpack(ARGV, 4, 5)
 local ready = {}
 suspended().wake(id, target, ready)

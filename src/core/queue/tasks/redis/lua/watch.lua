@@ -2,6 +2,10 @@
 --
 -- The arguments of each call (calls.lua): id, the watching instance
 -- Its reply: {"final", outcome JSON} | {"run", status} | {"pending"} | {"unknown"}
+
+-- @include prelude
+-- @include calls
+
 return each_call(function(given)
   local id, instance = unpack(given, 1, 2)
   if redis.call('EXISTS', key_of('task', id)) == 1 then

@@ -1,0 +1,12 @@
+-- What a script needs to make tasks ready or end them: common.lua, and the modules that its functions load.
+
+-- @include common
+-- @lazy core/queue/locks/task-locks
+-- @lazy core/queue/admission/limits
+-- @lazy order
+-- @lazy core/queue/admission/gates
+-- @lazy core/queue/admission/suspects
+-- @lazy upstream
+-- @lazy core/queue/admission/grace
+-- @lazy core/queue/routes/routes
+-- @lazy core/queue/releases/pins
