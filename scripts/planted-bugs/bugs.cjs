@@ -120,8 +120,8 @@ module.exports = {
   Consent: {
     effect: 'An approval also answers a question that the approver has not seen',
     file: `${TASK_SCRIPTS}/approve.lua`,
-    correct: "may_answer(key) and (shown_question == '' or shown_question == question)",
-    faulty: 'may_answer(key)',
+    correct: "(shown_question == '' or shown_question == question)",
+    faulty: 'true',
     test: TASK_STORE,
     title: 'the approver saw another question',
   },

@@ -1,4 +1,3 @@
-#!lua
 -- Replaces the record of an API key or a tenant, unless it has changed since it was read.
 --
 -- ARGV[1..]:

@@ -11,7 +11,9 @@ local function add(id)
   if not json or redis.call('HSETNX', index, '#' .. id, 1) == 0 then return end
   redis.call('HINCRBY', index, '#', 1)
   local tenants = (cjson.decode(json).scope or {}).tenants or {}
-  if #tenants == 1 then redis.call('HSET', index, tenants[1], (redis.call('HGET', index, tenants[1]) or '') .. ' ' .. id) end
+  if #tenants == 1 then
+    redis.call('HSET', index, tenants[1], (redis.call('HGET', index, tenants[1]) or '') .. ' ' .. id)
+  end
 end
 
 if command == 'add' then return add(subject) end
@@ -19,7 +21,9 @@ if command == 'add' then return add(subject) end
 if (tonumber(redis.call('HGET', index, '#')) or 0) ~= redis.call('HLEN', records) then
   redis.call('UNLINK', index)
   local all = redis.call('HGETALL', records)
-  for i = 1, #all, 2 do add(all[i]) end
+  for i = 1, #all, 2 do
+    add(all[i])
+  end
 end
 local found = {}
 for id in string.gmatch(redis.call('HGET', index, subject) or '', '%S+') do

@@ -44,18 +44,38 @@ local function max_ahead(limit, last_weight) return cost_of(limit, math.max(limi
 local known = {}
 local function read_limit(key)
   if known[key] then return known[key] end
-  local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst, LIMIT.spent_until,
-    LIMIT.spent_at, LIMIT.last_weight, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order, LIMIT.stopping)
-  local limit = { is_defined = own.concurrency or own.tokens, spent_until = tonumber(own.spent_until) or 0,
-    paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order, last_turns = {} }
+  local own = HMGET(
+    limit_key(key),
+    LIMIT.concurrency,
+    LIMIT.tokens,
+    LIMIT.per_ms,
+    LIMIT.burst,
+    LIMIT.spent_until,
+    LIMIT.spent_at,
+    LIMIT.last_weight,
+    LIMIT.paused_until,
+    LIMIT.kept,
+    LIMIT.class_order,
+    LIMIT.stopping
+  )
+  local limit = {
+    is_defined = own.concurrency or own.tokens,
+    spent_until = tonumber(own.spent_until) or 0,
+    paused_until = tonumber(own.paused_until) or 0,
+    class_order = own.class_order,
+    last_turns = {},
+  }
   local terms = own
   local stem = not limit.is_defined and string.match(key, '^(.*):')
   while stem and not limit.pattern do
     local found = HMGET(limit_key(stem .. ':*'), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst)
-    if found.concurrency or found.tokens then terms, limit.pattern = found, stem .. ':*' end
+    if found.concurrency or found.tokens then
+      terms, limit.pattern = found, stem .. ':*'
+    end
     stem = string.match(stem, '^(.*):')
   end
-  limit.concurrency, limit.tokens, limit.per_ms = tonumber(terms.concurrency), tonumber(terms.tokens), tonumber(terms.per_ms)
+  limit.concurrency, limit.tokens, limit.per_ms =
+    tonumber(terms.concurrency), tonumber(terms.tokens), tonumber(terms.per_ms)
   limit.burst = limit.tokens and math.min(tonumber(terms.burst) or limit.tokens, limit.tokens)
   -- The pattern's rate may have been raised since the tokens were spent.
   if own.spent_at and limit.tokens then
@@ -77,8 +97,14 @@ end
 local has_lines = {}
 local function has_waiting(key)
   if has_lines[key] == nil then
-    has_lines[key] = redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3),
-      side_queues_key(key)) > 0
+    has_lines[key] = redis.call(
+      'EXISTS',
+      turns_key(key, 0),
+      turns_key(key, 1),
+      turns_key(key, 2),
+      turns_key(key, 3),
+      side_queues_key(key)
+    ) > 0
   end
   return has_lines[key]
 end
@@ -96,9 +122,14 @@ end
 local function delete_if_idle(key)
   local limit = read_limit(key)
   if limit.is_defined or has_waiting(key) then return end
-  local needed_until = math.max(limit.paused_until, limit.tokens and math.ceil(limit.spent_until) or 0,
-    limit.kept and limit.kept.ends or 0)
-  for _, ends in pairs(limit.stopping) do needed_until = math.max(needed_until, ends) end
+  local needed_until = math.max(
+    limit.paused_until,
+    limit.tokens and math.ceil(limit.spent_until) or 0,
+    limit.kept and limit.kept.ends or 0
+  )
+  for _, ends in pairs(limit.stopping) do
+    needed_until = math.max(needed_until, ends)
+  end
   if needed_until > now then
     check_limit_at(key, needed_until)
   elseif not limit.pattern or redis.call('EXISTS', using_key(key)) == 0 then
@@ -115,7 +146,9 @@ local function free_slots_of(key)
   if not limit.concurrency then return math.huge end
   slots_used[key] = slots_used[key] or redis.call('SCARD', using_key(key))
   local free = limit.concurrency - slots_used[key]
-  for _ in pairs(limit.stopping) do free = free - 1 end
+  for _ in pairs(limit.stopping) do
+    free = free - 1
+  end
   return free
 end
 
@@ -127,7 +160,9 @@ local function ms_until_slot(key)
   local free = free_slots_of(key)
   if free > 0 then return nil, free end
   local first
-  for _, ends in pairs(read_limit(key).stopping) do first = math.min(first or ends, ends) end
+  for _, ends in pairs(read_limit(key).stopping) do
+    first = math.min(first or ends, ends)
+  end
   return first and first - now or 0
 end
 
@@ -152,8 +187,11 @@ local function spend_tokens(key, weight)
   if limit.pattern then redis.call('SADD', LIMITS, key) end
   if not limit.tokens or weight == 0 then return end
   limit.spent_until = math.max(limit.spent_until, now) + cost_of(limit, weight)
-  change_hash(limit_key(key), { [LIMIT.spent_until] = exactly(limit.spent_until), [LIMIT.last_weight] = weight,
-    [LIMIT.spent_at] = limit.pattern and NOW })
+  change_hash(limit_key(key), {
+    [LIMIT.spent_until] = exactly(limit.spent_until),
+    [LIMIT.last_weight] = weight,
+    [LIMIT.spent_at] = limit.pattern and NOW,
+  })
 end
 
 -- Takes a slot and `weight` tokens, without checking the capacity.
@@ -192,7 +230,9 @@ local function set_stopping(key, id, ends)
   local stopping, words = read_limit(key).stopping, {}
   if stopping[id] == ends then return end
   stopping[id] = ends
-  for other, at in pairs(stopping) do words[#words + 1] = other .. ' ' .. digits(at) end
+  for other, at in pairs(stopping) do
+    words[#words + 1] = other .. ' ' .. digits(at)
+  end
   if #words > 0 then
     redis.call('HSET', limit_key(key), LIMIT.stopping, table.concat(words, ' '))
   else

@@ -7,7 +7,9 @@ local WEIGHTS, P0_RUN = { 10, 20, 40 }, 16
 local function next_class(stored, waits)
   local first, count = nil, 0
   for class = 3, 0, -1 do
-    if waits[class] then first, count = class, count + 1 end
+    if waits[class] then
+      first, count = class, count + 1
+    end
   end
   if count <= 1 then return first, false end
   local p1, p2, p3, p0_run, owed = string.match(stored or '0 0 0 0 ', '^(%d+) (%d+) (%d+) (%d+) (%d*)$')

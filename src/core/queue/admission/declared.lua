@@ -18,7 +18,9 @@ local function join_uses(own, declared)
     if not weights[use.key] then keys[#keys + 1] = use.key end
     weights[use.key] = math.max(weights[use.key] or 0, use.weight)
   end
-  for n, key in ipairs(keys) do keys[n] = weights[key] == 1 and key or key .. '=' .. digits(weights[key]) end
+  for n, key in ipairs(keys) do
+    keys[n] = weights[key] == 1 and key or key .. '=' .. digits(weights[key])
+  end
   return #keys > 0 and table.concat(keys, ',') or nil
 end
 

@@ -242,9 +242,17 @@ local function release_suspects(budget, ready)
       if budget <= 0 then return budget end
       local id = string.match(entry, '^%S+')
       local task = read_task(id)
-      local needs = table.concat({ task.state and route_for(id, task) or task.capability or '', task.assigned_to or '',
-        task.parent or '', task.lost_attempts or '' }, ' ')
-      if task.state ~= 'ready' or task.withheld_by ~= SUSPECTS or not has_no_room[needs] and suspects().may_publish(id, task) then
+      local needs = table.concat({
+        task.state and route_for(id, task) or task.capability or '',
+        task.assigned_to or '',
+        task.parent or '',
+        task.lost_attempts or '',
+      }, ' ')
+      if
+        task.state ~= 'ready'
+        or task.withheld_by ~= SUSPECTS
+        or not has_no_room[needs] and suspects().may_publish(id, task)
+      then
         release(SUSPECTS, class, entry, ready)
         budget = budget - 1
       else
@@ -263,7 +271,8 @@ local function release_due(budget, ready)
     if gate == SUSPECTS then
       suspects().review()
       budget = release_suspects(budget, ready)
-      next_at = budget <= 0 and now or has_withheld(gate) and now + TICKET_CHECK_MS
+      next_at = budget <= 0 and now
+        or has_withheld(gate) and now + TICKET_CHECK_MS
         or suspects().has_seats() and now + GATE_CHECK_MS
     elseif not state then
       budget = release_all(gate, budget, ready)

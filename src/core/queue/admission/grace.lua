@@ -14,7 +14,9 @@ local function is_stopping(id, order_key) return redis.call('ZSCORE', STOPPING, 
 
 -- As place_of in task-locks.lua, without the locks that a task keeps for its grace period.
 local function lock_place(id, task)
-  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then return 'none' end
+  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then
+    return 'none'
+  end
   return task_locks().place_of(id, task.locks)
 end
 

@@ -11,7 +11,11 @@ local function write_hashes()
   local set, deleted = {}, {}
   for hash, fields in pairs(unwritten) do
     for field, value in pairs(fields) do
-      if value then collect(set, hash, field, value) else collect(deleted, hash, field) end
+      if value then
+        collect(set, hash, field, value)
+      else
+        collect(deleted, hash, field)
+      end
     end
   end
   unwritten = {}
@@ -22,7 +26,9 @@ end
 -- `fields`: as in `unwritten`.
 local function change_hash(hash, fields)
   unwritten[hash] = unwritten[hash] or {}
-  for field, value in pairs(fields) do unwritten[hash][field] = value end
+  for field, value in pairs(fields) do
+    unwritten[hash][field] = value
+  end
   if not is_buffering then write_hashes() end
 end
 

@@ -41,7 +41,9 @@ local function is_held_back(id)
   if stopped[id] == nil then
     local task = HMGET(key_of('task', id), TASK.capability, TASK.tenant, TASK.limit)
     stopped[id] = task.capability and has_gates() and gates().blocking_start(id, task) ~= nil
-    for _, use in ipairs(uses_of(task.limit or '')) do stopped[id] = stopped[id] or read_limit(use.key).paused_until > now end
+    for _, use in ipairs(uses_of(task.limit or '')) do
+      stopped[id] = stopped[id] or read_limit(use.key).paused_until > now
+    end
   end
   return stopped[id]
 end
@@ -66,7 +68,9 @@ local function count_in(tally, id, invitation)
   local is_extended = ends > math.max(now, invitation.since + MIN_RECHECK_MS)
   if is_extended and is_held_back(id) then ends = now end
   -- P0 does not wait for the agents of a lower class.
-  if tally.is_urgent and string.match(invitation.route, '^[1-3]') then ends = math.min(ends, invitation.since + HOLD_MS) end
+  if tally.is_urgent and string.match(invitation.route, '^[1-3]') then
+    ends = math.min(ends, invitation.since + HOLD_MS)
+  end
   if invitation.route == tally.route then
     tally.own = tally.own + 1
     if invitation.since > tally.newest then tally.newest = invitation.since end
@@ -85,7 +89,8 @@ local function tally_for(key, id, route, is_urgent)
   local all = invitations_of(key)
   local shared, name = not all[id] and tallies[key] or {}, route or is_urgent
   if not shared[name] then
-    local tally = { route = route, is_urgent = is_urgent, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
+    local tally =
+      { route = route, is_urgent = is_urgent, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
     for other, invitation in pairs(all) do
       if other ~= id then count_in(tally, other, invitation) end
     end
@@ -99,7 +104,9 @@ local function add_invitation(key, id, weight, ends, route)
   local all, invitation = invitations_of(key), { weight = weight, since = now, ends = ends, route = route }
   if all[id] then tallies[key] = nil end
   all[id] = invitation
-  for _, tally in pairs(tallies[key] or {}) do count_in(tally, id, invitation) end
+  for _, tally in pairs(tallies[key] or {}) do
+    count_in(tally, id, invitation)
+  end
   change_hash(invitations_key(key), { [id] = table.concat({ digits(weight), NOW, digits(ends), route }, ' ') })
 end
 
@@ -132,8 +139,8 @@ local function agents_of(capability)
       has_bus_only = has_bus_only or string.find(offers[i], '^%d+%.?0? bus:') ~= nil
     end
     local window = math.max(MIN_WINDOW, math.min(2 * math.max(slots, count), MAX_WINDOW))
-    agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only,
-      has_earlier = has_earlier }
+    agents[capability] =
+      { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only, has_earlier = has_earlier }
   end
   return agents[capability]
 end
@@ -199,6 +206,8 @@ local function invite(id, task)
       add_invitation(use.key, id, weight_at(task, use.key), limit.concurrency and slot_ends or ends, route_of(task))
     end
     -- Starts the polling of poll_side_lines.
-    if takers.has_earlier and redis.call('EXISTS', side_queues_key(use.key)) == 1 then check_limit_at(use.key, now + 1) end
+    if takers.has_earlier and redis.call('EXISTS', side_queues_key(use.key)) == 1 then
+      check_limit_at(use.key, now + 1)
+    end
   end
 end

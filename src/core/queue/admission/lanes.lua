@@ -34,7 +34,10 @@ local function lane_of(id, task)
   local locks = ''
   -- A task that keeps its locks must not queue behind one that waits for them.
   if task.locks then locks = task_locks().place_of(id, task.locks) == 'kept' and id or task.locks end
-  return table.concat({ task.priority, task.tenant or '', keys, locks, task.resumes and 'resumed' or '', queue_name(task) }, '/')
+  return table.concat(
+    { task.priority, task.tenant or '', keys, locks, task.resumes and 'resumed' or '', queue_name(task) },
+    '/'
+  )
 end
 
 -- Releases the locks or lock requests of a task, unless it keeps them across attempts.
@@ -71,9 +74,7 @@ local function find_obstacle(id, task, turn_at)
   local uses = narrowest_first(task)
   for n, use in ipairs(uses) do
     local key = use.key
-    if key ~= turn_at and (ms_until_room(key, id, task) or yields and has_queue_ahead(key, task)) then
-      return key, n
-    end
+    if key ~= turn_at and (ms_until_room(key, id, task) or yields and has_queue_ahead(key, task)) then return key, n end
   end
   if task.locks and turn_at ~= LOCKS_PLACE and not task_locks().take_or_wait(id, task) then
     return LOCKS_PLACE, #uses + 1
@@ -93,8 +94,12 @@ local function keep_capacity(id, task, count)
       local ends = now + KEEP_MS * math.max(1, task.moves - places_of(task))
       if tonumber(task.priority) == 0 then ends = math.max(ends, 2 * now - since) end
       limit.kept = { id = id, weight = weight_at(task, key), since = since, ends = ends }
-      redis.call('HSET', limit_key(key), LIMIT.kept,
-        table.concat({ id, limit.kept.weight, digits(since), digits(ends) }, ' '))
+      redis.call(
+        'HSET',
+        limit_key(key),
+        LIMIT.kept,
+        table.concat({ id, limit.kept.weight, digits(since), digits(ends) }, ' ')
+      )
       if limit.pattern then redis.call('SADD', LIMITS, key) end
       if key ~= admitting then check_soon(key) end
     elseif limit.kept and limit.kept.id == id then
@@ -150,7 +155,11 @@ local function invite_or_join_lane(id, task, is_new)
   end
   -- Earlier versions need the age of every task in a lane.
   redis.call('HSET', key_of('task', id), TASK.lane, task.lane, TASK.limited_at, task.limited_at or task.submitted_at)
-  if place then wait_as_head(id, task, place, is_new) else redis.call('ZADD', lane, age_in(lane, id, task, is_new), id) end
+  if place then
+    wait_as_head(id, task, place, is_new)
+  else
+    redis.call('ZADD', lane, age_in(lane, id, task, is_new), id)
+  end
   return false
 end
 
@@ -164,7 +173,11 @@ local function advance(id, task, ready)
     return place_ready(id, task, ready)
   end
   redis.call('SREM', lanes_key(from), task.lane)
-  if from == LOCKS_PLACE then drop_locks(id, task) else leave_wait_queue(id, from, task) end
+  if from == LOCKS_PLACE then
+    drop_locks(id, task)
+  else
+    leave_wait_queue(id, from, task)
+  end
   task.moves = task.moves + 1
   if task.moves > places_of(task) or tonumber(task.priority) == 0 then keep_capacity(id, task, n - 1) end
   wait_as_head(id, task, place)

@@ -24,7 +24,9 @@ end
 -- Records which limits of the running task `id` the task `borrower_id` needs too. -> whether there are any
 local function share(id, above, borrower_id, borrower)
   local needs, lends, is_shared = {}, {}, false
-  for _, use in ipairs(uses_of(borrower.limit)) do needs[use.key] = true end
+  for _, use in ipairs(uses_of(borrower.limit)) do
+    needs[use.key] = true
+  end
   for _, use in ipairs(above.state == 'running' and uses_of(above.limit or '') or {}) do
     is_shared = is_shared or needs[use.key]
     if needs[use.key] or string.find(',' .. (above.lends or '') .. ',', ',' .. use.key .. ',', 1, true) then
@@ -44,9 +46,19 @@ end
 local function borrow(id, task)
   local age
   for ancestor in string.gmatch((task.ancestors or '') .. ' ' .. task.parent, '%S+') do
-    local above = HMGET(key_of('task', ancestor), TASK.state, TASK.token, TASK.limit, TASK.lends, TASK.lends_in,
-      TASK.limited_at, TASK.submitted_at)
-    if share(ancestor, above, id, task) then age = math.min(age or math.huge, above.limited_at or above.submitted_at) end
+    local above = HMGET(
+      key_of('task', ancestor),
+      TASK.state,
+      TASK.token,
+      TASK.limit,
+      TASK.lends,
+      TASK.lends_in,
+      TASK.limited_at,
+      TASK.submitted_at
+    )
+    if share(ancestor, above, id, task) then
+      age = math.min(age or math.huge, above.limited_at or above.submitted_at)
+    end
   end
   return age and exactly(age)
 end
@@ -56,7 +68,9 @@ local function needs_of(id, task)
   if not task.state then
     local run = string.match(id, '^#run:(.*)') or id
     local members = redis.call('LRANGE', PREFIX .. ':members:{' .. run .. '}', 0, MAX_NEEDED - 1)
-    for n, key in ipairs(members) do members[n] = join(run, key) end
+    for n, key in ipairs(members) do
+      members[n] = join(run, key)
+    end
     return members
   end
   if task.state ~= 'blocked' and task.state ~= 'suspended' then return {} end
@@ -71,15 +85,24 @@ local function lend(id, task, awaited)
   for _, other in ipairs(awaited) do
     if not seen[other] then
       seen[other] = true
-      local borrower = HMGET(key_of('task', other), TASK.state, TASK.limit, TASK.finished_at, TASK.capability,
-        TASK.tenant, TASK.order_key)
+      local borrower = HMGET(
+        key_of('task', other),
+        TASK.state,
+        TASK.limit,
+        TASK.finished_at,
+        TASK.capability,
+        TASK.tenant,
+        TASK.order_key
+      )
       if borrower.state and not borrower.finished_at then
         -- A task gets its declared limits only when it arrives at them.
         local declared = string.match(declaration_of(borrower.capability, borrower.tenant) or ' ', ' (.*)')
         borrower.limit = (borrower.limit or '') .. ',' .. declared
         share(id, task, other, borrower)
       end
-      for _, need in ipairs(#awaited < MAX_NEEDED and needs_of(other, borrower) or {}) do awaited[#awaited + 1] = need end
+      for _, need in ipairs(#awaited < MAX_NEEDED and needs_of(other, borrower) or {}) do
+        awaited[#awaited + 1] = need
+      end
     end
   end
   redis.call('HSET', key_of('task', id), TASK.lends_in, task.token)
@@ -94,7 +117,9 @@ local function keep_for_lender(id)
   local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.lends, TASK.lends_in)
   for key in pairs(lent_by(task)) do
     local asked = invitations_of(key)[id]
-    if not (asked and asked.route == ASKED and asked.ends > now) then add_invitation(key, id, 0, now + HOLD_MS, KEPT) end
+    if not (asked and asked.route == ASKED and asked.ends > now) then
+      add_invitation(key, id, 0, now + HOLD_MS, KEPT)
+    end
   end
 end
 

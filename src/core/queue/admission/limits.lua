@@ -1,5 +1,5 @@
 -- Limits: which tasks may become ready, in what order, and which may start (docs/internals/adr/0009). The last file of
--- the module limits(), whose files scripts.ts lists.
+-- the module limits().
 --
 -- Only a running task holds a slot of each of its limits, and has spent tokens. The exception is a ready task that an
 -- agent may start without asking: see `invite`. Ready tasks of earlier versions hold slots too.
@@ -26,7 +26,11 @@ local function prepare(id, task)
   if state == 'running' or state == 'ready' or state == 'limited' then return false end
   -- Tasks that waited for a budget resume together, and have yet to make the calls that their tokens were for.
   local resumes = state == 'suspended' and not task.awaits_budget and not has_new_limits[id]
-  if resumes then redis.call('HSET', key, TASK.resumes, 1) elseif task.resumes then redis.call('HDEL', key, TASK.resumes) end
+  if resumes then
+    redis.call('HSET', key, TASK.resumes, 1)
+  elseif task.resumes then
+    redis.call('HDEL', key, TASK.resumes)
+  end
   task.resumes = resumes
   if state == 'suspended' or state == 'retrying' and not loses_age(task) then return false end
   local inherited = task.parent and borrow(id, task)
@@ -101,12 +105,18 @@ local function give_up(id, task, earlier)
   if prepare(id, task) then set_age(id, task, now + (earlier + 1) * TIE) end
   local before = #freed
   give_back(id, task)
-  for i = before + 1, #freed do check_soon(freed[i]) end
+  for i = before + 1, #freed do
+    check_soon(freed[i])
+  end
 end
 
 local function stop_waiting(id, task)
   local key = task.waits_at or uses_of(task.limit)[1].key
-  if task.lane then leave_lane(id, task) else leave_wait_queue(id, key, task) end
+  if task.lane then
+    leave_lane(id, task)
+  else
+    leave_wait_queue(id, key, task)
+  end
   -- The next task may need fewer tokens.
   if key ~= LOCKS_PLACE and read_limit(key).tokens then check_soon(key) end
 end
@@ -137,7 +147,9 @@ local function is_in_grace(id, limit)
 end
 
 local function end_grace(id, limit)
-  for _, use in ipairs(uses_of(limit)) do set_stopping(use.key, id, nil) end
+  for _, use in ipairs(uses_of(limit)) do
+    set_stopping(use.key, id, nil)
+  end
 end
 
 -- Removes a limited task from its wait queue or lane, and from the queues of its locks. -> the task as it is then
@@ -225,7 +237,11 @@ local function admit_next(key, ready, passed)
   end
   wait = ms_until_room(key, id, task)
   if wait then
-    if waiter.line == key then move_aside(id, key, task) else passed[waiter.class .. waiter.line] = true end
+    if waiter.line == key then
+      move_aside(id, key, task)
+    else
+      passed[waiter.class .. waiter.line] = true
+    end
     return check_limit_at(key, now + wait)
   end
   use_turn(key, waiter, weight_at(task, key))
@@ -244,7 +260,11 @@ local function admit(key, budget, ready)
       break
     end
     wait = admit_next(key, ready, passed)
-    if not wait then budget = budget - 1 elseif wait > 0 then check_limit_at(key, now + wait) end
+    if not wait then
+      budget = budget - 1
+    elseif wait > 0 then
+      check_limit_at(key, now + wait)
+    end
   end
   if wait and wait > 0 then show_next_to_managers(key, passed) end
   admitting = nil
@@ -264,7 +284,11 @@ end
 
 -- A limited task has been granted its locks.
 local function admit_with_locks(id, task, ready)
-  if task.waits_at == LOCKS_PLACE then advance(id, task, ready) else drop_locks(id, task) end
+  if task.waits_at == LOCKS_PLACE then
+    advance(id, task, ready)
+  else
+    drop_locks(id, task)
+  end
 end
 
 -- Admits tasks into the room that this call made.
@@ -282,7 +306,9 @@ end
 
 -- Like admit_freed, but leaves the admission to a manager.
 local function admit_later()
-  for _, key in ipairs(freed) do check_soon(key) end
+  for _, key in ipairs(freed) do
+    check_soon(key)
+  end
   freed = {}
 end
 

@@ -1,4 +1,4 @@
--- The only way into the state `running` (docs/internals/adr/0009). Included after common.lua and cancel-gate.lua.
+-- The only way into the state `running` (docs/internals/adr/0009).
 --
 -- `task`: the result of read_task for a ready task. A task that is being submitted has the same fields, but no state.
 
@@ -51,8 +51,23 @@ local function begin_attempt(id, task, holder, level, unsaved)
     task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
   end
   if has_releases() then unsaved = { TASK.ran_on, routes().traits_of(holder).release or '', unpack(unsaved or {}) } end
-  redis.call('HSET', key, TASK.state, 'running', TASK.attempt, attempt, TASK.token, task.token, TASK.holder, holder,
-    TASK.started_at, NOW, TASK.ready_at, task.ready_at, unpack(unsaved or {}))
+  redis.call(
+    'HSET',
+    key,
+    TASK.state,
+    'running',
+    TASK.attempt,
+    attempt,
+    TASK.token,
+    task.token,
+    TASK.holder,
+    holder,
+    TASK.started_at,
+    NOW,
+    TASK.ready_at,
+    task.ready_at,
+    unpack(unsaved or {})
+  )
   if task.listed_in then unlist(id, task) end
   release_reservation(id, task)
   if task.unique and string.sub(task.unique, 1, 1) == 's' then release_unique(id, task.unique) end
@@ -61,10 +76,21 @@ local function begin_attempt(id, task, holder, level, unsaved)
     if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
     redis.call('ZADD', PREFIX .. ':deadlines', ends, id)
   end
-  return attempt .. ' ' .. task.token .. ' ' .. (task.failed_attempts or '0') .. ' ' .. (task.max_attempts or '1') .. ' '
-    .. digits(now - tonumber(task.ready_at)) .. ' ' .. (task.deadline_at or '0') .. (task.emitted and ' 1' or '')
+  return attempt
+    .. ' '
+    .. task.token
+    .. ' '
+    .. (task.failed_attempts or '0')
+    .. ' '
+    .. (task.max_attempts or '1')
+    .. ' '
+    .. digits(now - tonumber(task.ready_at))
+    .. ' '
+    .. (task.deadline_at or '0')
+    .. (task.emitted and ' 1' or '')
     .. (task.defaults and '@' .. task.defaults or '')
-    .. (task.declared and ';' .. task.limit or '') .. (task.untrusted or '')
+    .. (task.declared and ';' .. task.limit or '')
+    .. (task.untrusted or '')
 end
 
 -- Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then.
@@ -83,7 +109,8 @@ local function try_start(id, task, instance, level, batch, unsaved)
     -- In the buffer of an agent, a task would hold a slot of its limit without running, could be lost a second time, or
     -- could start after its message has expired.
     local may_buffer = not task.limit and not task.lost_attempts and not task.start_by
-    instance, level = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
+    instance, level =
+      free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, PREFIX .. ':held:' .. instance, id)
@@ -93,7 +120,11 @@ local function try_start(id, task, instance, level, batch, unsaved)
   end
   if task.state == 'ready' then
     local index = ready_key(task.priority)
-    if batch then collect(batch.not_ready, index, id) else redis.call('ZREM', index, id) end
+    if batch then
+      collect(batch.not_ready, index, id)
+    else
+      redis.call('ZREM', index, id)
+    end
   end
   if task.limit then limits().charge(id, task) end
   if task.withheld_by then gates().forget(id, task) end
@@ -120,8 +151,7 @@ local function start_or_wait(id, task, holder, level, ready, batch)
     place_ready(id, task, ready)
     return nil, obstacle
   end
-  if obstacle == 'locks' and task_locks().take_or_wait(id, task)
-    or task.limit and limits().step_back(id, task) then
+  if obstacle == 'locks' and task_locks().take_or_wait(id, task) or task.limit and limits().step_back(id, task) then
     grant = try_start(id, task, holder, level)
     return grant
   end
@@ -130,6 +160,8 @@ local function start_or_wait(id, task, holder, level, ready, batch)
   redis.call('HSET', key_of('task', id), TASK.state, 'limited')
   redis.call('ZREM', ready_key(task.priority), id)
   -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
-  if has_started[task] then redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1) end
+  if has_started[task] then
+    redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
+  end
   release_reservation(id, task)
 end

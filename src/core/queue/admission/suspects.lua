@@ -33,16 +33,29 @@ local function seat_of(task) return string.match(task.seat or '', '^(%S+) (%S+) 
 
 local function write_seats(process, tasks)
   local ids = {}
-  for n, seated in ipairs(tasks) do ids[n] = seated.id end
-  if #ids == 0 then redis.call('HDEL', SEATS, process) else redis.call('HSET', SEATS, process, table.concat(ids, ' ')) end
+  for n, seated in ipairs(tasks) do
+    ids[n] = seated.id
+  end
+  if #ids == 0 then
+    redis.call('HDEL', SEATS, process)
+  else
+    redis.call('HSET', SEATS, process, table.concat(ids, ' '))
+  end
 end
 
 -- The suspects that run in a process or are on their way to it. Drops the entries of all others.
 local function seated_in(process)
   local found, has_stale = {}, false
   for id in string.gmatch(redis.call('HGET', SEATS, process) or '', '%S+') do
-    local task = HMGET(key_of('task', id), TASK.state, TASK.withheld_by, TASK.seat, TASK.lost_attempts, TASK.lost_alone,
-      TASK.started_at)
+    local task = HMGET(
+      key_of('task', id),
+      TASK.state,
+      TASK.withheld_by,
+      TASK.seat,
+      TASK.lost_attempts,
+      TASK.lost_alone,
+      TASK.started_at
+    )
     local is_live = task.state == 'running' or task.state == 'ready' and not task.withheld_by
     if is_live and is_suspect(task) and seat_of(task) == process then
       found[#found + 1] = task
@@ -56,7 +69,9 @@ local function seated_in(process)
 end
 
 local function has_turn_before(other, task)
-  if string.find(' ' .. (task.ancestors or '') .. ' ' .. (task.parent or '') .. ' ', ' ' .. other.id .. ' ', 1, true) then
+  if
+    string.find(' ' .. (task.ancestors or '') .. ' ' .. (task.parent or '') .. ' ', ' ' .. other.id .. ' ', 1, true)
+  then
     return false
   end
   local lost = math.max(tonumber(other.lost_attempts), tonumber(task.lost_attempts))
@@ -89,7 +104,8 @@ end
 
 local function takes_tasks(instance)
   local agent = redis.call('HGET', PREFIX .. ':owners', instance)
-  return agent and (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance)) or 0) > now
+  return agent
+    and (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance)) or 0) > now
     and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0
 end
 
@@ -100,13 +116,17 @@ local function agents_for(id, task)
   local route = route_for(id, task) or task.capability .. '@' .. (only or '')
   if agents_by_route[route] then return agents_by_route[route] end
   local agents = {}
-  local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. task.capability, only and MAX_OFFERS or MAX_COMPARED,
-    'WITHVALUES')
+  local offers =
+    redis.call('HRANDFIELD', PREFIX .. ':offers:' .. task.capability, only and MAX_OFFERS or MAX_COMPARED, 'WITHVALUES')
   for i = 1, #offers, 2 do
     local name, capacity, instance = offers[i], string.match(offers[i + 1], '^(%S+) (%S+)')
     local is_meant = not only or name == only or string.match(instance, '^http:(.*)%-%w+$') == only
-    if is_meant and takes_tasks(instance) and is_fit(id, task, instance)
-      and not gates().is_blocking(task.capability .. '@' .. name) then
+    if
+      is_meant
+      and takes_tasks(instance)
+      and is_fit(id, task, instance)
+      and not gates().is_blocking(task.capability .. '@' .. name)
+    then
       local load = redis.call('SCARD', PREFIX .. ':held:' .. instance) / capacity
       if redis.call('HGET', PREFIX .. ':health', name) == 'unhealthy' then load = load + 1 end
       agents[#agents + 1] = { name = name, instance = instance, process = process_of(instance), load = load }
@@ -123,7 +143,9 @@ local function choose(id, task)
   local best, best_load
   for _, agent in ipairs(agents_for(id, task)) do
     local load = agent.load + (agent.process == seat_of(task) and 1 or 0)
-    if (not best or load < best_load) and has_room(agent.process, id, task) then best, best_load = agent, load end
+    if (not best or load < best_load) and has_room(agent.process, id, task) then
+      best, best_load = agent, load
+    end
   end
   return best, best_load
 end
@@ -144,7 +166,9 @@ local function invite(id, task)
   return true, not task.assigned_to and string.sub(agent.instance, 1, 4) ~= 'bus:' and agent.name or nil
 end
 
-local function may_start(id, task, instance) return not runs_apart(task) or has_room(process_of(instance), id, task, true) end
+local function may_start(id, task, instance)
+  return not runs_apart(task) or has_room(process_of(instance), id, task, true)
+end
 
 -- Call it for a suspect that starts.
 local function started(id, task, instance)
@@ -160,7 +184,8 @@ end
 
 -- The registry may already have deregistered or replaced a lost instance. An HTTP agent cannot claim unregistered.
 local function was_registered(instance)
-  return string.sub(instance, 1, 5) == 'http:' or redis.call('HEXISTS', PREFIX .. ':owners', instance) == 1
+  return string.sub(instance, 1, 5) == 'http:'
+    or redis.call('HEXISTS', PREFIX .. ':owners', instance) == 1
     or redis.call('HEXISTS', PREFIX .. ':agents', string.match(instance, '^(.*)%-%w+$') or '') == 1
 end
 

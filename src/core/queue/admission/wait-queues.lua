@@ -20,9 +20,7 @@ local CLASS_MS = 1e13
 local TIE = 1 / 4096
 
 local function resumed_key(key) return PREFIX .. ':resumed:' .. key end
-local function waiting_key(line, class, tenant)
-  return PREFIX .. ':waiting:p' .. class .. ':{' .. line .. '}:' .. tenant
-end
+local function waiting_key(line, class, tenant) return PREFIX .. ':waiting:p' .. class .. ':{' .. line .. '}:' .. tenant end
 
 -- By limit: whether `resumed` may list a task. Read once per call.
 local lists_resumed = {}
@@ -36,7 +34,9 @@ local side_routes = {}
 local function side_routes_of(key)
   if not side_routes[key] then
     side_routes[key] = {}
-    for _, route in ipairs(redis.call('SMEMBERS', side_queues_key(key))) do side_routes[key][route] = true end
+    for _, route in ipairs(redis.call('SMEMBERS', side_queues_key(key))) do
+      side_routes[key][route] = true
+    end
   end
   return side_routes[key]
 end
@@ -68,7 +68,9 @@ local function has_queue_ahead(key, task)
   if has_main_line(key) then return true end
   local routes, is_backed_up = side_routes_of(key), {}
   if routes[route_of(task)] then return true end
-  for _, invitation in pairs(next(routes) and invitations_of(key) or {}) do is_backed_up[invitation.route] = true end
+  for _, invitation in pairs(next(routes) and invitations_of(key) or {}) do
+    is_backed_up[invitation.route] = true
+  end
   for route in pairs(routes) do
     if not is_backed_up[route] then return true end
   end
@@ -174,7 +176,9 @@ local function leave_line(id, key, line, class, tenant)
   remove_from_line(id, key, line, class, tenant)
 end
 
-local function leave_wait_queue(id, key, task) leave_line(id, key, line_of(id, key, task), task.priority, task.tenant or '') end
+local function leave_wait_queue(id, key, task)
+  leave_line(id, key, line_of(id, key, task), task.priority, task.tenant or '')
+end
 
 -- Adds a task to a limit's wait queue, and makes sure that the limit is checked when the task may fit.
 local function wait_at_limit(id, task, key, is_new)
@@ -202,8 +206,14 @@ local function first_in_line(key, line, class)
     firsts[line] = false
     if tenant or line ~= key then
       local id, since = unpack(redis.call('ZRANGE', waiting_key(line, class, tenant or ''), '0', '0', 'WITHSCORES'))
-      firsts[line] = { id = id or '', line = line, class = class, tenant = tenant or '', turn = tonumber(turn) or 0,
-        since = tonumber(since) or 0 }
+      firsts[line] = {
+        id = id or '',
+        line = line,
+        class = class,
+        tenant = tenant or '',
+        turn = tonumber(turn) or 0,
+        since = tonumber(since) or 0,
+      }
     end
   end
   return firsts[line]

@@ -1,4 +1,3 @@
-#!lua
 -- The prelude of the scripts of the blob index.
 --
 -- ARGV[1..3], common to all scripts:

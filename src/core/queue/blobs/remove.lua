@@ -6,5 +6,7 @@
 -- @include common
 
 local root = ARGV[4]
-for i = 5, #ARGV do redis.call('SREM', blobs_key(root), ARGV[i]) end
+for i = 5, #ARGV do
+  redis.call('SREM', blobs_key(root), ARGV[i])
+end
 forget_if_empty(root)

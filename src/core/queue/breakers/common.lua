@@ -1,5 +1,4 @@
-#!lua
--- The preamble of every breaker script, prepended by base/redis/script.ts. Mirrors core/queue/breakers/rules.ts.
+-- The preamble of every breaker script. Mirrors core/queue/breakers/rules.ts.
 --
 -- ARGV[1..2], in every script:
 --   prefix of all keys
@@ -59,13 +58,25 @@ local function write(name, before, state)
   -- Tasks may be withheld for this breaker (core/queue/admission/gates.lua).
   redis.pcall('ZADD', PREFIX .. ':waiters:#gates', 'XX', ms(now), name)
   redis.call('DEL', PREFIX .. ':breaker-window:' .. name, PREFIX .. ':breaker-reporters:' .. name)
-  redis.call('PUBLISH', PREFIX .. ':breaker',
-    '{"name":' .. cjson.encode(name) .. ',"now":' .. ms(now) .. ',"state":' .. json .. '}')
+  redis.call(
+    'PUBLISH',
+    PREFIX .. ':breaker',
+    '{"name":' .. cjson.encode(name) .. ',"now":' .. ms(now) .. ',"state":' .. json .. '}'
+  )
   local at = string.find(name, '@', 1, true)
   if at and (is_open(before) or false) ~= is_open(state) then
     local capability, agent = string.sub(name, 1, at - 1), string.sub(name, at + 1)
-    redis.call('PUBLISH', PREFIX .. ':registry', '{"kind":"breaker","agent_id":"' .. agent .. '","capability":"'
-      .. capability .. '","open":' .. (is_open(state) and 'true' or 'false') .. '}')
+    redis.call(
+      'PUBLISH',
+      PREFIX .. ':registry',
+      '{"kind":"breaker","agent_id":"'
+        .. agent
+        .. '","capability":"'
+        .. capability
+        .. '","open":'
+        .. (is_open(state) and 'true' or 'false')
+        .. '}'
+    )
   end
   return json
 end

@@ -1,4 +1,3 @@
-#!lua
 -- Lists the breakers that are open or were open in the last day, and deletes older ones. Closes the breakers of tenants
 -- that have no task left to probe with.
 --

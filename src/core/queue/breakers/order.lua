@@ -1,4 +1,3 @@
-#!lua
 -- Opens or closes a breaker on behalf of an operator.
 --
 -- ARGV[3..]:
@@ -19,8 +18,14 @@ if to == 'closed' then
   if not is_open(before) then return { json or '', '', ms(now) } end
   state = { state = 'closed', since = now, trips = 0, by = by, reason = reason, rules = before.rules }
 else
-  state = { state = 'open', since = now, trips = math.max(1, before and before.trips or 0), by = by, reason = reason,
-    rules = before and before.rules or cjson.decode(rules) }
+  state = {
+    state = 'open',
+    since = now,
+    trips = math.max(1, before and before.trips or 0),
+    by = by,
+    reason = reason,
+    rules = before and before.rules or cjson.decode(rules),
+  }
   if open_ms ~= '' then state.tryAt = now + tonumber(open_ms) end
 end
 local changed = (before and before.state or 'closed') ~= to and to or ''

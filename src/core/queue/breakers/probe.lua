@@ -1,4 +1,3 @@
-#!lua
 -- Reserves a breaker's probe. One holder at a time has the lease, and can renew it by calling again.
 --
 -- ARGV[3..]: name, holder, lease in ms
@@ -21,5 +20,7 @@ if not is_mine and not (free and now >= free) then return { 'refused', json, '',
 local changed = before.state == 'open' and 'half_open' or ''
 local state = cjson.decode(json)
 state.state, state.probe = 'half_open', { holder = holder, ['until'] = now + lease_ms }
-if changed ~= '' then state.since, state.openedAt = now, before.openedAt or before.since end
+if changed ~= '' then
+  state.since, state.openedAt = now, before.openedAt or before.since
+end
 return { 'granted', write(name, before, state), changed, ms(now) }

@@ -1,4 +1,3 @@
-#!lua
 -- Records the result of a probe that probe.lua granted. If the lease has passed to another holder, only a success
 -- counts. Without that exception, a breaker whose calls outlast the lease would never close.
 --

@@ -1,4 +1,3 @@
-#!lua
 -- Counts call results, and opens the breakers whose failure rate reaches the threshold.
 --
 -- ARGV[3..], per report, as written by `argumentsOf` in core/queue/breakers/redis-store.ts; "" for an absent value:

@@ -16,7 +16,9 @@ local reservations = prefix .. ':budget:reserved:{' .. root .. '}'
 
 local budget = {}
 local stored = redis.call('HGETALL', key)
-for i = 1, #stored, 2 do budget[stored[i]] = stored[i + 1] end
+for i = 1, #stored, 2 do
+  budget[stored[i]] = stored[i + 1]
+end
 
 -- As ofTenant() in tenant.ts. These fields are derived, and never stored.
 local record = tenant and redis.call('HGET', prefix .. ':budget:tenants', tenant)
@@ -35,7 +37,11 @@ local function number(field) return tonumber(budget[field]) or 0 end
 -- nil deletes the field.
 local function set(field, value)
   budget[field] = value
-  if value then redis.call('HSET', key, field, value) else redis.call('HDEL', key, field) end
+  if value then
+    redis.call('HSET', key, field, value)
+  else
+    redis.call('HDEL', key, field)
+  end
 end
 
 local function add(field, amount) set(field, exact(math.max(0, number(field) + amount))) end
@@ -45,7 +51,9 @@ local function end_reservation(id)
   if not json then return end
   redis.call('HDEL', reservations, id)
   add('ended', 1)
-  for unit, amount in pairs(cjson.decode(json).amounts) do add('reserved:' .. unit, -amount) end
+  for unit, amount in pairs(cjson.decode(json).amounts) do
+    add('reserved:' .. unit, -amount)
+  end
   if redis.call('EXISTS', reservations) == 1 then return end
   -- Rounding errors do not outlive the last reservation.
   for field in pairs(budget) do
@@ -56,14 +64,22 @@ end
 -- Adds a change to the outbox for PostgreSQL: a charge as JSON, if there is one, and the budget, if it has limits.
 local function record_change(charge)
   if not has_postgres then return end
-  local fields, has_limits = { asks = budget.asks, round = budget.round, refused = budget.refused, since = budget.since }
+  local fields, has_limits =
+    { asks = budget.asks, round = budget.round, refused = budget.refused, since = budget.since }
   for field, value in pairs(budget) do
     local kind = string.match(field, '^(%a+):')
     if kind == 'most' or kind == 'spent' then fields[field] = value end
     has_limits = has_limits or kind == 'most'
   end
-  add_to_outbox(prefix, 'charges', '{"root":' .. cjson.encode(root) .. (charge and ',"charge":' .. charge or '')
-    .. (has_limits and ',"budget":' .. cjson.encode(fields) or '') .. '}')
+  add_to_outbox(
+    prefix,
+    'charges',
+    '{"root":'
+      .. cjson.encode(root)
+      .. (charge and ',"charge":' .. charge or '')
+      .. (has_limits and ',"budget":' .. cjson.encode(fields) or '')
+      .. '}'
+  )
 end
 
 -- -> {outcome, {all fields and values}, the tenant's record | nil}

@@ -1,4 +1,4 @@
--- Counts submitted tasks against the descendant limit of their root. Prepended to the scripts that submit tasks.
+-- Counts submitted tasks against the descendant limit of their root. Included by the scripts that submit tasks.
 local IDLE_MS = 30 * 24 * 3600 * 1000
 
 -- -> true | false if the limit would be exceeded, in which case no task is counted

@@ -1,10 +1,12 @@
--- With PostgreSQL: deletes the budget and the costs of a tree whose tasks are gone. Prepended to the script that deletes
+-- With PostgreSQL: deletes the budget and the costs of a tree whose tasks are gone. Included by the script that deletes
 -- tasks. They stay until they expire if a process without PostgreSQL has charged the tree, as before an upgrade.
 local function forget_budget(prefix, root)
   local function key_of(kind) return prefix .. ':budget:' .. kind .. '{' .. root .. '}' end
   local budget, stored = {}, redis.call('HGETALL', key_of(''))
   if #stored == 0 then return end
-  for i = 1, #stored, 2 do budget[stored[i]] = stored[i + 1] end
+  for i = 1, #stored, 2 do
+    budget[stored[i]] = stored[i + 1]
+  end
   for field, amount in pairs(budget) do
     local unit = string.match(field, '^spent:(.+)$')
     if unit and budget['recorded:' .. unit] ~= amount then return end

@@ -15,7 +15,9 @@ local function is_behind(field)
   return not budget[field] or tonumber(recorded[field]) > number(field) * (1 + 1e-12)
 end
 if recorded.round and is_behind('round') then
-  for _, field in ipairs({ 'refused', 'asker', 'offers' }) do set(field, recorded[field]) end
+  for _, field in ipairs({ 'refused', 'asker', 'offers' }) do
+    set(field, recorded[field])
+  end
 end
 local lacks_usage = false
 for field, value in pairs(recorded) do
@@ -28,5 +30,7 @@ for field, value in pairs(recorded) do
 end
 if not lacks_usage then return reply('unchanged') end
 redis.call('UNLINK', tree_cost_keys(prefix, root))
-for i = 5, #ARGV do add_to_tree(prefix, root, cjson.decode(ARGV[i])) end
+for i = 5, #ARGV do
+  add_to_tree(prefix, root, cjson.decode(ARGV[i]))
+end
 return reply('changed')

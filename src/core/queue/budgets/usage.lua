@@ -15,7 +15,9 @@
 local change = ARGV[4]
 
 if change == 'release' then
-  for i = 5, #ARGV do end_reservation(ARGV[i]) end
+  for i = 5, #ARGV do
+    end_reservation(ARGV[i])
+  end
   return reply('done')
 end
 
@@ -24,12 +26,16 @@ local function add_to_period(period, amounts)
   local earlier, latest = {}, ''
   for field in pairs(budget) do
     local other = string.match(field, '^used:([%d-]+):')
-    if other and #other == #period and other < period then earlier[field], latest = other, other > latest and other or latest end
+    if other and #other == #period and other < period then
+      earlier[field], latest = other, other > latest and other or latest
+    end
   end
   for field, other in pairs(earlier) do
     if other ~= latest then set(field, nil) end
   end
-  for unit, amount in pairs(amounts) do add('used:' .. period .. ':' .. unit, amount) end
+  for unit, amount in pairs(amounts) do
+    add('used:' .. period .. ':' .. unit, amount)
+  end
 end
 
 local function reply_to_charge(is_new)
@@ -41,7 +47,9 @@ end
 if change == 'spend' and tenant then
   local is_new = is_new_charge(prefix, cjson.decode(ARGV[6]))
   if is_new then
-    for _, period in ipairs({ day, string.sub(day, 1, 7) }) do add_to_period(period, cjson.decode(ARGV[5])) end
+    for _, period in ipairs({ day, string.sub(day, 1, 7) }) do
+      add_to_period(period, cjson.decode(ARGV[5]))
+    end
   end
   if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
   return reply_to_charge(is_new)
@@ -81,7 +89,9 @@ local wanted = cjson.decode(json).amounts
 local fit = is_forced and 'granted' or fit_of(wanted)
 if fit == 'granted' then
   redis.call('HSET', reservations, id, json)
-  for unit, amount in pairs(wanted) do add('reserved:' .. unit, amount) end
+  for unit, amount in pairs(wanted) do
+    add('reserved:' .. unit, amount)
+  end
 end
 local answer = reply(fit)
 -- After the budget's own expiry, so that a reserved amount never outlives its reservations.

@@ -1,4 +1,4 @@
--- Records a charge by task, and without PostgreSQL also by day. Prepended, after tree-costs.lua, to the script that adds
+-- Records a charge by task, and without PostgreSQL also by day. Included by the script that adds
 -- usage to a budget. memory-store.ts has the same rules, and rules.ts explains the constants.
 
 -- @include tree-costs
@@ -22,7 +22,12 @@ local function add_to_split(prefix, charge, values, row, name, value)
   local rows, covered = decoded(stored), row_id .. name
   rows[row_id] = add_usage(rows[row_id] or {}, charge.used)
   redis.call('HSET', bucket, value, cjson.encode(rows))
-  redis.call('HSET', splits, covered, cjson.encode(add_usage(decoded(redis.call('HGET', splits, covered)), charge.used)))
+  redis.call(
+    'HSET',
+    splits,
+    covered,
+    cjson.encode(add_usage(decoded(redis.call('HGET', splits, covered)), charge.used))
+  )
   redis.call('PEXPIRE', bucket, DAY_TOTALS_MS)
   redis.call('PEXPIRE', splits, DAY_TOTALS_MS)
 end
@@ -36,7 +41,9 @@ local function add_to_day(prefix, charge)
   end
   local row, omitted = row_name(charge, dimensions), {}
   local function omit(dimension)
-    if dimension and dimension[2] then omitted[#omitted + 1], dimension[2] = { unpack(dimension) }, false end
+    if dimension and dimension[2] then
+      omitted[#omitted + 1], dimension[2] = { unpack(dimension) }, false
+    end
   end
   local sums = redis.call('HGET', totals, row)
   -- A crowded day omits the dimensions with the most values first, so that a label such as a request id does not
@@ -44,13 +51,17 @@ local function add_to_day(prefix, charge)
   local stages = sums and 0 or math.floor(redis.call('HLEN', totals) / ROWS_PER_STAGE)
   for stage = 1, math.min(stages, STAGES) do
     if stage == STAGES then
-      for _, dimension in ipairs(dimensions) do omit(dimension) end
+      for _, dimension in ipairs(dimensions) do
+        omit(dimension)
+      end
       dimensions = { { '*', false } }
     else
       local widest, most = nil, -1
       for _, dimension in ipairs(dimensions) do
         local count = dimension[2] and tonumber(redis.call('HGET', values, dimension[1]) or 0) or -1
-        if count > most then widest, most = dimension, count end
+        if count > most then
+          widest, most = dimension, count
+        end
       end
       omit(widest)
     end
@@ -68,7 +79,9 @@ local function add_to_day(prefix, charge)
   end
   redis.call('HSET', totals, row, cjson.encode(add_usage(decoded(sums), charge.used)))
   redis.call('PEXPIRE', totals, DAY_TOTALS_MS)
-  for _, dimension in ipairs(omitted) do add_to_split(prefix, charge, values, row, unpack(dimension)) end
+  for _, dimension in ipairs(omitted) do
+    add_to_split(prefix, charge, values, row, unpack(dimension))
+  end
 end
 
 local function charge_key(prefix, charge) return prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id end

@@ -4,7 +4,9 @@ local ROOT_MS = 30 * DAY_MS
 
 -- Sums are stored as strings, because cjson keeps only 14 digits of a number.
 local function add_usage(sums, used)
-  for unit, amount in pairs(used) do sums[unit] = string.format('%.15g', (sums[unit] or 0) + amount) end
+  for unit, amount in pairs(used) do
+    sums[unit] = string.format('%.15g', (sums[unit] or 0) + amount)
+  end
   return sums
 end
 local function decoded(json) return json and cjson.decode(json) or {} end
@@ -29,5 +31,7 @@ local function add_to_tree(prefix, root, charge)
   end
   add_to(charge.task, spenders)
   if charge.inner_step then table.remove(dimensions) end
-  for _, key in ipairs({ tasks, spenders, steps }) do redis.call('PEXPIRE', key, ROOT_MS) end
+  for _, key in ipairs({ tasks, spenders, steps }) do
+    redis.call('PEXPIRE', key, ROOT_MS)
+  end
 end

@@ -1,4 +1,4 @@
--- Shared by the dead-letter index scripts. Loaded after the task scripts' common.lua.
+-- Shared by the dead-letter index scripts.
 --
 -- A dead letter is identified by its id and its time of death in ms. A replay or discard leaves the tombstone
 -- '<id>@<ms>', which prevents the message from being indexed again. The id alone is not enough: its count of deaths
@@ -19,8 +19,12 @@ local function is_valid(id, died_at, task_id, death)
   if task_id == '' then return true end
   local task = HMGET(key_of('task', task_id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by)
   -- The message of a task that was merged into another is a duplicate.
-  if not task.state then return tonumber(death) > 0 or redis.call('HEXISTS', PREFIX .. ':waiters:#merged', task_id) == 0 end
-  return task.state == 'dead' and not task.retired_by and tonumber(task.deaths) == tonumber(death)
+  if not task.state then
+    return tonumber(death) > 0 or redis.call('HEXISTS', PREFIX .. ':waiters:#merged', task_id) == 0
+  end
+  return task.state == 'dead'
+    and not task.retired_by
+    and tonumber(task.deaths) == tonumber(death)
     and tonumber(task.finished_at) == tonumber(died_at)
 end
 

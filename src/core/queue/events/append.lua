@@ -1,4 +1,3 @@
-#!lua
 -- Appends events to the feed with consecutive numbers, dropping duplicates. A 'gap' entry marks where events of a
 -- source are missing.
 --
@@ -31,7 +30,18 @@ local seq = newest and tonumber(string.match(newest[1], '^%d+')) or 0
 local added = 0
 
 local function add(name, text)
-  redis.call('XADD', FEED, 'MAXLEN', '~', max_entries, string.format('%.0f', seq + 1) .. '-' .. ms, 'e', name, 't', text)
+  redis.call(
+    'XADD',
+    FEED,
+    'MAXLEN',
+    '~',
+    max_entries,
+    string.format('%.0f', seq + 1) .. '-' .. ms,
+    'e',
+    name,
+    't',
+    text
+  )
   seq, added = seq + 1, added + 1
 end
 
@@ -42,7 +52,9 @@ local function follow(lasts, number)
   local nearest, distance
   for i, last in ipairs(lasts) do
     local this = math.abs(number - last - 1)
-    if this <= REACH and (not distance or this < distance) then nearest, distance = i, this end
+    if this <= REACH and (not distance or this < distance) then
+      nearest, distance = i, this
+    end
   end
   local own = nearest and lasts[nearest]
   if own and number <= own then return lasts, true end
@@ -60,7 +72,9 @@ local lasts_of, active_at = {}, {}
 
 local function read_lasts(source)
   local lasts = {}
-  for last in string.gmatch(redis.call('HGET', NUMBERS, source) or '', '%d+') do table.insert(lasts, tonumber(last)) end
+  for last in string.gmatch(redis.call('HGET', NUMBERS, source) or '', '%d+') do
+    table.insert(lasts, tonumber(last))
+  end
   return lasts
 end
 
@@ -77,8 +91,14 @@ local function add_numbered(source, number, is_redelivered)
     for missing = math.max(lost_after + 1, number - MAX_MISSING), number - 1 do
       redis.call('ZADD', MISSING, seq, source .. ' ' .. string.format('%.0f', missing))
     end
-    add('gap', '{"event":"gap","reason":"lost","source":' .. cjson.encode(string.match(source, '[^ ]*$')) .. ',"lost":'
-      .. string.format('%.0f', number - lost_after - 1) .. '}')
+    add(
+      'gap',
+      '{"event":"gap","reason":"lost","source":'
+        .. cjson.encode(string.match(source, '[^ ]*$'))
+        .. ',"lost":'
+        .. string.format('%.0f', number - lost_after - 1)
+        .. '}'
+    )
   end
   active_at[source] = seq
   return true
@@ -102,7 +122,9 @@ end
 
 for source, at in pairs(active_at) do
   local lasts = lasts_of[source]
-  for n, last in ipairs(lasts) do lasts[n] = string.format('%.0f', last) end
+  for n, last in ipairs(lasts) do
+    lasts[n] = string.format('%.0f', last)
+  end
   redis.call('HSET', NUMBERS, source, table.concat(lasts, ' '))
   redis.call('ZADD', SOURCES, at, source)
 end
@@ -111,7 +133,9 @@ redis.call('ZREMRANGEBYRANK', SEEN, 0, -MAX_SEEN - 1)
 redis.call('ZREMRANGEBYRANK', MISSING, 0, -MAX_SEEN - 1)
 local too_many = redis.call('ZCARD', SOURCES) - MAX_SOURCES
 if too_many > 0 then
-  for _, source in ipairs(redis.call('ZRANGE', SOURCES, 0, too_many - 1)) do redis.call('HDEL', NUMBERS, source) end
+  for _, source in ipairs(redis.call('ZRANGE', SOURCES, 0, too_many - 1)) do
+    redis.call('HDEL', NUMBERS, source)
+  end
   redis.call('ZREMRANGEBYRANK', SOURCES, 0, too_many - 1)
 end
 return added

@@ -8,7 +8,9 @@ local function digits(number) return string.format('%.0f', number) end
 local function seq_of(entry) return tonumber(string.match(entry[1], '^%d+')) end
 local function is_old(entry) return tonumber(string.match(entry[1], '%d+$')) < before end
 -- As trimmedText in rules.ts.
-local function trimmed(seq) return '{"event":"gap","reason":"trimmed","from":' .. digits(seq) .. ',"to":' .. digits(seq) .. '}' end
+local function trimmed(seq)
+  return '{"event":"gap","reason":"trimmed","from":' .. digits(seq) .. ',"to":' .. digits(seq) .. '}'
+end
 
 local oldest = redis.call('XRANGE', FEED, '-', '+', 'COUNT', 1)[1]
 if not oldest or not is_old(oldest) then return 0 end
@@ -17,7 +19,11 @@ local newest = redis.call('XREVRANGE', FEED, '+', '-', 'COUNT', 1)[1]
 local low, high = seq_of(oldest) + 1, seq_of(newest) + 1
 while low < high do
   local middle = math.floor((low + high) / 2)
-  if is_old(redis.call('XRANGE', FEED, digits(middle), '+', 'COUNT', 1)[1]) then low = middle + 1 else high = middle end
+  if is_old(redis.call('XRANGE', FEED, digits(middle), '+', 'COUNT', 1)[1]) then
+    low = middle + 1
+  else
+    high = middle
+  end
 end
 local count = low - seq_of(oldest) - (oldest[2][4] == trimmed(seq_of(oldest)) and 1 or 0)
 if is_dry then return count end

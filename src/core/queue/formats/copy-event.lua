@@ -1,4 +1,3 @@
-#!lua
 -- Stores an event among the effects of a task, unless the task is gone or has the event already.
 --
 -- ARGV: prefix, key of the task, key of its effects, '#event:<name>', JSON of the data

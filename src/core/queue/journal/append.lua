@@ -44,7 +44,8 @@ if surplus <= 0 or is_copied == '1' and not copied then return { 1, id } end
 -- As isDecision() in decisions.ts.
 local function is_decision(link)
   local stored = decoded(link).entry
-  return type(stored) == 'table' and stored.outcome == 'done'
+  return type(stored) == 'table'
+    and stored.outcome == 'done'
     and string.find(decision_actions, ' ' .. tostring(stored.action) .. ' ', 1, true)
     and not (type(stored.details) == 'table' and stored.details.no_effect)
 end

@@ -1,4 +1,4 @@
--- Adds an entry to the outbox that outbox.ts describes. Prepended to the scripts that charge or decide.
+-- Adds an entry to the outbox that outbox.ts describes. Included by the scripts that charge or decide.
 local function add_to_outbox(prefix, topic, json)
   local outbox = prefix .. ':budget:outbox:' .. topic
   -- Redis users that are older than budgets have no access to this key, and must still be able to approve.

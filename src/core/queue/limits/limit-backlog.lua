@@ -16,7 +16,11 @@ local is_more = redis.call('SCARD', limits().LIMITS) > max_keys
 local keys = {}
 for _, key in ipairs(redis.call('SRANDMEMBER', limits().LIMITS, max_keys)) do
   if limits().has_waiting(key) then
-    if #keys < max_limits then keys[#keys + 1] = key else is_more = true end
+    if #keys < max_limits then
+      keys[#keys + 1] = key
+    else
+      is_more = true
+    end
   end
 end
 
@@ -26,7 +30,9 @@ local function add(capability, class, uses, is_aside, tasks)
   if not by_name[name] then
     by_name[name] = { capability, tonumber(class), uses, is_aside and 1 or 0, 0 }
     groups[#groups + 1] = by_name[name]
-    for _, use in ipairs(limits().uses_of(uses)) do needed[use.key] = true end
+    for _, use in ipairs(limits().uses_of(uses)) do
+      needed[use.key] = true
+    end
   end
   by_name[name][5] = by_name[name][5] + tasks
 end
@@ -88,9 +94,17 @@ end
 local states = {}
 for key in pairs(needed) do
   local limit, taken = limits().read_limit(key), redis.call('SCARD', limits().using_key(key))
-  for _ in pairs(limits().invitations_of(key)) do taken = taken + 1 end
+  for _ in pairs(limits().invitations_of(key)) do
+    taken = taken + 1
+  end
   local lacks_tokens = limit.tokens and limits().ms_until_tokens(limit, math.ceil(limit.burst / 2))
-  states[#states + 1] = { key, limit.pattern or '', math.max(0, limit.paused_until - now), limit.concurrency or -1, taken,
-    lacks_tokens and 0 or 1 }
+  states[#states + 1] = {
+    key,
+    limit.pattern or '',
+    math.max(0, limit.paused_until - now),
+    limit.concurrency or -1,
+    taken,
+    lacks_tokens and 0 or 1,
+  }
 end
 return { is_more and 1 or 0, groups, states }

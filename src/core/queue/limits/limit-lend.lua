@@ -9,7 +9,11 @@
 local id, token, what = unpack(ARGV, 4, 6)
 local task, ready, is_done = read_task(id), {}, true
 if task.state == 'running' and task.token == token and task.limit then
-  if what == 'lend' then limits().lend(id, task, { unpack(ARGV, 7) }) else is_done = limits().take_back(id, task) end
+  if what == 'lend' then
+    limits().lend(id, task, { unpack(ARGV, 7) })
+  else
+    is_done = limits().take_back(id, task)
+  end
   admit_freed(BUDGET, ready)
   flush_notices()
 end

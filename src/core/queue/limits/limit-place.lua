@@ -43,7 +43,9 @@ for other, invitation in pairs(limits().invitations_of(limit)) do
   if line == limit or invitation.route == limits().route_of(first) then
     invited = invited + 1
     local at = invitation.since
-    if at < oldest_at or at == oldest_at and other < oldest then oldest, oldest_at = other, at end
+    if at < oldest_at or at == oldest_at and other < oldest then
+      oldest, oldest_at = other, at
+    end
   end
 end
 local tenants, ahead = 0, redis.call('ZRANK', waiting, head) + behind
@@ -53,5 +55,14 @@ for _, each in ipairs(limits().lines_of(limit, class)) do
     ahead = ahead + redis.call('ZCOUNT', limits().waiting_key(each, class, task.tenant or ''), '-inf', '(' .. since)
   end
 end
-return { limit, tonumber(task.limited_at or since), ahead, tenants, urgent, limits().ms_until_next(limit), invited,
-  line ~= limit and 1 or 0, oldest }
+return {
+  limit,
+  tonumber(task.limited_at or since),
+  ahead,
+  tenants,
+  urgent,
+  limits().ms_until_next(limit),
+  invited,
+  line ~= limit and 1 or 0,
+  oldest,
+}

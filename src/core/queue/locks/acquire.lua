@@ -1,4 +1,3 @@
-#!lua
 -- Requests a lock.
 --
 -- ARGV[3..]; '' for an absent value:

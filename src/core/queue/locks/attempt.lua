@@ -1,4 +1,4 @@
--- Checks the attempt on whose behalf a lock script runs. Loaded after locks.lua.
+-- Checks the attempt on whose behalf a lock script runs.
 
 -- Whether the attempt with this token has ended. `task_key` is '' for a task in another partition, which passes.
 local function is_stale(task_key, token)

@@ -1,5 +1,4 @@
-#!lua
--- The prelude that base/redis/script.ts prepends to every lock script.
+-- The prelude of every lock script.
 --
 -- ARGV[1..2], for every script:
 --   key prefix

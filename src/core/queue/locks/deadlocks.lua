@@ -1,4 +1,4 @@
--- Detects and resolves deadlocks between lock requests. Loaded after locks.lua and lease.lua.
+-- Detects and resolves deadlocks between lock requests.
 --
 -- A waiting ticket waits for every holder of its lock: it conflicts with them, or with an earlier waiter that does. A
 -- held ticket is not released before its holder's nested requests (`lock-inner`) finish. A new wait therefore closes a
@@ -10,7 +10,9 @@
 -- -> list of waiting tickets, each for a lock that the next one's caller holds | nil
 local function find_cycle(ticket, t)
   local own, seen = {}, {}
-  for outer in string.gmatch(t.within, '%S+') do own[outer] = true end
+  for outer in string.gmatch(t.within, '%S+') do
+    own[outer] = true
+  end
   local waits, i = { { ticket = ticket, t = t } }, 1
   while waits[i] do
     local wait = waits[i]
@@ -38,22 +40,29 @@ end
 
 local function describe_cycle(cycle)
   local parties = {}
-  for i, wait in ipairs(cycle) do parties[i] = party_of(wait.t) end
+  for i, wait in ipairs(cycle) do
+    parties[i] = party_of(wait.t)
+  end
   return parties
 end
 
 -- The victim is the waiter with the lowest priority, then the latest start of work, then the latest request.
 local function choose_victim(cycle)
   local function rank(wait)
-    return { tonumber(wait.t.priority), tonumber(wait.t.began),
-      tonumber(redis.call('ZSCORE', wait_queue_key(wait.t.lock), wait.ticket)) }
+    return {
+      tonumber(wait.t.priority),
+      tonumber(wait.t.began),
+      tonumber(redis.call('ZSCORE', wait_queue_key(wait.t.lock), wait.ticket)),
+    }
   end
   local victim, worst = cycle[1], rank(cycle[1])
   for i = 2, #cycle do
     local other = rank(cycle[i])
     for n = 1, 3 do
       if other[n] ~= worst[n] then
-        if other[n] > worst[n] then victim, worst = cycle[i], other end
+        if other[n] > worst[n] then
+          victim, worst = cycle[i], other
+        end
         break
       end
     end
@@ -113,7 +122,9 @@ local function enqueue(ticket, t)
   redis.call('ZADD', wait_queue_key(t.lock), next_number(), ticket)
   if t.wait_ends_at then redis.call('ZADD', LOCK_ENDS, t.wait_ends_at, ticket) end
   schedule_check(t.lock)
-  for outer in string.gmatch(t.within, '%S+') do redis.call('SADD', inner_key(outer), ticket) end
+  for outer in string.gmatch(t.within, '%S+') do
+    redis.call('SADD', inner_key(outer), ticket)
+  end
   -- During a recovery the holders are not known. Managers find such a deadlock later.
   if t.within ~= '' and not is_recovering() then return resolve_cycles(ticket, t) end
 end

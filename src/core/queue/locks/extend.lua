@@ -1,4 +1,3 @@
-#!lua
 -- Changes the expiry of a lock that has a TTL.
 --
 -- ARGV[3..]: instance, ticket, ms from now

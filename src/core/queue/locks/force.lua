@@ -21,14 +21,18 @@ else
   local tasks = what == 'task' and { ARGV[7] } or {}
   if what == 'instances' then
     for i = 7, #ARGV do
-      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do tasks[#tasks + 1] = task end
+      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do
+        tasks[#tasks + 1] = task
+      end
     end
   end
   for _, task in ipairs(tasks) do
     for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do
       tickets[#tickets + 1] = ticket
     end
-    for _, ticket in ipairs(owned_by(task)) do tickets[#tickets + 1] = ticket end
+    for _, ticket in ipairs(owned_by(task)) do
+      tickets[#tickets + 1] = ticket
+    end
   end
   for i = what == 'task' and 8 or 7, #ARGV do
     for _, ticket in ipairs(redis.call('SMEMBERS', PREFIX .. ':locks-of:' .. ARGV[i])) do

@@ -1,4 +1,4 @@
--- The lease of an instance, which also covers its locks. Loaded after locks.lua.
+-- The lease of an instance, which also covers its locks.
 
 -- @include common
 -- @include locks
@@ -18,8 +18,22 @@ end
 -- Stores a new ticket. `t`: the fields as read_ticket returns them. `token`: set if the ticket holds its lock.
 local function store_ticket(ticket, t, token)
   local at = whole(now)
-  local fields = { TICKET.lock, t.lock, TICKET.mode, t.mode, TICKET.instance, t.instance, TICKET.priority, t.priority,
-    TICKET.began, t.began, TICKET.asked_at, at, TICKET.within, t.within }
+  local fields = {
+    TICKET.lock,
+    t.lock,
+    TICKET.mode,
+    t.mode,
+    TICKET.instance,
+    t.instance,
+    TICKET.priority,
+    t.priority,
+    TICKET.began,
+    t.began,
+    TICKET.asked_at,
+    at,
+    TICKET.within,
+    t.within,
+  }
   local function add(name, value)
     fields[#fields + 1] = name
     fields[#fields + 1] = value
@@ -27,7 +41,11 @@ local function store_ticket(ticket, t, token)
   if t.task then add(TICKET.task, t.task) end
   if t.ttl then add(TICKET.ttl, t.ttl) end
   if t.wait_ends_at then add(TICKET.wait_ends_at, t.wait_ends_at) end
-  if t.kept then add(TICKET.kept, 1) else add(TICKET.recovery, recovery.number) end
+  if t.kept then
+    add(TICKET.kept, 1)
+  else
+    add(TICKET.recovery, recovery.number)
+  end
   if token then
     add(TICKET.token, token)
     add(TICKET.held_at, at)

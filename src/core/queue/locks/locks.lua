@@ -56,10 +56,33 @@ local function owned_key(task) return PREFIX .. ':locks-of:#' .. task end
 local function is_owned(t) return t.kept and not t.together end
 
 local function read_ticket(ticket)
-  return HMGET(ticket_key(ticket), TICKET.lock, TICKET.mode, TICKET.instance, TICKET.task, TICKET.priority,
-    TICKET.began, TICKET.within, TICKET.ttl, TICKET.token, TICKET.held_at, TICKET.ends_at,
-    TICKET.forced, TICKET.together, TICKET.recovery, TICKET.kept, TICKET.wait_ends_at, TICKET.ended,
-    TICKET.route, TICKET.position, TICKET.invited_at, TICKET.refusals, TICKET.asked_at, TICKET.reserved_at, TICKET.reservations)
+  return HMGET(
+    ticket_key(ticket),
+    TICKET.lock,
+    TICKET.mode,
+    TICKET.instance,
+    TICKET.task,
+    TICKET.priority,
+    TICKET.began,
+    TICKET.within,
+    TICKET.ttl,
+    TICKET.token,
+    TICKET.held_at,
+    TICKET.ends_at,
+    TICKET.forced,
+    TICKET.together,
+    TICKET.recovery,
+    TICKET.kept,
+    TICKET.wait_ends_at,
+    TICKET.ended,
+    TICKET.route,
+    TICKET.position,
+    TICKET.invited_at,
+    TICKET.refusals,
+    TICKET.asked_at,
+    TICKET.reserved_at,
+    TICKET.reservations
+  )
 end
 
 local function whole(number) return string.format('%.0f', number) end
@@ -82,8 +105,16 @@ local function begin_recovery(since, lease_ms)
   if lease == 0 then lease = LEASE_MS end
   recovery.number, recovery.lease = recovery.number + 1, 0
   recovery.ends_at = math.max(recovery.ends_at, since + lease)
-  redis.call('HSET', RECOVERY_KEY, RECOVERY.number, recovery.number, RECOVERY.ends_at, whole(recovery.ends_at),
-    RECOVERY.lease, 0)
+  redis.call(
+    'HSET',
+    RECOVERY_KEY,
+    RECOVERY.number,
+    recovery.number,
+    RECOVERY.ends_at,
+    whole(recovery.ends_at),
+    RECOVERY.lease,
+    0
+  )
   local number = tonumber(redis.call('GET', LOCK_NUMBER) or '') or 0
   redis.call('SET', LOCK_NUMBER, whole(math.max(number, now_us) + BEHIND_US))
 end
@@ -103,8 +134,15 @@ local function read_recovery(lease_ms)
   if recovery then return recovery end
   recovery = { number = 0, ends_at = 0, lease = math.huge }
   local info = redis.pcall('INFO', 'replication')
-  local stored = redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.number, RECOVERY.ends_at, RECOVERY.lease,
-    RECOVERY.seen_at)
+  local stored = redis.pcall(
+    'HMGET',
+    RECOVERY_KEY,
+    RECOVERY.history,
+    RECOVERY.number,
+    RECOVERY.ends_at,
+    RECOVERY.lease,
+    RECOVERY.seen_at
+  )
   -- Redis users created by an earlier version lack permission for this key.
   if stored.err then return recovery end
   recovery.number, recovery.ends_at = tonumber(stored[2] or '') or 0, tonumber(stored[3] or '') or 0
@@ -148,14 +186,10 @@ local function is_recovering() return read_recovery().ends_at > now end
 -- (rewind.ts, lost-claims.ts). Processes of an earlier version store no recovery number and never confirm, so their
 -- tickets count until their lease expires. Task-owned tickets store no number either, because the task may be
 -- suspended.
-local function is_unconfirmed(t)
-  return not t.together and t.recovery and tonumber(t.recovery) < read_recovery().number
-end
+local function is_unconfirmed(t) return not t.together and t.recovery and tonumber(t.recovery) < read_recovery().number end
 
 -- ms when the lease of an instance expires | 0
-local function lease_end_of(instance)
-  return tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance) or '') or 0
-end
+local function lease_end_of(instance) return tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance) or '') or 0 end
 
 local function notify_instance(instance, notice)
   redis.call('PUBLISH', PREFIX .. ':lock-notices:' .. instance, cjson.encode(notice))
@@ -192,7 +226,9 @@ local function leave_wait_queue(ticket, t)
   redis.call('ZREM', wait_queue_key(t.lock), ticket)
   if redis.call('EXISTS', wait_queue_key(t.lock)) == 0 then redis.pcall('ZREM', LOCK_CHECKS, t.lock) end
   if t.wait_ends_at then redis.call('ZREM', LOCK_ENDS, ticket) end
-  for outer in string.gmatch(t.within or '', '%S+') do redis.call('SREM', inner_key(outer), ticket) end
+  for outer in string.gmatch(t.within or '', '%S+') do
+    redis.call('SREM', inner_key(outer), ticket)
+  end
 end
 
 -- Requires the token in the ticket's hash. -> expiry or ''
@@ -222,7 +258,11 @@ local function grant_waiting(ticket, t)
 end
 
 local function forget_ticket(ticket, t)
-  if t.token then redis.call('ZREM', holders_key(t.lock), ticket) else leave_wait_queue(ticket, t) end
+  if t.token then
+    redis.call('ZREM', holders_key(t.lock), ticket)
+  else
+    leave_wait_queue(ticket, t)
+  end
   redis.call('DEL', ticket_key(ticket), inner_key(ticket))
   if t.ttl or t.forced then redis.call('ZREM', LOCK_ENDS, ticket) end
   if is_owned(t) then
@@ -298,7 +338,8 @@ local function count_overtaking(lock, position)
   local queue = wait_queue_key(lock)
   for class = 1, 3 do
     local from = now_us + (class - 2.5) * CLASS_US
-    local first = position < from and redis.call('ZRANGEBYSCORE', queue, whole(from), whole(from + CLASS_US), 'LIMIT', 0, 1)[1]
+    local first = position < from
+      and redis.call('ZRANGEBYSCORE', queue, whole(from), whole(from + CLASS_US), 'LIMIT', 0, 1)[1]
     if first and redis.call('HINCRBY', ticket_key(first), TICKET.overtaken, 1) >= class * MAX_OVERTAKEN then
       local front = whole(tonumber(redis.call('ZSCORE', queue, first)) - (class + 1) * CLASS_US)
       redis.call('ZADD', queue, front, first)
@@ -308,7 +349,8 @@ local function count_overtaking(lock, position)
 end
 
 local function is_reserving(t)
-  return t.reserved_at and not t.invited_at
+  return t.reserved_at
+    and not t.invited_at
     and now < t.reserved_at + RESERVATION_MS * 4 ^ math.min(t.reservations - 1, MAX_RESERVATION_GROWTH)
 end
 
@@ -320,15 +362,25 @@ local function reserve(t, awaited)
   for ticket in string.gmatch(t.together, '%S+') do
     local needed = read_ticket(ticket)
     if not is_available(needed) then
-      local held_at = redis.call('HGET', ticket_key(redis.call('ZRANGE', holders_key(needed.lock), 0, 0)[1]), TICKET.held_at)
-      may_begin = may_begin and not awaited[needed.lock] and (tonumber(held_at) or 0) > tonumber(t.reserved_at or t.asked_at or now)
+      local held_at =
+        redis.call('HGET', ticket_key(redis.call('ZRANGE', holders_key(needed.lock), 0, 0)[1]), TICKET.held_at)
+      may_begin = may_begin
+        and not awaited[needed.lock]
+        and (tonumber(held_at) or 0) > tonumber(t.reserved_at or t.asked_at or now)
       awaited[needed.lock], lacks_any = true, true
     end
   end
   if is_reserving(t) then return true end
   if not (may_begin and lacks_any) then return false, lacks_any end
   for ticket in string.gmatch(t.together, '%S+') do
-    redis.call('HSET', ticket_key(ticket), TICKET.reserved_at, whole(now), TICKET.reservations, (t.reservations or 0) + 1)
+    redis.call(
+      'HSET',
+      ticket_key(ticket),
+      TICKET.reserved_at,
+      whole(now),
+      TICKET.reservations,
+      (t.reservations or 0) + 1
+    )
   end
   return true
 end
@@ -340,7 +392,9 @@ local function is_one_of_several(t) return t.together and string.find(t.together
 local function must_yield(ticket, t)
   local rank, holder = redis.call('ZRANK', wait_queue_key(t.lock), ticket) or 0, invited_holder(t.lock)
   local absent, awaited = holder and has_lapsed(holder) and { [holder.route] = true } or {}, {}
-  for _, name in ipairs(rank > 0 and redis.call('ZRANGE', wait_queue_key(t.lock), 0, math.min(rank, MAX_PASSED) - 1) or {}) do
+  for _, name in
+    ipairs(rank > 0 and redis.call('ZRANGE', wait_queue_key(t.lock), 0, math.min(rank, MAX_PASSED) - 1) or {})
+  do
     local other = read_ticket(name)
     if other.route and (other.invited_at or absent[other.route]) then
       absent[other.route] = true
@@ -411,7 +465,11 @@ local function admit_waiting(lock, route)
         -- The lock is held exclusively, so no later waiter can be granted it either.
         if not (lapsed or is_compatible(lock, 'shared')) then return granted > 0 end
         -- A backlog for the same locks costs no further reads.
-        if awaited[lacking or ''] then is_reserved = is_reserving(t) else is_reserved = reserve(t, awaited) end
+        if awaited[lacking or ''] then
+          is_reserved = is_reserving(t)
+        else
+          is_reserved = reserve(t, awaited)
+        end
         passed, left = passed + 1, left + 1
       else
         return false
@@ -455,7 +513,9 @@ local function release_owned(task, tickets)
       end
     end
   end
-  for _, lock in ipairs(freed) do admit_waiting(lock) end
+  for _, lock in ipairs(freed) do
+    admit_waiting(lock)
+  end
 end
 
 local function owned_by(task)

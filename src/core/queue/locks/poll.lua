@@ -16,7 +16,11 @@ record_lease(lease_ms)
 for i = 5, #ARGV do
   local t = read_ticket(ARGV[i])
   if t.lock and is_unconfirmed(t) then
-    if t.token then t = {} else redis.call('HSET', ticket_key(ARGV[i]), TICKET.recovery, recovery.number) end
+    if t.token then
+      t = {}
+    else
+      redis.call('HSET', ticket_key(ARGV[i]), TICKET.recovery, recovery.number)
+    end
   end
   if t.lock and not t.token then
     admit_waiting(t.lock)

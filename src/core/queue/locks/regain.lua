@@ -12,7 +12,8 @@
 -- @include locks
 -- @include lease
 
-local ticket, lock, mode, instance, lease_ms, task, priority, began, ttl, _, within, token, ends_at = unpack(ARGV, 3, 15)
+local ticket, lock, mode, instance, lease_ms, task, priority, began, ttl, _, within, token, ends_at =
+  unpack(ARGV, 3, 15)
 if not renew_lease(instance, lease_ms) then return 0 end
 record_lease(lease_ms)
 local t = read_ticket(ticket)
@@ -34,7 +35,9 @@ for i = 1, #holders, 2 do
     earlier[holders[i]] = other
   end
 end
-for other, its in pairs(earlier) do forget_ticket(other, its) end
+for other, its in pairs(earlier) do
+  forget_ticket(other, its)
+end
 if t.lock and not t.token then leave_wait_queue(ticket, t) end
 store_ticket(ticket, {
   lock = lock,

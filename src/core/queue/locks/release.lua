@@ -18,5 +18,7 @@ for i = 4, #ARGV do
     if admit_waiting(t.lock) then more[#more + 1] = t.lock end
   end
 end
-for _, lock in ipairs(more) do reply[#reply + 1] = lock end
+for _, lock in ipairs(more) do
+  reply[#reply + 1] = lock
+end
 return reply

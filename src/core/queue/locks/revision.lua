@@ -10,9 +10,11 @@
 
 if is_stale(ARGV[3], ARGV[4]) then return { whole(now) } end
 read_recovery()
-local fields = redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.interpreter, RECOVERY.number,
-  RECOVERY.revoked)
+local fields =
+  redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.interpreter, RECOVERY.number, RECOVERY.revoked)
 -- Redis users created by an earlier version lack permission for this key.
 if fields.err then return { whole(now) } end
-for i = 1, #fields do fields[i] = fields[i] or '' end
+for i = 1, #fields do
+  fields[i] = fields[i] or ''
+end
 return { whole(now), table.concat(fields, ' ') }

@@ -26,7 +26,9 @@ local function free(ticket, cause)
   end_ticket(ticket, t, { cause = t.token and 'expired' or 'timeout' })
   admit_waiting(t.lock)
   if not t.token then return end
-  for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do reply[#reply + 1] = value end
+  for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do
+    reply[#reply + 1] = value
+  end
 end
 
 if from == 0 then
@@ -54,7 +56,9 @@ for i = 1, #instances, 2 do
     elseif not is_gone or now - gone_since >= gone_ms then
       local tickets = redis.call('SRANDMEMBER', PREFIX .. ':locks-of:' .. instance, left)
       table.sort(tickets)
-      for _, ticket in ipairs(tickets) do free(ticket, is_gone and 'agent_gone' or 'lease_expired') end
+      for _, ticket in ipairs(tickets) do
+        free(ticket, is_gone and 'agent_gone' or 'lease_expired')
+      end
       left, moved = left - #tickets, moved + 1
       if left <= 0 then
         -- The next call restarts from the beginning, because the list has shrunk.

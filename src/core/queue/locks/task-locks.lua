@@ -22,7 +22,9 @@ local function leave(id, names)
   end
   redis.call('ZREM', LOCK_TASKS, id)
   redis.call('ZREM', UNLOCKED, id)
-  for _, lock in ipairs(left) do admit_waiting(lock) end
+  for _, lock in ipairs(left) do
+    admit_waiting(lock)
+  end
 end
 
 -- Whether a task keeps its locks across attempts and still has all of them. If so, its tickets are detached from the
@@ -34,7 +36,9 @@ local function retains(id, names)
     local t = HMGET(tickets[#tickets], TICKET.kept, TICKET.forced)
     if not t.kept or t.forced then return false end
   end
-  for _, key in ipairs(tickets) do redis.call('HSET', key, TICKET.instance, '') end
+  for _, key in ipairs(tickets) do
+    redis.call('HSET', key, TICKET.instance, '')
+  end
   return true
 end
 
@@ -100,10 +104,34 @@ local function request(id, task, tickets, locks)
   local keeps_age = (tonumber(task.attempt) or 0) > 0 and not task.deaths and not loses_age(task)
   for n, lock in ipairs(locks) do
     local position = whole((keeps_age and task.submitted_at * 1000 or next_number()) + (task.priority - 2) * CLASS_US)
-    redis.call('HSET', ticket_key(tickets[n]), TICKET.lock, lock, TICKET.mode, 'exclusive', TICKET.instance, '',
-      TICKET.task, id, TICKET.priority, task.priority, TICKET.began, NOW, TICKET.asked_at, NOW, TICKET.within, '',
-      TICKET.together, together, TICKET.route, limits().route_of(task), TICKET.position, position,
-      TICKET.refusals, task.refusals or 0)
+    redis.call(
+      'HSET',
+      ticket_key(tickets[n]),
+      TICKET.lock,
+      lock,
+      TICKET.mode,
+      'exclusive',
+      TICKET.instance,
+      '',
+      TICKET.task,
+      id,
+      TICKET.priority,
+      task.priority,
+      TICKET.began,
+      NOW,
+      TICKET.asked_at,
+      NOW,
+      TICKET.within,
+      '',
+      TICKET.together,
+      together,
+      TICKET.route,
+      limits().route_of(task),
+      TICKET.position,
+      position,
+      TICKET.refusals,
+      task.refusals or 0
+    )
     redis.call('ZADD', wait_queue_key(lock), position, tickets[n])
   end
 end
@@ -114,8 +142,16 @@ local function change_class(id, task)
     local t = read_ticket(ticket)
     if t.route then
       local position = whole(t.position + (task.priority - t.priority) * CLASS_US)
-      redis.call('HSET', ticket_key(ticket), TICKET.priority, task.priority, TICKET.route, limits().route_of(task),
-        TICKET.position, position)
+      redis.call(
+        'HSET',
+        ticket_key(ticket),
+        TICKET.priority,
+        task.priority,
+        TICKET.route,
+        limits().route_of(task),
+        TICKET.position,
+        position
+      )
       redis.call('ZADD', wait_queue_key(t.lock), 'XX', position, ticket)
     end
   end
@@ -143,10 +179,14 @@ local function take_or_wait(id, task)
   redis.call('ZADD', LOCK_TASKS, now, id)
   -- A search of the first queue is long if that lock is free and a backlog waits for another.
   local may_succeed = true
-  for n = 2, #tickets do may_succeed = may_succeed and is_available(read_ticket(tickets[n])) end
+  for n = 2, #tickets do
+    may_succeed = may_succeed and is_available(read_ticket(tickets[n]))
+  end
   if may_succeed then admit_waiting(locks[1], limits().route_of(task)) end
   if redis.call('ZREM', UNLOCKED, id) == 0 then
-    for _, lock in ipairs(locks) do schedule_check(lock) end
+    for _, lock in ipairs(locks) do
+      schedule_check(lock)
+    end
     return false
   end
   redis.call('ZREM', LOCK_TASKS, id)
@@ -239,7 +279,11 @@ local function admit(budget, ready)
     if task.state == 'limited' then
       budget = budget - 1
       invite(id, task)
-      if task.limit then limits().admit_with_locks(id, task, ready) else place_ready(id, task, ready) end
+      if task.limit then
+        limits().admit_with_locks(id, task, ready)
+      else
+        place_ready(id, task, ready)
+      end
     end
   end
   return budget

@@ -1,4 +1,3 @@
-#!lua
 -- The prelude of the output scripts. ARGV[1] is the prefix of all keys.
 --
 -- A record is '<last> <count> <at> <number> <segment | ->\n<JSON>'. `last` is the position of its last item, and

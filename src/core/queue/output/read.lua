@@ -92,5 +92,7 @@ local function read(channel, id, root, after, floor, ignores_gap)
 end
 
 local replies = {}
-for at = 4, #ARGV, 6 do replies[#replies + 1] = read(unpack(ARGV, at, at + 5)) end
+for at = 4, #ARGV, 6 do
+  replies[#replies + 1] = read(unpack(ARGV, at, at + 5))
+end
 return replies

@@ -50,7 +50,8 @@ local function check(member, only_deleted)
   local task = HMGET(task_key(id), TASK.state, TASK.finished_at)
   if task.state and only_deleted then return true end
   local expires = task.state and math.huge or 0
-  local expires_early = channel == 'chunks' and not (task.state and KEEPS_ANSWERS and (has_answer(id) or has_answer(root)))
+  local expires_early = channel == 'chunks'
+    and not (task.state and KEEPS_ANSWERS and (has_answer(id) or has_answer(root)))
   if task.state and expires_early then
     expires = math.max(expires_at(task.state, task.finished_at), expires_at(run_or_task(root)))
   end
@@ -73,7 +74,8 @@ local function check(member, only_deleted)
 end
 
 local is_review = ARGV[6]
-local due = is_review and { unpack(ARGV, 7) } or redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
+local due = is_review and { unpack(ARGV, 7) }
+  or redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
 for _, member in ipairs(due) do
   if not check(member, is_review == '1') then return 1 end
 end

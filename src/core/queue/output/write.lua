@@ -95,14 +95,20 @@ local function write(from, to, channel, id, token, batch, follows, max)
     if count ~= '0' then
       position = position + count
       local last = digits(position)
-      if not is_chunks then live, total = live + 1, total + 1 end
+      if not is_chunks then
+        live, total = live + 1, total + 1
+      end
       local number = is_chunks and ' 0 ' or ' ' .. total .. ' '
       redis.call('ZADD', records, last, last .. ' ' .. count .. ' ' .. NOW .. number .. segment .. '\n' .. json)
       redis.call('ZADD', index, last, last .. ' ' .. id)
     end
   end
   for segment, size in pairs(sizes) do
-    if size then set('s' .. segment, digits(size)) else redis.call('HDEL', key, 's' .. segment, 'n' .. segment) end
+    if size then
+      set('s' .. segment, digits(size))
+    else
+      redis.call('HDEL', key, 's' .. segment, 'n' .. segment)
+    end
   end
   if not is_chunks and live > MAX_LINES then
     delete_oldest(channel, id, root, redis.call('ZCARD', records) - MAX_LINES)

@@ -1,5 +1,4 @@
-#!lua
--- The prelude that base/redis/script.ts prepends to every registry script.
+-- The prelude of every registry script.
 --
 -- ARGV[1..2], for every script:
 --   key prefix
@@ -51,8 +50,16 @@ local function iso(at)
   local day = day_of_year - math.floor((153 * month_from_march + 2) / 5) + 1
   local month = month_from_march < 10 and month_from_march + 3 or month_from_march - 9
   local year = year_of_era + era * 400 + (month <= 2 and 1 or 0)
-  return string.format('%04d-%02d-%02dT%02d:%02d:%02d.%03dZ', year, month, day, math.floor(rest / 3600000),
-    math.floor(rest / 60000) % 60, math.floor(rest / 1000) % 60, rest % 1000)
+  return string.format(
+    '%04d-%02d-%02dT%02d:%02d:%02d.%03dZ',
+    year,
+    month,
+    day,
+    math.floor(rest / 3600000),
+    math.floor(rest / 60000) % 60,
+    math.floor(rest / 1000) % 60,
+    rest % 1000
+  )
 end
 
 local function lease_of(instance) return tonumber(redis.call('ZSCORE', INSTANCES, instance) or '') or 0 end
@@ -120,11 +127,19 @@ local function full_record(agent, instance, capacity, stored)
   local status = in_flight >= capacity and 'busy' or 'active'
   if not is_online(agent, instance) then status = 'offline' end
   local beat = tonumber(redis.call('GET', PREFIX .. ':beat:' .. agent) or '')
-  return '{"status":"' .. status
-    .. '","health_status":"' .. (redis.call('HGET', PREFIX .. ':health', agent) or 'unknown')
-    .. '","draining":' .. (redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1 and 'true' or 'false')
-    .. ',"in_flight":' .. in_flight .. open_breakers(agent)
-    .. ',"last_heartbeat":"' .. (beat and iso(beat) or string.match(stored, '"updated_at":"([^"]*)"')) .. '",' .. stored
+  return '{"status":"'
+    .. status
+    .. '","health_status":"'
+    .. (redis.call('HGET', PREFIX .. ':health', agent) or 'unknown')
+    .. '","draining":'
+    .. (redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1 and 'true' or 'false')
+    .. ',"in_flight":'
+    .. in_flight
+    .. open_breakers(agent)
+    .. ',"last_heartbeat":"'
+    .. (beat and iso(beat) or string.match(stored, '"updated_at":"([^"]*)"'))
+    .. '",'
+    .. stored
 end
 
 local function announce(json) redis.call('PUBLISH', PREFIX .. ':registry', json) end

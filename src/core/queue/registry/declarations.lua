@@ -16,7 +16,9 @@ local function union_of(texts)
     weights[key] = math.max(weights[key] or 0, tonumber(weight) or 1)
   end
   table.sort(keys)
-  for n, key in ipairs(keys) do keys[n] = weights[key] == 1 and key or key .. '=' .. ms(weights[key]) end
+  for n, key in ipairs(keys) do
+    keys[n] = weights[key] == 1 and key or key .. '=' .. ms(weights[key])
+  end
   return table.concat(keys, ',')
 end
 
@@ -25,20 +27,38 @@ local function declare_limits(capability, agent, text)
   local own, offers = DECLARED .. ':' .. capability, PREFIX .. ':offers:' .. capability
   local current = redis.call('HGET', DECLARED, capability)
   if not current and text == '' then return end
-  if text == '' then redis.call('HDEL', own, agent) else redis.call('HSET', own, agent, text) end
+  if text == '' then
+    redis.call('HDEL', own, agent)
+  else
+    redis.call('HSET', own, agent, text)
+  end
   if redis.call('EXISTS', offers) == 0 then return end
   -- Usually all agents agree, and one of them proves that nothing has changed.
   local other, sample = unpack(redis.call('HRANDFIELD', own, 1, 'WITHVALUES'))
-  if other and redis.call('HEXISTS', offers, other) == 1 and union_of({ sample }) == current
-    and union_of({ current, text }) == current then
+  if
+    other
+    and redis.call('HEXISTS', offers, other) == 1
+    and union_of({ sample }) == current
+    and union_of({ current, text }) == current
+  then
     return
   end
   local stored, texts = redis.call('HGETALL', own), {}
   for i = 1, #stored, 2 do
     -- An earlier version deregisters an agent without removing its declaration.
-    if redis.call('HEXISTS', offers, stored[i]) == 1 then texts[#texts + 1] = stored[i + 1] else redis.call('HDEL', own, stored[i]) end
+    if redis.call('HEXISTS', offers, stored[i]) == 1 then
+      texts[#texts + 1] = stored[i + 1]
+    else
+      redis.call('HDEL', own, stored[i])
+    end
   end
-  if #texts > 0 then redis.call('HSET', DECLARED, capability, union_of(texts)) else redis.call('HDEL', DECLARED, capability) end
+  if #texts > 0 then
+    redis.call('HSET', DECLARED, capability, union_of(texts))
+  else
+    redis.call('HDEL', DECLARED, capability)
+  end
   -- Tasks may wait for tokens that they no longer need.
-  for key in string.gmatch(current or '', '([^,=]+)=?%d*') do redis.call('ZADD', PREFIX .. ':refills', 'XX', ms(now), key) end
+  for key in string.gmatch(current or '', '([^,=]+)=?%d*') do
+    redis.call('ZADD', PREFIX .. ':refills', 'XX', ms(now), key)
+  end
 end

@@ -1,4 +1,3 @@
-#!lua
 -- Registers or updates an agent. A new instance replaces the old one, which is declared dead and has its tasks rescued.
 -- A new or rejoining instance starts undrained, with unknown health.
 --
@@ -76,8 +75,16 @@ record_traits(instance, traits, offered)
 
 local is_same = not is_new and string.sub(old_json, -#card) == card
 local created, updated = old and old.created_at or iso(now), is_same and old.updated_at or iso(now)
-local record = '"instance":"' .. instance .. '","kind":"' .. kind
-  .. '","created_at":"' .. created .. '","updated_at":"' .. updated .. '",' .. card
+local record = '"instance":"'
+  .. instance
+  .. '","kind":"'
+  .. kind
+  .. '","created_at":"'
+  .. created
+  .. '","updated_at":"'
+  .. updated
+  .. '",'
+  .. card
 redis.call('HSET', AGENTS, agent, '{' .. record)
 redis.call('HSET', OWNERS, instance, agent)
 redis.call('ZADD', INSTANCES, now + lease_ms, instance)

@@ -43,7 +43,9 @@ if was_online and reason == 'stopped' then
       redis.pcall('PEXPIRE', guards, ARGV[6])
     end
   end
-  for i = 7, #ARGV, 2 do redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1]) end
+  for i = 7, #ARGV, 2 do
+    redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1])
+  end
   if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, ARGV[6]) end
 end
 if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, 'inbox:' .. agent) end

@@ -1,4 +1,3 @@
-#!lua
 -- Sets an agent's draining flag or health status.
 --
 -- ARGV[3..]: agent, "draining", 1 | 0, the only instance that it may concern | ''; or agent, "health", its health status

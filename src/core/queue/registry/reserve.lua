@@ -1,4 +1,3 @@
-#!lua
 -- Reserves a slot for each task at the agent with the lowest load relative to its capacity. Ties are broken at random.
 -- The load (running tasks plus unclaimed reservations) is recounted each time, so it cannot drift.
 --
@@ -29,7 +28,9 @@ local needs = false
 
 -- Whether an agent is eligible for the current task.
 local function is_eligible(agent, instance)
-  return (not needs or routes().fits(instance, needs)) and is_online(agent, instance) and redis.call('SISMEMBER', DRAINING, agent) == 0
+  return (not needs or routes().fits(instance, needs))
+    and is_online(agent, instance)
+    and redis.call('SISMEMBER', DRAINING, agent) == 0
     and redis.call('HGET', HEALTH, agent) ~= 'unhealthy'
 end
 
@@ -124,7 +125,8 @@ local function choose(capability)
     local offers = redis.call('HRANDFIELD', key, count <= EXACT and EXACT or SAMPLE, 'WITHVALUES')
     best, any_eligible = least_loaded(offers, capability)
     if not best and count > EXACT then
-      free_of[capability], any_eligible = free_among(redis.call('HRANDFIELD', key, MAX_OFFERS, 'WITHVALUES'), capability)
+      free_of[capability], any_eligible =
+        free_among(redis.call('HRANDFIELD', key, MAX_OFFERS, 'WITHVALUES'), capability)
       best = least_loaded_of_free(free_of[capability])
     end
   end
@@ -145,8 +147,13 @@ local function cheapest(capability, learned)
       local capacity, instance = read_offer(offer)
       local load = taken_slots(agent, instance)
       local now_costs = tonumber(cost) * (1 + load / capacity)
-      if load < capacity and (not best or now_costs < best_cost) and is_eligible(agent, instance)
-        and not is_blocking(capability .. '@' .. agent) and has_room(agent, load, capacity) then
+      if
+        load < capacity
+        and (not best or now_costs < best_cost)
+        and is_eligible(agent, instance)
+        and not is_blocking(capability .. '@' .. agent)
+        and has_room(agent, load, capacity)
+      then
         best, best_cost = agent, now_costs
       end
     end
@@ -207,7 +214,9 @@ local function unplaced_key(capability, class) return PREFIX .. ':unplaced:p' ..
 local function yields_slot(id, capability, task)
   local own = tonumber(task.priority)
   local keys = {}
-  for class = 0, own do keys[#keys + 1] = unplaced_key(capability, class) end
+  for class = 0, own do
+    keys[#keys + 1] = unplaced_key(capability, class)
+  end
   local exist = redis.pcall('EXISTS', unpack(keys))
   if type(exist) == 'number' and exist > 0 then
     for class = 0, own do
@@ -245,9 +254,25 @@ local cached_route = false
 local answers = {}
 for i = 4, #ARGV, 4 do
   local capability, id, key, is_lost = unpack(ARGV, i, i + 3)
-  local task = HMGET(key, TASK.state, TASK.reserved_agent, TASK.attempt, TASK.priority, TASK.ready_at,
-    TASK.least_connections, TASK.capability, TASK.requires, TASK.release, TASK.version, TASK.rejected_by, TASK.assigned_to,
-    TASK.order_key, TASK.root, TASK.listed_in, TASK.withheld_by)
+  local task = HMGET(
+    key,
+    TASK.state,
+    TASK.reserved_agent,
+    TASK.attempt,
+    TASK.priority,
+    TASK.ready_at,
+    TASK.least_connections,
+    TASK.capability,
+    TASK.requires,
+    TASK.release,
+    TASK.version,
+    TASK.rejected_by,
+    TASK.assigned_to,
+    TASK.order_key,
+    TASK.root,
+    TASK.listed_in,
+    TASK.withheld_by
+  )
   needs = task.state and (task.requires or task.version or has_releases) and routes().needs_of(id, task)
   local route = needs and routes().route_of(id, task)
   if is_urgent ~= (task.priority == '0') or route ~= cached_route then
@@ -256,7 +281,9 @@ for i = 4, #ARGV, 4 do
   local is_kept = task.reserved_agent and is_lost ~= '1' and is_eager(capability, task.reserved_agent)
   -- Release an existing reservation first: the reply to an earlier call was lost, or the message expired.
   if task.reserved_agent and not is_kept then
-    if redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) == 1 then none, free_of = {}, {} end
+    if redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) == 1 then
+      none, free_of = {}, {}
+    end
     redis.call('HDEL', key, TASK.reserved_agent)
   end
   if is_kept then

@@ -11,7 +11,12 @@ local key, ids = PREFIX .. ':waiters:#pinned:' .. release, {}
 local page = redis.call('SSCAN', key, cursor, 'COUNT', size)
 for _, id in ipairs(page[2]) do
   local run, name = string.match(id, '^([^.]*)%.?(.*)$')
-  local task = HMGET(PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name), TASK.release, TASK.finished_at)
-  if task.release == release and not task.finished_at then ids[#ids + 1] = id else redis.pcall('SREM', key, id) end
+  local task =
+    HMGET(PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name), TASK.release, TASK.finished_at)
+  if task.release == release and not task.finished_at then
+    ids[#ids + 1] = id
+  else
+    redis.pcall('SREM', key, id)
+  end
 end
 return { page[1], ids, redis.call('SCARD', key) }

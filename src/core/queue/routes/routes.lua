@@ -12,7 +12,8 @@ end
 
 local traits_by_instance = {}
 local function traits_of(instance)
-  traits_by_instance[instance] = traits_by_instance[instance] or parse_traits(redis.call('HGET', TRAITS, instance) or '- , ,')
+  traits_by_instance[instance] = traits_by_instance[instance]
+    or parse_traits(redis.call('HGET', TRAITS, instance) or '- , ,')
   return traits_by_instance[instance]
 end
 
@@ -56,8 +57,10 @@ local function ready_kinds(capability, by_tags)
     if not agent then
       -- A manager of an earlier version has removed the agent. A script that only reads leaves the entry.
       redis.pcall('ZREM', key, entry)
-    elseif (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', kind.instance)) or 0) > now
-      and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0 then
+    elseif
+      (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', kind.instance)) or 0) > now
+      and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0
+    then
       kinds[#kinds + 1] = kind
       from = '(' .. string.match(entry, by_tags and '^%S+ %S+ %S+ ' or '^%S+ %S+ ') .. '\255'
     end
@@ -84,7 +87,8 @@ local function is_version_offered(needs)
 end
 
 local function is_candidate(traits, needs)
-  return has_tags(traits, needs) and not has_rejected(traits.release, needs)
+  return has_tags(traits, needs)
+    and not has_rejected(traits.release, needs)
     and (not needs.version or has_version(traits, needs) or not is_version_offered(needs))
 end
 
@@ -97,14 +101,21 @@ local function standing_of(needs)
   for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
     if is_candidate(kind, needs) then
       local release = kind.release and release_of(kind.release)
-      if not release then has_unreleased = true
-      elseif release.percent == 100 then full = newer(full, release)
-      else partial = newer(partial, release) end
+      if not release then
+        has_unreleased = true
+      elseif release.percent == 100 then
+        full = newer(full, release)
+      else
+        partial = newer(partial, release)
+      end
     end
   end
   local current = full or not has_unreleased and partial
-  needs.standing = { current = current and current.name, is_served = full or partial or has_unreleased,
-    canary = partial and partial ~= current and newer(full, partial) == partial and partial }
+  needs.standing = {
+    current = current and current.name,
+    is_served = full or partial or has_unreleased,
+    canary = partial and partial ~= current and newer(full, partial) == partial and partial,
+  }
   return needs.standing
 end
 
@@ -119,11 +130,14 @@ local function draw(canary, key) return tonumber(string.sub(redis.sha1hex(canary
 local function needs_of(id, task)
   local capability = task.capability
   local needs = (task.requires or task.release or task.version or task.rejected_by or task.assigned_to)
-    and { capability = capability, tags = task.requires, agent = task.assigned_to } or needs_of_new_work(capability)
+      and { capability = capability, tags = task.requires, agent = task.assigned_to }
+    or needs_of_new_work(capability)
   if task.release and has_offered(task.release, capability) then
     needs.release = task.release
   elseif not needs.agent then
-    if task.version or task.rejected_by then needs.version, needs.rejected_by = task.version, task.rejected_by end
+    if task.version or task.rejected_by then
+      needs.version, needs.rejected_by = task.version, task.rejected_by
+    end
     local canary = not needs.version and standing_of(needs).canary
     if canary and draw(canary.name, task.order_key or task.root or string.match(id, '^[^.]*')) < canary.percent then
       return { capability = capability, tags = needs.tags, release = canary.name, is_drawn = true }
@@ -141,13 +155,15 @@ local function traits_fit(traits, needs)
 end
 
 local function is_meant(instance, agent)
-  return redis.call('HGET', PREFIX .. ':owners', instance) == agent or string.match(instance, '^http:(.*)%-%w+$') == agent
+  return redis.call('HGET', PREFIX .. ':owners', instance) == agent
+    or string.match(instance, '^http:(.*)%-%w+$') == agent
 end
 
 local function has_own_route(needs) return needs.tags or needs.release end
 
 local function fits(instance, needs)
-  return traits_fit(traits_of(instance), needs) and not (needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent))
+  return traits_fit(traits_of(instance), needs)
+    and not (needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent))
 end
 
 local function is_shared(needs)
@@ -166,22 +182,39 @@ end
 -- -> the name of the task's route | false: it takes its usual queue
 local function route_of(id, task)
   local needs = needs_of(id, task)
-  return not is_shared(needs) and needs.capability .. '?' .. table.concat({ needs.tags or '',
-    (needs.is_drawn and '~' or '') .. (needs.release or ''), needs.version or '', needs.rejected_by or '', needs.agent or '' }, ';')
+  return not is_shared(needs)
+    and needs.capability
+      .. '?'
+      .. table.concat({
+        needs.tags or '',
+        (needs.is_drawn and '~' or '') .. (needs.release or ''),
+        needs.version or '',
+        needs.rejected_by or '',
+        needs.agent or '',
+      }, ';')
 end
 
 local function needs_of_route(route)
   local function given(text) return text ~= '' and text end
-  local capability, tags, release, version, rejected_by, agent = string.match(route, '^([^?]*)%?([^;]*);~?([^;]*);([^;]*);([^;]*);(.*)$')
-  return { capability = capability, tags = given(tags), release = given(release), version = given(version),
-    rejected_by = given(rejected_by), agent = given(agent) }
+  local capability, tags, release, version, rejected_by, agent =
+    string.match(route, '^([^?]*)%?([^;]*);~?([^;]*);([^;]*);([^;]*);(.*)$')
+  return {
+    capability = capability,
+    tags = given(tags),
+    release = given(release),
+    version = given(version),
+    rejected_by = given(rejected_by),
+    agent = given(agent),
+  }
 end
 
 -- The routes with waiting tasks that an agent may take. `capabilities`: a set.
 local function routes_for(instance, capabilities)
   local found = {}
   for _, route in ipairs(redis.call('ZRANGE', PREFIX .. ':waiters:#routes', 0, -1)) do
-    if capabilities[string.match(route, '^[^?]*')] and fits(instance, needs_of_route(route)) then found[#found + 1] = route end
+    if capabilities[string.match(route, '^[^?]*')] and fits(instance, needs_of_route(route)) then
+      found[#found + 1] = route
+    end
   end
   table.sort(found)
   return found
@@ -195,7 +228,11 @@ local function accepting_release(task)
   local stored, best = redis.call('HGETALL', RELEASES), nil
   for i = 1, #stored, 2 do
     local release = parse_release(stored[i], stored[i + 1])
-    if release.first_seen_at <= tonumber(task.submitted_at) and release.percent > 0 and could_run(release.name, task) then
+    if
+      release.first_seen_at <= tonumber(task.submitted_at)
+      and release.percent > 0
+      and could_run(release.name, task)
+    then
       best = newer(best, release)
     end
   end

@@ -30,13 +30,19 @@ local function forget_traits(instance) redis.pcall('HDEL', TRAITS, instance) end
 -- The rank of a release that becomes the newest.
 local function next_rank()
   local top, stored = 0, redis.call('HGETALL', RELEASES)
-  for i = 2, #stored, 2 do top = math.max(top, tonumber(string.match(stored[i], '^%d+ (%d+)'))) end
+  for i = 2, #stored, 2 do
+    top = math.max(top, tonumber(string.match(stored[i], '^%d+ (%d+)')))
+  end
   return top + 1
 end
 
 -- `capabilities`: a set of names.
 local function record_traits(instance, traits, capabilities)
-  if traits == NO_TRAITS then forget_traits(instance) else redis.call('HSET', TRAITS, instance, traits) end
+  if traits == NO_TRAITS then
+    forget_traits(instance)
+  else
+    redis.call('HSET', TRAITS, instance, traits)
+  end
   local release = string.match(traits, '^[^-]%S*')
   if release and redis.call('HEXISTS', RELEASES, release) == 0 then
     redis.call('HSET', RELEASES, release, string.format('%.0f %d 100 ', now, next_rank()))
@@ -46,7 +52,9 @@ local function record_traits(instance, traits, capabilities)
     redis.pcall('ZADD', key, 0, entry)
     if release then
       local offers = { capability }
-      for tag in string.gmatch(string.match(traits, '%S+$'), '[^,]+') do offers[#offers + 1] = capability .. '?' .. tag end
+      for tag in string.gmatch(string.match(traits, '%S+$'), '[^,]+') do
+        offers[#offers + 1] = capability .. '?' .. tag
+      end
       redis.call('SADD', PREFIX .. ':waiters:#release:' .. release, unpack(offers))
     end
   end

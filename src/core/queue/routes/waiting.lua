@@ -38,7 +38,9 @@ local function notify_agents(route, needs)
   local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. needs.capability, MAX_NOTIFIED, 'WITHVALUES')
   for i = 2, #offers, 2 do
     local instance = string.match(offers[i], ' (.*)')
-    if routes().fits(instance, needs) then redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[{"kind":"picks"}]') end
+    if routes().fits(instance, needs) then
+      redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[{"kind":"picks"}]')
+    end
   end
 end
 

@@ -1,4 +1,4 @@
--- Shared code of the schedule scripts. Loaded after the tasks' common.lua.
+-- Shared code of the schedule scripts.
 
 -- @include core/queue/tasks/redis/lua/common
 
@@ -37,7 +37,9 @@ local function track_task(key, id)
   end
   if #ids >= MAX_EARLIER_TASKS then
     local dropped = 1
-    while ids[dropped] and is_unfinished(ids[dropped]) do dropped = dropped + 1 end
+    while ids[dropped] and is_unfinished(ids[dropped]) do
+      dropped = dropped + 1
+    end
     table.remove(ids, ids[dropped] and dropped or 1)
   end
   ids[#ids + 1] = id

@@ -32,8 +32,15 @@
 local name, revision, kind, decided_on, moment, next_at, skipped, overlap, busy = unpack(ARGV, 4, 12)
 local terms, watermark, id = unpack(ARGV, 13, 15)
 local key = schedule_key(name)
-local schedule = HMGET(key, SCHEDULE.revision, SCHEDULE.paused, SCHEDULE.next_at, SCHEDULE.queued_at,
-  SCHEDULE.last_task, SCHEDULE.earlier_tasks)
+local schedule = HMGET(
+  key,
+  SCHEDULE.revision,
+  SCHEDULE.paused,
+  SCHEDULE.next_at,
+  SCHEDULE.queued_at,
+  SCHEDULE.last_task,
+  SCHEDULE.earlier_tasks
+)
 if schedule.revision ~= revision then return { 'stale' } end
 if kind ~= 'by_hand' then
   local expected = kind == 'due' and schedule.next_at or kind == 'queued' and schedule.queued_at

@@ -10,16 +10,22 @@ local kept_ms, max_types, max_workflows, type, id = unpack(ARGV, 3, 7)
 local workflows, details = workflows_key(type), details_key(type)
 redis.call('ZADD', TYPES, now, type)
 redis.call('ZADD', workflows, now, id)
-for i = 8, #ARGV, 2 do redis.call('HSETNX', details, ARGV[i] .. ' ' .. id, ARGV[i + 1]) end
+for i = 8, #ARGV, 2 do
+  redis.call('HSETNX', details, ARGV[i] .. ' ' .. id, ARGV[i + 1])
+end
 
 -- The oldest members of an index that must go.
 local function surplus(index, max)
   local count = math.max(redis.call('ZCOUNT', index, '-inf', now - kept_ms), redis.call('ZCARD', index) - max)
   return count > 0 and redis.call('ZRANGE', index, 0, count - 1) or {}
 end
-for _, old in ipairs(surplus(workflows, max_workflows)) do forget(type, old) end
+for _, old in ipairs(surplus(workflows, max_workflows)) do
+  forget(type, old)
+end
 for _, old in ipairs(surplus(TYPES, max_types)) do
   redis.call('ZREM', TYPES, old)
   redis.call('UNLINK', workflows_key(old), details_key(old))
 end
-for _, key in ipairs({ TYPES, workflows, details }) do redis.call('PEXPIRE', key, kept_ms) end
+for _, key in ipairs({ TYPES, workflows, details }) do
+  redis.call('PEXPIRE', key, kept_ms)
+end

@@ -1,4 +1,3 @@
-#!lua
 -- The prelude of the mismatch scripts, after that of the workflow scripts.
 
 -- @include core/runtime/workflows/common

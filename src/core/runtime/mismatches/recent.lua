@@ -12,7 +12,8 @@ for _, type in ipairs(redis.call('ZRANGEBYSCORE', TYPES, since, '+inf')) do
   local count = redis.call('ZCOUNT', workflows_key(type), since, '+inf')
   if count > 0 then
     local id, at = unpack(redis.call('ZREVRANGE', workflows_key(type), 0, 0, 'WITHSCORES'))
-    reply[#reply + 1] = { type, count, id, at, unpack(redis.call('HMGET', details_key(type), 'behind ' .. id, 'unreached ' .. id)) }
+    reply[#reply + 1] =
+      { type, count, id, at, unpack(redis.call('HMGET', details_key(type), 'behind ' .. id, 'unreached ' .. id)) }
   end
 end
 return reply

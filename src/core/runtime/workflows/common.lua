@@ -1,5 +1,4 @@
-#!lua
--- The prelude of the workflow scripts. base/redis/script.ts prepends it to each of them.
+-- The prelude of the workflow scripts.
 --
 -- ARGV[1..2], common to all scripts:
 --   key prefix

@@ -6,5 +6,7 @@
 -- @include common
 
 local ids = redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[3])
-for _, id in ipairs(ids) do redis.call('ZADD', CHECKS, now + CHECK_MS, id) end
+for _, id in ipairs(ids) do
+  redis.call('ZADD', CHECKS, now + CHECK_MS, id)
+end
 return ids

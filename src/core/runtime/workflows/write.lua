@@ -28,9 +28,7 @@ local MAX_PUSHED = 1000
 local function digits(number) return string.format('%.0f', number) end
 
 -- One string is much cheaper to decode than an array of them.
-local function written(key)
-  return { 'written', cjson.encode(redis.call('HGETALL', key)) }
-end
+local function written(key) return { 'written', cjson.encode(redis.call('HGETALL', key)) } end
 
 -- `given`: the values of one change. -> its reply
 local function write(given)
@@ -41,8 +39,20 @@ local function write(given)
   local first_forgotten = first_field + tonumber(field_values)
   local first = first_forgotten + tonumber(forgotten)
   local key = workflow_key(id)
-  local workflow = HMGET(key, WORKFLOW.started_at, WORKFLOW.token, WORKFLOW.batch, WORKFLOW.version, WORKFLOW.entries,
-    WORKFLOW.bytes, WORKFLOW.paused, WORKFLOW.owner, WORKFLOW.hidden, WORKFLOW.status, WORKFLOW.type)
+  local workflow = HMGET(
+    key,
+    WORKFLOW.started_at,
+    WORKFLOW.token,
+    WORKFLOW.batch,
+    WORKFLOW.version,
+    WORKFLOW.entries,
+    WORKFLOW.bytes,
+    WORKFLOW.paused,
+    WORKFLOW.owner,
+    WORKFLOW.hidden,
+    WORKFLOW.status,
+    WORKFLOW.type
+  )
   local is_new = not workflow.started_at
   if is_new and if_exists == '' then return { 'unknown' } end
   if not is_new and if_exists == 'refuse' then return { 'exists' } end
@@ -60,9 +70,19 @@ local function write(given)
 
   local was_hidden = workflow.hidden or (is_new and hidden == '1')
   local count, bytes = #given - first + 1, 0
-  for i = first, #given do bytes = bytes + #given[i] end
-  if count > 0 and (not was_hidden or token == '') and (tonumber(workflow.entries or 0) + count > tonumber(max_entries)
-    or tonumber(workflow.bytes or 0) + bytes > tonumber(max_bytes)) then return { 'full' } end
+  for i = first, #given do
+    bytes = bytes + #given[i]
+  end
+  if
+    count > 0
+    and (not was_hidden or token == '')
+    and (
+      tonumber(workflow.entries or 0) + count > tonumber(max_entries)
+      or tonumber(workflow.bytes or 0) + bytes > tonumber(max_bytes)
+    )
+  then
+    return { 'full' }
+  end
 
   -- One command stores all fields. Of two values for a field, the later one counts.
   local fields = {}
@@ -87,15 +107,23 @@ local function write(given)
     redis.call('ZADD', LIST, 0, place_of(id, now))
   end
   if check_in ~= '' then redis.call('ZADD', CHECKS, 'LT', now + tonumber(check_in), id) end
-  for i = first_forgotten, first - 1 do redis.call('SREM', once_key(id), given[i]) end
+  for i = first_forgotten, first - 1 do
+    redis.call('SREM', once_key(id), given[i])
+  end
   if once ~= '' then redis.call('SADD', once_key(id), once) end
-  if fence == '1' then new_token, batch, last_batch = new_token + 1, '', 0 end
+  if fence == '1' then
+    new_token, batch, last_batch = new_token + 1, '', 0
+  end
   set(WORKFLOW.updated_at, now)
   set(WORKFLOW.token, digits(new_token))
   set(WORKFLOW.batch, batch ~= '' and batch or last_batch)
   local deleted = {}
   for i = first_field, first_forgotten - 1, 2 do
-    if given[i + 1] == '' then deleted[#deleted + 1] = given[i] else set(given[i], given[i + 1]) end
+    if given[i + 1] == '' then
+      deleted[#deleted + 1] = given[i]
+    else
+      set(given[i], given[i + 1])
+    end
   end
   if status ~= '' then set(WORKFLOW.status, status) end
   if is_listed_now or (status ~= '' and not was_hidden) then
@@ -119,7 +147,9 @@ local function write(given)
     local at = digits(now) .. ' '
     for from = first, #given, MAX_PUSHED do
       local texts = {}
-      for i = from, math.min(#given, from + MAX_PUSHED - 1) do texts[#texts + 1] = at .. given[i] end
+      for i = from, math.min(#given, from + MAX_PUSHED - 1) do
+        texts[#texts + 1] = at .. given[i]
+      end
       redis.call('RPUSH', log_key(id), unpack(texts))
     end
     set(WORKFLOW.entries, digits((workflow.entries or 0) + count))
@@ -134,7 +164,9 @@ local answers = {}
 local i = 3
 while ARGV[i] do
   local given = {}
-  for j = 1, tonumber(ARGV[i]) do given[j] = ARGV[i + j] end
+  for j = 1, tonumber(ARGV[i]) do
+    given[j] = ARGV[i + j]
+  end
   answers[#answers + 1] = write(given)
   i = i + #given + 1
 end

@@ -1,4 +1,3 @@
-#!lua
 -- Stores an answer in the cache, and evicts the answers that expire first until it fits.
 --
 -- ARGV: key prefix, key, answer, its size, its lifetime in ms, the capacity of the cache, the watermark of Redis

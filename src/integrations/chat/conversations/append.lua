@@ -17,6 +17,17 @@ if redis.call('HSETNX', STATE, 'about', about) == 1 then
 end
 if replaces ~= '' then redis.call('ZREMRANGEBYSCORE', CURRENT, replaces, '+inf') end
 local number = redis.call('HINCRBY', STATE, 'turns', 1)
-redis.call('HSET', STATE, 'retention', retention, '#' .. task, number, 'a' .. number, whole(now), 'r' .. number, request)
+redis.call(
+  'HSET',
+  STATE,
+  'retention',
+  retention,
+  '#' .. task,
+  number,
+  'a' .. number,
+  whole(now),
+  'r' .. number,
+  request
+)
 redis.call('ZADD', CURRENT, number, number)
 return write_turn(number, 'open', outcome)

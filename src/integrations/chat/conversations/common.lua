@@ -1,5 +1,4 @@
-#!lua
--- The prelude of the conversation scripts. base/redis/script.ts prepends it to each of them.
+-- The prelude of the conversation scripts.
 --
 -- ARGV[1..3], common to all scripts:
 --   key prefix
@@ -44,7 +43,11 @@ local function write_turn(number, state, outcome)
     if updated then redis.call('ZREM', list_key(list), position(updated, id)) end
     redis.call('ZADD', list_key(list), 0, position(now, id))
   end
-  if state == 'open' then redis.call('ZADD', OPEN, number, number) else redis.call('ZREM', OPEN, number) end
+  if state == 'open' then
+    redis.call('ZADD', OPEN, number, number)
+  else
+    redis.call('ZREM', OPEN, number)
+  end
   if redis.call('EXISTS', OPEN) == 1 then
     redis.call('ZADD', WITH_OPEN, 0, id)
     redis.call('ZREM', TIMES, id)
@@ -62,7 +65,9 @@ local function delete(name)
   redis.call('ZREM', TIMES, name)
   local lists, updated = unpack(redis.call('HMGET', state, 'lists', 'updated'))
   if not lists then return 0 end
-  for list in string.gmatch(lists, '%S+') do redis.call('ZREM', list_key(list), position(updated, name)) end
+  for list in string.gmatch(lists, '%S+') do
+    redis.call('ZREM', list_key(list), position(updated, name))
+  end
   redis.call('UNLINK', state, key_of('current-turns', name), key_of('open-turns', name))
   redis.call('PUBLISH', CHANNEL, name)
   return 1

@@ -6,5 +6,7 @@
 -- @include common
 
 local expired = redis.call('ZRANGEBYSCORE', TIMES, '-inf', whole(now), 'LIMIT', 0, ARGV[4])
-for _, name in ipairs(expired) do delete(name) end
+for _, name in ipairs(expired) do
+  delete(name)
+end
 return #expired

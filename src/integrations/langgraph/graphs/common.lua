@@ -1,5 +1,4 @@
-#!lua
--- The prelude of the graph scripts. base/redis/script.ts prepends it to each of them.
+-- The prelude of the graph scripts.
 --
 -- ARGV[1..4], common to all scripts:
 --   key prefix

@@ -15,7 +15,9 @@ local function values_of(fields)
   local values = {}
   for first = 1, #fields, 1000 do
     local last = math.min(first + 999, #fields)
-    for _, value in ipairs(redis.call('HMGET', STATE, unpack(fields, first, last))) do values[#values + 1] = value end
+    for _, value in ipairs(redis.call('HMGET', STATE, unpack(fields, first, last))) do
+      values[#values + 1] = value
+    end
   end
   return values
 end
@@ -30,6 +32,8 @@ local text = redis.call('HGET', STATE, 'c' .. name)
 if not text then return nil end
 local uses = cjson.decode(redis.call('HGET', STATE, 'u' .. name))
 local fields = {}
-for i, use in ipairs(uses) do fields[i] = 'v' .. namespace .. '\0' .. use end
+for i, use in ipairs(uses) do
+  fields[i] = 'v' .. namespace .. '\0' .. use
+end
 local writes = names_from('w' .. name, -1)
 return { id, text, uses, values_of(fields), writes, values_of(writes) }

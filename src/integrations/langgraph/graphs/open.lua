@@ -1,4 +1,3 @@
-#!lua
 -- Takes over a thread for a new attempt of its task.
 --
 -- ARGV[5..]: name and version of the graph, token of the attempt

@@ -1,4 +1,3 @@
-#!lua
 -- Stores a checkpoint.
 --
 -- ARGV[5..]:
@@ -19,6 +18,8 @@ if id ~= '' then
   redis.call('HSET', STATE, 'c' .. name, text, 'u' .. name, uses)
   redis.call('ZADD', NAMES, 0, 'c' .. name)
 end
-for i = 10, #ARGV, 2 do redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1]) end
+for i = 10, #ARGV, 2 do
+  redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1])
+end
 keep(thread, retention_ms)
 return 1

@@ -12,7 +12,11 @@ local function apply_policy(name)
   if not due_at then return end
   -- Earlier versions did not record their period.
   local written_at = math.min(now, due_at - (redis.call('HGET', state_key(name), '#kept') or retention_ms))
-  if written_at + retention_ms > now then keep(name, retention_ms, written_at) else delete(name) end
+  if written_at + retention_ms > now then
+    keep(name, retention_ms, written_at)
+  else
+    delete(name)
+  end
 end
 
 local of_tasks = {}

@@ -1,4 +1,3 @@
-#!lua
 -- Stores the pending writes of a checkpoint.
 --
 -- ARGV[5..]:

@@ -8,5 +8,7 @@ changes = cjson.decode(changes)
 for _, mark in ipairs(changes.add) do
   if redis.call('SADD', marks, mark) == 1 then added[#added + 1] = mark end
 end
-for _, mark in ipairs(changes.remove) do redis.call('SREM', marks, mark) end
+for _, mark in ipairs(changes.remove) do
+  redis.call('SREM', marks, mark)
+end
 return added

@@ -12,7 +12,9 @@ if to == '' then
 end
 redis.call('HSET', rules, name, to)
 local function apply(command, list)
-  for i = 1, #list, 1000 do redis.call(command, marks, unpack(list, i, math.min(i + 999, #list))) end
+  for i = 1, #list, 1000 do
+    redis.call(command, marks, unpack(list, i, math.min(i + 999, #list)))
+  end
 end
 changes = cjson.decode(changes)
 apply('SADD', changes.add)

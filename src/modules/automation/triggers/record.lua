@@ -8,7 +8,9 @@ local function receipt(i) return prefix .. ':trigger-receipt:' .. name .. ':' ..
 for i = 8, #ARGV do
   if redis.call('EXISTS', receipt(i)) == 1 then return 0 end
 end
-for i = 8, #ARGV do redis.call('SET', receipt(i), task, 'PX', lifetime) end
+for i = 8, #ARGV do
+  redis.call('SET', receipt(i), task, 'PX', lifetime)
+end
 -- Nothing would delete the log of a trigger that was removed in the meantime.
 if redis.call('HEXISTS', prefix .. ':triggers', name) == 0 then return 1 end
 local log = prefix .. ':trigger-log:' .. name .. ':' .. kind

@@ -6,7 +6,11 @@
 local prefix, name, from, to, removal, lifetime = unpack(ARGV)
 local triggers = prefix .. ':triggers'
 if (redis.call('HGET', triggers, name) or '') ~= from then return 0 end
-if to == '' then redis.call('HDEL', triggers, name) else redis.call('HSET', triggers, name, to) end
+if to == '' then
+  redis.call('HDEL', triggers, name)
+else
+  redis.call('HSET', triggers, name, to)
+end
 if to == '' then redis.call('SET', prefix .. ':trigger-receipt:' .. name .. ':' .. removal, '', 'PX', lifetime) end
 -- Also when the name is used again, since earlier versions remove a trigger without its activity.
 if to == '' or from == '' then

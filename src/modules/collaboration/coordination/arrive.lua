@@ -18,7 +18,9 @@
 local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted, tenant = unpack(ARGV, 4, 13)
 local function ms(value) return string.format('%.0f', value) end
 local function has(list, wanted)
-  for _, each in ipairs(list) do if each == wanted then return true end end
+  for _, each in ipairs(list) do
+    if each == wanted then return true end
+  end
   return false
 end
 
@@ -38,7 +40,9 @@ if now >= all_close_at then
 elseif sync.terms ~= terms then
   return { 'conflict' }
 end
-while first <= rounds and read_round(first).closes_at <= now do first = first + 1 end
+while first <= rounds and read_round(first).closes_at <= now do
+  first = first + 1
+end
 
 local last = tonumber(redis.call('HGET', key, 'p:' .. party) or 0)
 local number, round = math.max(first, last), nil
@@ -77,8 +81,20 @@ if not round.passed and number ~= last then
   end
 end
 all_close_at = math.max(all_close_at, round.closes_at)
-redis.call('HSET', key, SYNC.terms, terms, SYNC.rounds, math.max(rounds, number), SYNC.first, first,
-  SYNC.closes_at, ms(all_close_at), 'p:' .. party, number)
+redis.call(
+  'HSET',
+  key,
+  SYNC.terms,
+  terms,
+  SYNC.rounds,
+  math.max(rounds, number),
+  SYNC.first,
+  first,
+  SYNC.closes_at,
+  ms(all_close_at),
+  'p:' .. party,
+  number
+)
 keep(key, all_close_at)
 if call ~= '' then remember(key_of('sync-call', call), number) end
 if task ~= '' then remember(key_of('sync-party', task), party) end

@@ -1,5 +1,4 @@
-#!lua
--- The prelude of the sync point scripts. base/redis/script.ts prepends it to each of them.
+-- The prelude of the sync point scripts.
 --
 -- ARGV[1..3], common to all scripts:
 --   key prefix

@@ -1,4 +1,3 @@
-#!lua
 -- Claims a question for the caller, unless it is already claimed or answered. A claim expires after `for_ms`. An
 -- agent's claim also expires with the lease of its instance.
 --

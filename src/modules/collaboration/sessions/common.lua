@@ -1,5 +1,4 @@
-#!lua
--- The preamble of every session script, prepended by base/redis/script.ts.
+-- The preamble of every session script.
 --
 -- ARGV[1..5], in every script:
 --   prefix of all keys
@@ -23,8 +22,15 @@ local SESSIONS, SESSION_KEY, MEMBERS = PREFIX .. ':sessions', key_of('session'),
 local FINDINGS, ACTIONS = key_of('session-findings'), key_of('session-actions')
 local QUESTIONS, ASKING = key_of('session-questions'), key_of('session-asking')
 local ALL = {
-  SESSION_KEY, MEMBERS, FINDINGS, ACTIONS, QUESTIONS, ASKING,
-  category_key('observation'), category_key('hypothesis'), category_key('conclusion'),
+  SESSION_KEY,
+  MEMBERS,
+  FINDINGS,
+  ACTIONS,
+  QUESTIONS,
+  ASKING,
+  category_key('observation'),
+  category_key('hypothesis'),
+  category_key('conclusion'),
 }
 -- Must match `SESSION_LIMITS` in store.ts.
 local MAX_MEMBERS, MAX_FINDINGS, MAX_ACTIONS, MAX_QUESTIONS = 500, 100000, 10000, 10000
@@ -59,7 +65,9 @@ end
 local function keep()
   redis.call('HSET', SESSION_KEY, SESSION.changed_at, ms(now))
   redis.call('ZADD', SESSIONS, ms(now), id)
-  for _, key in ipairs(ALL) do redis.call('PEXPIRE', key, retention_ms) end
+  for _, key in ipairs(ALL) do
+    redis.call('PEXPIRE', key, retention_ms)
+  end
 end
 
 -- Adds the id and timestamp to the JSON of a new finding or action.

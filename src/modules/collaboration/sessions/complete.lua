@@ -1,4 +1,3 @@
-#!lua
 -- Completes a session. If the caller lists the correct findings, all findings are graded and count toward the expertise
 -- of their authors.
 --
@@ -47,7 +46,17 @@ for i = 1, #members, 2 do
     redis.call('PEXPIRE', key, EXPERTISE_MS)
   end
 end
-redis.call('HSET', SESSION_KEY, SESSION.outcome, outcome, SESSION.completed_by, who, SESSION.completed_at, ms(now),
-  SESSION.completion, digest)
+redis.call(
+  'HSET',
+  SESSION_KEY,
+  SESSION.outcome,
+  outcome,
+  SESSION.completed_by,
+  who,
+  SESSION.completed_at,
+  ms(now),
+  SESSION.completion,
+  digest
+)
 keep()
 return { 'done', 1, count, started_at, names }

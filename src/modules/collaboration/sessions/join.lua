@@ -1,4 +1,3 @@
-#!lua
 -- Adds the caller to the participants, or changes its focus.
 --
 -- ARGV[6]: focus: JSON | '' to leave it as it is

@@ -1,4 +1,3 @@
-#!lua
 -- Marks a session as untrusted. It keeps its first mark.
 --
 -- ARGV[6]: JSON of the mark

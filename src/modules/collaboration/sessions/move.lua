@@ -1,4 +1,3 @@
-#!lua
 -- Changes the status of an action after a decision or its execution. Allowed in a completed session too.
 --
 -- ARGV[6..]:

@@ -1,4 +1,3 @@
-#!lua
 -- Adds a finding.
 --
 -- ARGV[6..]:

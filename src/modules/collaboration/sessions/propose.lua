@@ -19,17 +19,22 @@ local refused = refusal()
 if refused then return refused end
 
 local function remember(number)
-  for i = 12, #ARGV do redis.call('HSET', ACTIONS, 'd' .. ARGV[i], number) end
+  for i = 12, #ARGV do
+    redis.call('HSET', ACTIONS, 'd' .. ARGV[i], number)
+  end
 end
 
 local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify"]'
-local needs_approval = asks == '1' or ask_again == '1' or string.find(policy, '"' .. type .. '"', 1, true) ~= nil
+local needs_approval = asks == '1'
+  or ask_again == '1'
+  or string.find(policy, '"' .. type .. '"', 1, true) ~= nil
   or redis.call('HEXISTS', ACTIONS, 'r' .. target) == 1
 
 for i = 12, #ARGV do
   local known = redis.call('HGET', ACTIONS, 'd' .. ARGV[i])
   local status = known and redis.call('HGET', ACTIONS, 's' .. known)
-  local is_usable = status == 'approved' and (redis.call('HGET', ACTIONS, 'x' .. known) or user) == user
+  local is_usable = status == 'approved'
+    and (redis.call('HGET', ACTIONS, 'x' .. known) or user) == user
     and (not needs_approval or redis.call('HEXISTS', ACTIONS, 'p' .. known) == 1)
   if status == 'proposed' or is_usable or status == 'rejected' and ask_again == '0' then
     remember(known)
@@ -41,7 +46,14 @@ if tonumber(redis.call('HGET', SESSION_KEY, SESSION.actions) or 0) >= MAX_ACTION
 
 action = '{"requires_approval":' .. tostring(needs_approval) .. ',' .. string.sub(action, 2)
 local number = redis.call('HINCRBY', SESSION_KEY, SESSION.actions, 1)
-redis.call('HSET', ACTIONS, number, numbered(number, action), 's' .. number, needs_approval and 'proposed' or 'approved')
+redis.call(
+  'HSET',
+  ACTIONS,
+  number,
+  numbered(number, action),
+  's' .. number,
+  needs_approval and 'proposed' or 'approved'
+)
 remember(number)
 local is_new = add_participant('')
 keep()

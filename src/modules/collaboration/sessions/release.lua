@@ -1,4 +1,3 @@
-#!lua
 -- Gives up a question that the caller has claimed and not answered.
 --
 -- ARGV[6]: question: digest

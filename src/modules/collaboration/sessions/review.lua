@@ -13,7 +13,9 @@ if before and changed_at then
   if not session.completed_at then return 'open' end
   if changed_at >= before then return 'kept' end
 elseif changed_at and changed_at + retention_ms > now then
-  for _, key in ipairs(ALL) do redis.call('PEXPIRE', key, ms(changed_at + retention_ms - now)) end
+  for _, key in ipairs(ALL) do
+    redis.call('PEXPIRE', key, ms(changed_at + retention_ms - now))
+  end
   return 'kept'
 end
 if not is_dry then

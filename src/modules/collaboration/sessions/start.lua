@@ -1,4 +1,3 @@
-#!lua
 -- Starts a session, with the caller as its first participant.
 --
 -- ARGV[6..]: topic, context: JSON, digest of the start options, focus: JSON | '',
@@ -12,8 +11,22 @@ local topic, context, digest, focus, policy, tenant, untrusted = unpack(ARGV, 6,
 local session = HMGET(SESSION_KEY, SESSION.digest, SESSION.started_at)
 if session.started_at then return session.digest == digest and 'repeated' or 'exists' end
 redis.call('ZREMRANGEBYSCORE', SESSIONS, '-inf', ms(now - retention_ms))
-redis.call('HSET', SESSION_KEY, SESSION.topic, topic, SESSION.context, context, SESSION.version, 1,
-  SESSION.digest, digest, SESSION.started_by, who, SESSION.started_at, ms(now))
+redis.call(
+  'HSET',
+  SESSION_KEY,
+  SESSION.topic,
+  topic,
+  SESSION.context,
+  context,
+  SESSION.version,
+  1,
+  SESSION.digest,
+  digest,
+  SESSION.started_by,
+  who,
+  SESSION.started_at,
+  ms(now)
+)
 if policy ~= '' then redis.call('HSET', SESSION_KEY, SESSION.policy, policy) end
 if tenant ~= '' then redis.call('HSET', SESSION_KEY, SESSION.tenant, tenant) end
 if untrusted ~= '' then redis.call('HSET', SESSION_KEY, SESSION.untrusted, untrusted) end

@@ -1,4 +1,3 @@
-#!lua
 -- Replaces the context, if it still has the version that the caller knows.
 --
 -- ARGV[6..]: version, context: JSON, update: a unique id that deduplicates a resent command,

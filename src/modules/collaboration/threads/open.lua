@@ -20,8 +20,24 @@ local key = thread_key(id)
 local thread = HMGET(key, THREAD.opened_at, THREAD.digest)
 if thread.opened_at then return digest ~= '' and thread.digest == digest and 'repeated' or 'conflict' end
 local names = cjson.decode(participants)
-redis.call('HSET', key, THREAD.subject, subject, THREAD.participants, participants, THREAD.status, 'open',
-  THREAD.messages, 0, THREAD.bytes, 0, THREAD.opened_by, names[1], THREAD.opened_at, now)
+redis.call(
+  'HSET',
+  key,
+  THREAD.subject,
+  subject,
+  THREAD.participants,
+  participants,
+  THREAD.status,
+  'open',
+  THREAD.messages,
+  0,
+  THREAD.bytes,
+  0,
+  THREAD.opened_by,
+  names[1],
+  THREAD.opened_at,
+  now
+)
 if digest ~= '' then redis.call('HSET', key, THREAD.digest, digest) end
 if kind ~= '' then redis.call('HSET', key, THREAD.type, kind) end
 if metadata ~= '' then redis.call('HSET', key, THREAD.metadata, metadata) end
@@ -29,7 +45,9 @@ if tenant ~= '' then redis.call('HSET', key, THREAD.tenant, tenant) end
 if untrusted ~= '' then redis.call('HSET', key, THREAD.untrusted, untrusted) end
 local place = place_of(id, now)
 redis.call('ZADD', THREADS, 0, place)
-for _, who in ipairs(names) do redis.call('ZADD', by_key('agent', who), 0, place) end
+for _, who in ipairs(names) do
+  redis.call('ZADD', by_key('agent', who), 0, place)
+end
 if task ~= '' then
   redis.call('HSET', key, THREAD.task, task)
   redis.call('ZADD', by_key('task', task), 0, place)

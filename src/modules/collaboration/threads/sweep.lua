@@ -31,8 +31,8 @@ end
 local archived, deleted, open = {}, 0, 0
 for _, id in ipairs(ids) do
   local key = thread_key(id)
-  local thread = HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at,
-    THREAD.ended_at)
+  local thread =
+    HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at, THREAD.ended_at)
   if thread.status == 'open' then
     open = open + 1
     if not is_review then

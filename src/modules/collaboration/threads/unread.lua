@@ -13,8 +13,8 @@
 
 local who, limit, from, after = ARGV[5], tonumber(ARGV[6]), ARGV[7], ARGV[8]
 local answer, bytes, count = {}, 0, 0
-local places = redis.call('ZRANGE', unread_threads_key(who), from == '' and '-' or '[' .. from, '+', 'BYLEX', 'LIMIT', 0,
-  limit + 1)
+local places =
+  redis.call('ZRANGE', unread_threads_key(who), from == '' and '-' or '[' .. from, '+', 'BYLEX', 'LIMIT', 0, limit + 1)
 for _, place in ipairs(places) do
   local id = string.match(place, ' (.*)$')
   local begin = place == from and '(' .. after or '-inf'

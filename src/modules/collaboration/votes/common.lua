@@ -1,5 +1,4 @@
-#!lua
--- The prelude of the vote scripts. base/redis/script.ts prepends it to each of them.
+-- The prelude of the vote scripts.
 --
 -- ARGV[1..3], common to all scripts:
 --   key prefix
@@ -28,7 +27,9 @@ local function finish(id, decision)
   redis.call('ZADD', TIMES, now + RETENTION, id)
   local place = place_of(id, vote.opened_at)
   redis.call('ZREM', OPEN, place)
-  for _, voter in ipairs(cjson.decode(vote.voters)) do redis.call('ZREM', due_key(voter), place) end
+  for _, voter in ipairs(cjson.decode(vote.voters)) do
+    redis.call('ZREM', due_key(voter), place)
+  end
   -- A task with many waits reads only the votes in its log of ends (follow.lua).
   for reader in string.gmatch(vote.readers or '', '%S+') do
     local log = PREFIX .. ':kept:#ends:' .. reader

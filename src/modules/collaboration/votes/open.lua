@@ -21,8 +21,30 @@ local vote = HMGET(key, VOTE.opened_at, VOTE.digest)
 if vote.opened_at then return digest ~= '' and vote.digest == digest and 'repeated' or 'conflict' end
 local closes_at = now + tonumber(timeout_ms)
 local names = cjson.decode(voters)
-redis.call('HSET', key, VOTE.question, question, VOTE.quorum, quorum, VOTE.opened_by, opened_by, VOTE.opened_at, now,
-  VOTE.closes_at, closes_at, VOTE.voters, voters, VOTE.yes, 0, VOTE.no, 0, VOTE.abstain, 0, VOTE.silent, #names)
+redis.call(
+  'HSET',
+  key,
+  VOTE.question,
+  question,
+  VOTE.quorum,
+  quorum,
+  VOTE.opened_by,
+  opened_by,
+  VOTE.opened_at,
+  now,
+  VOTE.closes_at,
+  closes_at,
+  VOTE.voters,
+  voters,
+  VOTE.yes,
+  0,
+  VOTE.no,
+  0,
+  VOTE.abstain,
+  0,
+  VOTE.silent,
+  #names
+)
 if thousandths ~= '' then redis.call('HSET', key, VOTE.thousandths, thousandths) end
 if digest ~= '' then redis.call('HSET', key, VOTE.digest, digest) end
 if tenant ~= '' then redis.call('HSET', key, VOTE.tenant, tenant) end

@@ -1,5 +1,4 @@
-#!lua
--- The prelude that base/redis/script.ts prepends to every replay script.
+-- The prelude of every replay script.
 --
 -- ARGV[1..2], for every script:
 --   key prefix

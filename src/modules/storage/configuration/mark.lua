@@ -20,6 +20,8 @@ else
   if redis.call('HGET', key, '#turn') ~= ARGV[4] then return 0 end
   redis.call('HDEL', key, '#turn')
   local now = string.format('%.0f ', math.floor(now_us / 1000))
-  for i = 5, #ARGV, 2 do redis.call('HSET', key, ARGV[i], now .. ARGV[i + 1]) end
+  for i = 5, #ARGV, 2 do
+    redis.call('HSET', key, ARGV[i], now .. ARGV[i + 1])
+  end
 end
 return now_us

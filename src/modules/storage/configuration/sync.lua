@@ -17,7 +17,9 @@ local function digest_of(value) return redis.sha1hex(value or '') end
 if command == 'names' then
   local names = kind.names()
   local stored = redis.call('HGETALL', bases)
-  for i = 1, #stored, 2 do names[#names + 1] = string.sub(stored[i], 2) end
+  for i = 1, #stored, 2 do
+    names[#names + 1] = string.sub(stored[i], 2)
+  end
   return names
 end
 

@@ -1,4 +1,3 @@
-#!lua
 -- Records the number of partitions that new runs may use. The number never decreases.
 --
 -- ARGV[4]: the number

@@ -13,7 +13,9 @@ local now_us = seconds * 1000000 + micros
 local now = math.floor(now_us / 1000)
 
 local state, stored = {}, redis.call('HGETALL', KEY)
-for i = 1, #stored, 2 do state[stored[i]] = stored[i + 1] end
+for i = 1, #stored, 2 do
+  state[stored[i]] = stored[i + 1]
+end
 -- A login that may only read gets the same reply.
 local function set(fields)
   for name, value in pairs(fields) do
@@ -40,7 +42,9 @@ if cause or is_named or state.process ~= process then
   beat = math.max(now_us, beat + 1000000, seen + 1000000)
   set({ intact_until = state.database and (state.open == '1' and state.beat_at or state.intact_until) or 0 })
   -- An interrupted pass has not read the journal, so this one reads it from the same time.
-  if state.stage == 'done' or (state.reconciled_until or '0') == '0' then set({ reconciled_until = state.intact_until }) end
+  if state.stage == 'done' or (state.reconciled_until or '0') == '0' then
+    set({ reconciled_until = state.intact_until })
+  end
   set({ pass = beat, beat = beat, beat_at = now, process = process, noticed_at = noticed_at })
   set({ stage = 'configuration', cursor = '', checked = 0, open = 0, held_until = 0 })
   if is_named then set({ database = database }) end

@@ -1,6 +1,5 @@
 #!lua flags=no-writes
--- Checks that a blocked task is listed as a dependent of each task it waits for. Loaded after the task scripts'
--- common.lua.
+-- Checks that a blocked task is listed as a dependent of each task it waits for.
 --
 -- ARGV[4..]: id of the blocked task, maximum number of list entries to compare
 -- ARGV[6..]: keys of its presumed dependencies

@@ -1,5 +1,5 @@
 #!lua flags=no-writes
--- Reads an atomic snapshot of everything stored for each task. Loaded after the task scripts' common.lua.
+-- Reads an atomic snapshot of everything stored for each task.
 --
 -- ARGV[4..], per task; '' if unknown:
 --   id
@@ -46,11 +46,41 @@ local answers = {}
 for i = 4, #ARGV, 6 do
   local id, holder_seen, agent_seen, unique, limit_seen, line_seen = unpack(ARGV, i, i + 5)
   local name, run = tag(id), split(id)
-  local task = HMGET(PREFIX .. ':task:' .. name, TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
-    TASK.not_before, TASK.reserved_agent, TASK.in_run, TASK.reason, TASK.unique, TASK.limit, TASK.tenant, TASK.deaths,
-    TASK.finished_at, TASK.started_at, TASK.token, TASK.locks, TASK.owns_tickets, TASK.order_key, TASK.root,
-    TASK.parent, TASK.labels, TASK.lane, TASK.waits_at, TASK.capability, TASK.assigned_to, TASK.lends, TASK.lends_in,
-    TASK.withheld_by, TASK.requires, TASK.release, TASK.cached)
+  local task = HMGET(
+    PREFIX .. ':task:' .. name,
+    TASK.state,
+    TASK.priority,
+    TASK.holder,
+    TASK.timeout,
+    TASK.deadline_at,
+    TASK.not_before,
+    TASK.reserved_agent,
+    TASK.in_run,
+    TASK.reason,
+    TASK.unique,
+    TASK.limit,
+    TASK.tenant,
+    TASK.deaths,
+    TASK.finished_at,
+    TASK.started_at,
+    TASK.token,
+    TASK.locks,
+    TASK.owns_tickets,
+    TASK.order_key,
+    TASK.root,
+    TASK.parent,
+    TASK.labels,
+    TASK.lane,
+    TASK.waits_at,
+    TASK.capability,
+    TASK.assigned_to,
+    TASK.lends,
+    TASK.lends_in,
+    TASK.withheld_by,
+    TASK.requires,
+    TASK.release,
+    TASK.cached
+  )
   local record = 0
   if task.state then
     record = {
@@ -94,16 +124,23 @@ for i = 4, #ARGV, 6 do
     (task.parent or task.labels) and is_unindexed(id, task) and 1 or 0,
   }
   local scores = {}
-  for class = 0, 3 do scores[#scores + 1] = score(ready_key(class), id) end
-  for _, index in ipairs(INDEXES) do scores[#scores + 1] = score(PREFIX .. ':' .. index, id) end
+  for class = 0, 3 do
+    scores[#scores + 1] = score(ready_key(class), id)
+  end
+  for _, index in ipairs(INDEXES) do
+    scores[#scores + 1] = score(PREFIX .. ':' .. index, id)
+  end
 
   local holders, agents, uniques, slots, lines, turns = {}, {}, {}, {}, {}, {}
   for _, instance in ipairs({ holder, holder_seen ~= holder and holder_seen or '' }) do
     if instance ~= '' and has(PREFIX .. ':held:' .. instance, id) then holders[#holders + 1] = instance end
   end
   if agent_seen ~= '' and has(PREFIX .. ':reserved:' .. agent_seen, id) then agents[1] = agent_seen end
-  if unique ~= '' and redis.call('HGET', PREFIX .. ':uniques', unique) == id
-    and not redis.call('ZSCORE', PREFIX .. ':windows', unique) then
+  if
+    unique ~= ''
+    and redis.call('HGET', PREFIX .. ':uniques', unique) == id
+    and not redis.call('ZSCORE', PREFIX .. ':windows', unique)
+  then
     uniques[1] = unique
   end
   for _, use in ipairs(task.limit and limits().uses_of(task.limit) or {}) do
@@ -112,7 +149,8 @@ for i = 4, #ARGV, 6 do
   end
   if limit_seen ~= '' and has(limits().using_key(limit_seen), id) then slots[#slots + 1] = limit_seen end
   local own_line = queue_limit
-    and 'p' .. task.priority .. ':{' .. limits().line_of(id, queue_limit, task) .. '}:' .. (task.tenant or '') or ''
+      and 'p' .. task.priority .. ':{' .. limits().line_of(id, queue_limit, task) .. '}:' .. (task.tenant or '')
+    or ''
   for _, line in ipairs({ own_line, line_seen ~= own_line and line_seen or '' }) do
     local class, limit, tenant = string.match(line, '^p([0-3]):{(.-)}:(.*)$')
     if class and redis.call('ZSCORE', limits().waiting_key(limit, class, tenant), id) then

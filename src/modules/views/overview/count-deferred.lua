@@ -8,7 +8,9 @@
 
 local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
 local codes, groups, reply = {}, {}, { 0 }
-for i = 6, #ARGV do codes[ARGV[i]] = true end
+for i = 6, #ARGV do
+  codes[ARGV[i]] = true
+end
 
 local function count(ids, state)
   for _, id in ipairs(ids) do

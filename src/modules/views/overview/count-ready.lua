@@ -12,10 +12,20 @@ local scanned, counts, oldest, withheld, reply = 0, {}, {}, {}, {}
 for class = 0, 3 do
   if left <= 0 then break end
   local ids = redis.call('ZRANGE', ready_key(class), skip, skip + left - 1)
-  if #ids == 0 and skip > 0 then skip = skip - redis.call('ZCARD', ready_key(class)) else skip = 0 end
+  if #ids == 0 and skip > 0 then
+    skip = skip - redis.call('ZCARD', ready_key(class))
+  else
+    skip = 0
+  end
   for _, id in ipairs(ids) do
-    local task = HMGET(key_of('task', id), TASK.capability, TASK.ready_at, TASK.assigned_to, TASK.least_connections,
-      TASK.withheld_by)
+    local task = HMGET(
+      key_of('task', id),
+      TASK.capability,
+      TASK.ready_at,
+      TASK.assigned_to,
+      TASK.least_connections,
+      TASK.withheld_by
+    )
     -- false if the task was just deleted.
     local capability = task.capability
     if capability then

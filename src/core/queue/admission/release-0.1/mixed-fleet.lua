@@ -14,7 +14,8 @@ local function drop_void_invitations(key)
   for id, invitation in pairs(invitations_of(key)) do
     local state = invitation.ends <= now and (redis.call('HGET', key_of('task', id), TASK.state) or '')
     if state and state ~= 'ready' then
-      local has_started = invitation.route ~= ASKED and invitation.route ~= KEPT
+      local has_started = invitation.route ~= ASKED
+        and invitation.route ~= KEPT
         and (state == 'running' or state == 'completed')
       if has_started then take_slot(key, id, invitation.weight) end
       if has_started and state ~= 'running' then free_slot(id, key) end

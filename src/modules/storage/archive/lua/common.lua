@@ -1,4 +1,4 @@
--- The prelude of the scripts of the archive. Included after marks.lua. See docs/internals/adr/0023-the-archive.md.
+-- The prelude of the scripts of the archive. See docs/internals/adr/0023-the-archive.md.
 --
 -- To archive a tree, a manager reserves it with a token, computes its digest, reads it, and commits the row. One script
 -- then checks the token and the digest, sets the marks, and removes the tree from all indexes. Further scripts delete
@@ -38,7 +38,11 @@ local function unmark(name)
   local from, to = string.find(marks, old, 1, true)
   if not from then return end
   marks = string.sub(marks, 1, from - 1) .. string.sub(marks, to + 1)
-  if marks == '' then redis.call('HDEL', ARCHIVED, field) else redis.call('HSET', ARCHIVED, field, marks) end
+  if marks == '' then
+    redis.call('HDEL', ARCHIVED, field)
+  else
+    redis.call('HSET', ARCHIVED, field, marks)
+  end
 end
 
 -- After Redis may have lost data, managers restore the marks from PostgreSQL. '#checked' is the time of that loss,

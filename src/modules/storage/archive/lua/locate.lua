@@ -13,7 +13,8 @@ local is_complete = select(2, mark_check()) == '*'
 local places = {}
 for i = 2, #ARGV do
   local id = ARGV[i]
-  local is_doubtful = not is_complete and not redis.call('ZSCORE', RUNS, id)
+  local is_doubtful = not is_complete
+    and not redis.call('ZSCORE', RUNS, id)
     and not redis.call('ZSCORE', RUNS, string.match(id, '^[^.]*'))
   places[i - 1] = is_archived(id) and 1 or is_doubtful and 2 or 0
 end

@@ -25,9 +25,13 @@ local function run(step)
       if each[1] ~= root then mark(each[1]) end
     end
   end
-  for _, command in ipairs(step.commands) do redis.call(unpack(command)) end
+  for _, command in ipairs(step.commands) do
+    redis.call(unpack(command))
+  end
   if step.opens then
-    for _, name in ipairs(step.opens) do unmark(name) end
+    for _, name in ipairs(step.opens) do
+      unmark(name)
+    end
     redis.call('HINCRBY', ARCHIVED, '#restores', 1)
     redis.call('ZADD', DUE, now, root)
   elseif step.ends then
@@ -37,5 +41,7 @@ local function run(step)
 end
 
 local answers = {}
-for i, step in ipairs(cjson.decode(ARGV[2])) do answers[i] = run(step) end
+for i, step in ipairs(cjson.decode(ARGV[2])) do
+  answers[i] = run(step)
+end
 return answers

@@ -1,4 +1,4 @@
--- Finds out whether a tree can be archived. Included after common.lua.
+-- Finds out whether a tree can be archived.
 
 -- @include core/ports/archive/marks
 -- @include common
@@ -54,7 +54,8 @@ local function survey(root)
       tree.size = tree.size + (member.total or 1)
       tree.finished_at = math.max(tree.finished_at, member.finished_at)
       tree.read_until = math.max(tree.read_until, latest)
-      facts[#facts + 1] = table.concat({ id, member.finished_at, member.total or '', member.retired_by or '', indexes }, ' ')
+      facts[#facts + 1] =
+        table.concat({ id, member.finished_at, member.total or '', member.retired_by or '', indexes }, ' ')
     end
   end
   if #tree.runs == 0 then return 'gone' end

@@ -6,5 +6,7 @@
 -- @include core/ports/archive/marks
 -- @include common
 
-for i = 2, #ARGV do unmark(ARGV[i]) end
+for i = 2, #ARGV do
+  unmark(ARGV[i])
+end
 return redis.call('HINCRBY', ARCHIVED, '#deletions', 1)

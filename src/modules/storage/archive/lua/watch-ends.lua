@@ -18,7 +18,9 @@ if (tonumber(expires) or 0) < now then cursor = '0' end
 redis.call('HSET', ARCHIVED, '#until', string.format('%.0f', now + ms), '#after', ARGV[3])
 if not cursor then return 0 end
 local following, found = unpack(redis.call('ZSCAN', PREFIX .. ':retention', cursor, 'COUNT', 2000))
-for i = 1, #found, 2 do redis.call('ZADD', DUE, 'NX', 0, found[i]) end
+for i = 1, #found, 2 do
+  redis.call('ZADD', DUE, 'NX', 0, found[i])
+end
 if following == '0' then
   redis.call('HDEL', ARCHIVED, '#scan')
   return 0

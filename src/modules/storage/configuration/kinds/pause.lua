@@ -12,10 +12,18 @@ end
 
 function kind.write(name, value)
   -- First, so that nothing has changed if the caller's Redis user may not write this hash.
-  if value then redis.call('HSET', PAUSES, name, value) else redis.call('HDEL', PAUSES, name) end
+  if value then
+    redis.call('HSET', PAUSES, name, value)
+  else
+    redis.call('HDEL', PAUSES, name)
+  end
   redis.call(value and 'SADD' or 'SREM', PAUSED, name)
   redis.call('ZADD', PREFIX .. ':waiters:#gates', 'XX', NOW, 'paused:' .. name)
-  redis.call('PUBLISH', PREFIX .. ':registry', cjson.encode({ kind = value and 'paused' or 'resumed', capability = name }))
+  redis.call(
+    'PUBLISH',
+    PREFIX .. ':registry',
+    cjson.encode({ kind = value and 'paused' or 'resumed', capability = name })
+  )
 end
 
 -- @include modules/storage/configuration/sync

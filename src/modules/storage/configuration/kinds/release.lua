@@ -7,7 +7,9 @@ local function capabilities_key(name) return PREFIX .. ':waiters:#release:' .. n
 
 function kind.names()
   local stored, names = redis.call('HGETALL', RELEASES), {}
-  for i = 1, #stored, 2 do names[#names + 1] = stored[i] end
+  for i = 1, #stored, 2 do
+    names[#names + 1] = stored[i]
+  end
   return names
 end
 
@@ -23,7 +25,9 @@ function kind.write(name, value)
   if value then
     local capabilities, record = string.match(value, '^(%S*) (.*)$')
     redis.call('HSET', RELEASES, name, record)
-    for capability in string.gmatch(capabilities, '[^,]+') do redis.call('SADD', capabilities_key(name), capability) end
+    for capability in string.gmatch(capabilities, '[^,]+') do
+      redis.call('SADD', capabilities_key(name), capability)
+    end
   else
     redis.call('HDEL', RELEASES, name)
     redis.call('DEL', capabilities_key(name))

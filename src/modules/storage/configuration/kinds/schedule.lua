@@ -8,10 +8,14 @@ function kind.names() return redis.call('ZRANGE', SCHEDULES, 0, -1) end
 
 function kind.read(name)
   local stored, fields, values, sorted = redis.call('HGETALL', schedule_key(name)), {}, {}, {}
-  for i = 1, #stored, 2 do fields[#fields + 1], values[stored[i]] = stored[i], stored[i + 1] end
+  for i = 1, #stored, 2 do
+    fields[#fields + 1], values[stored[i]] = stored[i], stored[i + 1]
+  end
   -- The order of a hash changes when Redis restarts.
   table.sort(fields)
-  for i, field in ipairs(fields) do sorted[2 * i - 1], sorted[2 * i] = field, values[field] end
+  for i, field in ipairs(fields) do
+    sorted[2 * i - 1], sorted[2 * i] = field, values[field]
+  end
   return #sorted > 0 and cjson.encode(sorted)
 end
 

@@ -18,7 +18,9 @@ end
 if redis.call('GET', lock) ~= token then return 0 end
 
 local replaced = {}
-for i = 9, #ARGV, 2 do replaced[ARGV[i]] = ARGV[i + 1] end
+for i = 9, #ARGV, 2 do
+  replaced[ARGV[i]] = ARGV[i + 1]
+end
 for _, entry in ipairs(redis.call('XRANGE', stream, '(' .. after, last or '+')) do
   local id, fields = unpack(entry)
   fields[#fields] = replaced[id] or fields[#fields]

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Deletes the chunks and log lines of tasks. Included after output/common.lua.
+-- Deletes the chunks and log lines of tasks.
 --
 -- ARGV[2..]: task ids
 -- Reply: how many of the tasks are dealt with

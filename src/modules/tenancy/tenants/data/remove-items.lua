@@ -3,7 +3,9 @@
 --
 -- ARGV[2..]: the key of the list, then the items
 local key, removed = ARGV[2], {}
-for i = 3, #ARGV do removed[ARGV[i]] = true end
+for i = 3, #ARGV do
+  removed[ARGV[i]] = true
+end
 local items = redis.call('LRANGE', key, 0, -1)
 -- Appending and then trimming keeps the key's expiry.
 for _, item in ipairs(items) do

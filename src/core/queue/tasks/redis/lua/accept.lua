@@ -1,4 +1,4 @@
--- Stores a standalone task. Included after run-indexes.lua; the including script must call `write_accepted` at its end.
+-- Stores a standalone task. The including script must call `write_accepted` at its end.
 
 -- @include common
 -- @lazy debounce
@@ -90,8 +90,8 @@ local function accept(i, watermark, lineage)
   local id, body, class, direct, option_count = unpack(ARGV, i, i + 4)
   local first, following = i + 6 + option_count, skip(i)
   local options = option_count == '0' and NO_OPTIONS or { unpack(ARGV, i + 6, first - 1) }
-  local not_before, deadline, limit, tenant, approval, digest, unique, span, locks, timeout, indexes, order_key,
-    debounce, merge_digest, fingerprint, start_by, recheck_ms = unpack(options)
+  local not_before, deadline, limit, tenant, approval, digest, unique, span, locks, timeout, indexes, order_key, debounce, merge_digest, fingerprint, start_by, recheck_ms =
+    unpack(options)
   local name = tag(id)
   local key, body_key = PREFIX .. ':task:' .. name, PREFIX .. ':body:' .. name
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
@@ -128,7 +128,11 @@ local function accept(i, watermark, lineage)
   if unique ~= '' then
     local window = tonumber(span)
     redis.call('HSET', UNIQUES, unique, id)
-    if window then redis.call('ZADD', WINDOWS, now + window, unique) else redis.call('ZREM', WINDOWS, unique) end
+    if window then
+      redis.call('ZADD', WINDOWS, now + window, unique)
+    else
+      redis.call('ZREM', WINDOWS, unique)
+    end
   end
   if debounce ~= '' then
     not_before = digits(now + string.match(debounce, '^%d+'))
@@ -154,9 +158,17 @@ local function accept(i, watermark, lineage)
     if gated then gates().publish(id, gated) end
     local is_routed = record and route_for(id, record)
     if direct ~= '' and not is_routed then
-      local task = { capability = direct, priority = class, limit = limit ~= '' and limit, tenant = tenant ~= '' and tenant,
-        timeout = timeout ~= '' and timeout, deadline_at = deadline ~= '' and deadline }
-      if record then task.release, task.root, task.order_key = record.release, record.root, record.order_key end
+      local task = {
+        capability = direct,
+        priority = class,
+        limit = limit ~= '' and limit,
+        tenant = tenant ~= '' and tenant,
+        timeout = timeout ~= '' and timeout,
+        deadline_at = deadline ~= '' and deadline,
+      }
+      if record then
+        task.release, task.root, task.order_key = record.release, record.root, record.order_key
+      end
       local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
       for i = first, following - 1, 2 do
         if ARGV[i] == TASK.defaults then task.defaults = ARGV[i + 1] end
@@ -168,15 +180,28 @@ local function accept(i, watermark, lineage)
     else
       local agent
       for n = first, following - 1, 2 do
-        if ARGV[n] == TASK.assigned_to then agent = ARGV[n + 1] elseif ARGV[n] == TASK.requires then is_routed = true end
+        if ARGV[n] == TASK.assigned_to then
+          agent = ARGV[n + 1]
+        elseif ARGV[n] == TASK.requires then
+          is_routed = true
+        end
       end
       if agent then enlist(id, { assigned_to = agent, priority = class }, now, false, is_routed) end
     end
     -- The fraction marks a confirmed message (rules/outbox.ts).
     local check_at = recheck_ms == '' and digits(now + DISPATCH_MS) or digits(now + recheck_ms) .. '.5'
     collect(into_sorted_sets, ready_key(class), check_at, id)
-    redis.call('HSET', key, TASK.state, 'ready', TASK.submitted_at, NOW, TASK.ready_at, NOW,
-      unpack(ARGV, first, following - 1))
+    redis.call(
+      'HSET',
+      key,
+      TASK.state,
+      'ready',
+      TASK.submitted_at,
+      NOW,
+      TASK.ready_at,
+      NOW,
+      unpack(ARGV, first, following - 1)
+    )
     -- The caller already has the task's data, so the reply omits it.
     return is_routed and 'routed' or 'ready', following
   end

@@ -11,8 +11,8 @@
 local answers = {}
 for i = 4, #ARGV do
   local since, id = string.match(ARGV[i], '^(%d+) (.+)$')
-  local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels,
-    TASK.tenant)
+  local task =
+    HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels, TASK.tenant)
   local open, keys = key_of('open', id), {}
   local asks = tonumber(task.approval or '') == tonumber(since)
   if asks and task.state ~= 'blocked' then

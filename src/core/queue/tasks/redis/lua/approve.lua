@@ -52,8 +52,11 @@ if task.state ~= 'blocked' then
   local keys, rest = among_many()
   for _, key in ipairs(keys or open_approvals(id, task.state, task.approval)) do
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
-    if may_answer(key) and (shown_question == '' or shown_question == question)
-      and (shown_risk == '' or shown_risk == risk) then
+    if
+      may_answer(key)
+      and (shown_question == '' or shown_question == question)
+      and (shown_risk == '' or shown_risk == risk)
+    then
       local asked = ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}'
       local answer = '{"at":' .. NOW .. fields .. asked .. '}'
       record_decision(PREFIX, decision, ',"key":' .. cjson.encode(key) .. asked)
@@ -70,11 +73,20 @@ if task.state ~= 'blocked' then
   if #answers > 0 and rest then redis.call('HSET', effects, '#requested', cjson.encode(rest)) end
   if #answers > 0 and not others then stop_asking(id, task.approval) end
   flush_notices()
-  return { #answers == 0 and 'not_waiting' or refuses == '1' and 'refused' or 'approved', ready, task.capability, answers }
+  return {
+    #answers == 0 and 'not_waiting' or refuses == '1' and 'refused' or 'approved',
+    ready,
+    task.capability,
+    answers,
+  }
 end
 local open = key_of('open', id)
-if refuses == '1' or shown_question ~= '' or (asked_key ~= '' and asked_key ~= '#approval')
-  or redis.call('SREM', open, '#approval') == 0 then
+if
+  refuses == '1'
+  or shown_question ~= ''
+  or (asked_key ~= '' and asked_key ~= '#approval')
+  or redis.call('SREM', open, '#approval') == 0
+then
   return { 'not_waiting', {}, task.capability, {} }
 end
 record_decision(PREFIX, decision)

@@ -1,4 +1,4 @@
--- Assigns ready tasks to agents with free slots. Included after start.lua.
+-- Assigns ready tasks to agents with free slots.
 
 -- @include core/queue/admission/start
 
@@ -12,6 +12,8 @@ local function assign_task(described)
   local keeps_key = task.unique and string.sub(task.unique, 1, 1) == 's'
   if task.assigned_to or task.least_connections or task.locks or keeps_key or #body > MAX_BYTES then return false end
   local grant, instance = try_start(id, task)
-  if grant then described[13], described[14] = instance, grant end
+  if grant then
+    described[13], described[14] = instance, grant
+  end
   return grant ~= nil
 end

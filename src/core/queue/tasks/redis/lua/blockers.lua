@@ -1,4 +1,4 @@
--- Resolves the open waits of a blocked task, for searches for deadlocks. Included after common.lua.
+-- Resolves the open waits of a blocked task, for searches for deadlocks.
 
 -- @include common
 
@@ -7,7 +7,9 @@ local function blockers(id, open, order_key)
   local found = {}
   for _, key in ipairs(open) do
     if key == '#order' then
-      for _, earlier in ipairs(order().awaited_by(id, order_key)) do found[#found + 1] = earlier end
+      for _, earlier in ipairs(order().awaited_by(id, order_key)) do
+        found[#found + 1] = earlier
+      end
     else
       found[#found + 1] = key == '#approval' and key or join(split(id), key)
     end

@@ -6,7 +6,9 @@ local function each_call(act)
   local replies, at = {}, 4
   while ARGV[at] do
     local given = {}
-    for i = 1, tonumber(ARGV[at]) do given[i] = ARGV[at + i] end
+    for i = 1, tonumber(ARGV[at]) do
+      given[i] = ARGV[at + i]
+    end
     replies[#replies + 1] = act(given)
     at = at + #given + 1
   end

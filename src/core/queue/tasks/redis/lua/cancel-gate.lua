@@ -1,4 +1,4 @@
--- Tests whether a task is in a cancelled tree (cancellation/store.ts). Included after common.lua, and followed by the
+-- Tests whether a task is in a cancelled tree (cancellation/store.ts). It declares the
 -- lazy module cancel-marks.lua.
 
 -- @include common
@@ -9,7 +9,9 @@ local has_marks = {}
 -- The module, if the root has marks | nil. Costs one command per root and call.
 local function marks_of(root)
   -- Redis users created by an earlier version have no access to this key.
-  if has_marks[root] == nil then has_marks[root] = redis.pcall('EXISTS', PREFIX .. ':cancelled:{' .. root .. '}') == 1 end
+  if has_marks[root] == nil then
+    has_marks[root] = redis.pcall('EXISTS', PREFIX .. ':cancelled:{' .. root .. '}') == 1
+  end
   return has_marks[root] and module(load_cancel_marks) or nil
 end
 

@@ -20,9 +20,7 @@ local function time_of(mark) return tonumber(string.match(mark, '^%d+')) end
 local function top(mark) return mark and string.match(mark, '^%d+ %d+ (%S+)') end
 
 -- After retention has deleted a task or run, another one may have its id.
-local function is_about(mark, submitted_at)
-  return not submitted_at or tonumber(submitted_at) <= time_of(mark)
-end
+local function is_about(mark, submitted_at) return not submitted_at or tonumber(submitted_at) <= time_of(mark) end
 
 local function own_mark(root, id)
   local mark = redis.call('HGET', marks_key(root), id)
@@ -68,7 +66,9 @@ end
 local function applies(mark, root, ids)
   if not mark then return false end
   local fields, prefix = {}, top(mark) .. '>'
-  for i, id in ipairs(ids) do fields[i] = prefix .. id end
+  for i, id in ipairs(ids) do
+    fields[i] = prefix .. id
+  end
   for _, exemption in ipairs(redis.call('HMGET', marks_key(root), unpack(fields))) do
     if exemption and time_of(exemption) >= time_of(mark) then return false end
   end
@@ -87,7 +87,9 @@ local function along(root, path, detached, own_root)
   local walked = {}
   for _ = 0, MAX_EXTENSIONS do
     local ids = {}
-    for id in string.gmatch(path, '%S+') do ids[#ids + 1] = id end
+    for id in string.gmatch(path, '%S+') do
+      ids[#ids + 1] = id
+    end
     for i = #ids, 1, -1 do
       walked[#walked + 1] = ids[i]
       local at = marks_at(root, ids[i])
@@ -104,8 +106,7 @@ end
 
 -- -> the mark that covers a stored task | false
 local function covering(root, id)
-  local task = HMGET(key_of('task', id), TASK.parent, TASK.ancestors, TASK.detached, TASK.detached_ancestor,
-    TASK.root)
+  local task = HMGET(key_of('task', id), TASK.parent, TASK.ancestors, TASK.detached, TASK.detached_ancestor, TASK.root)
   local own_root = task.root or split(id)
   return along(root, path_of(task) .. ' ' .. id, task.detached and id or task.detached_ancestor, own_root)
 end
@@ -127,5 +128,13 @@ local function exempt(root, id)
   end
 end
 
-return { key = marks_key, request_sweep = request_sweep, along = along, covering = covering, stops = stops,
-  exempt = exempt, top = top, time_of = time_of }
+return {
+  key = marks_key,
+  request_sweep = request_sweep,
+  along = along,
+  covering = covering,
+  stops = stops,
+  exempt = exempt,
+  top = top,
+  time_of = time_of,
+}

@@ -80,8 +80,13 @@ local function make_claimable(id, task, redelivered, attempt, copy)
     redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
     drop_timeout(id, task.timeout, task.deadline_at)
     redis.call('HINCRBY', key_of('task', id), TASK.lost_attempts, 1)
-    add_to_history(id, task.attempt, task.holder, task.started_at,
-      '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}')
+    add_to_history(
+      id,
+      task.attempt,
+      task.holder,
+      task.started_at,
+      '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}'
+    )
   elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
     -- The broker returns a retry when it is due.
     task.ready_at = digits(math.min(now, tonumber(task.due_at)))
@@ -101,7 +106,8 @@ end
 
 -- Whether a message predates a change of priority (set-priority.lua). The current message is a copy of the body.
 local function has_old_priority(id, task, class)
-  local current = task.submitted_priority and string.match(redis.call('GET', key_of('body', id)) or '', PRIORITY_IN_BODY)
+  local current = task.submitted_priority
+    and string.match(redis.call('GET', key_of('body', id)) or '', PRIORITY_IN_BODY)
   return differ(class, current or '')
 end
 
@@ -162,15 +168,21 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
     redis.call('HDEL', key_of('task', id), TASK.queued_for)
   end
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
-  local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
-    and make_claimable(id, task, redelivered, attempt, copy)
+  local is_ready = task.state == 'ready'
+    or not is_late(task.deadline_at)
+      and not is_stopped(id, task)
+      and make_claimable(id, task, redelivered, attempt, copy)
   local grant, obstacle
   -- The first grant proved that the caller may write this holder's set.
-  if is_ready then grant, obstacle = start_or_wait(id, task, holder, level, ready, leased[holder] and batch) end
+  if is_ready then
+    grant, obstacle = start_or_wait(id, task, holder, level, ready, leased[holder] and batch)
+  end
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', PREFIX .. ':timers', id) end
   -- An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
-  if nonce ~= '' then attempt, copy = grant and string.match(grant, '^%d+') or '', nonce end
+  if nonce ~= '' then
+    attempt, copy = grant and string.match(grant, '^%d+') or '', nonce
+  end
   if not grant then
     if obstacle == 'unfit' then return { 'obsolete', obstacle } end
     if task.state ~= 'running' then return { 'obsolete', task.state } end
@@ -182,7 +194,13 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   end
   if has_started[task] then
     -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
-    redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', digits(BUS_ONLY_MS + ABSENT_MS))
+    redis.call(
+      'SET',
+      PREFIX .. ':turns:bus:' .. task.capability,
+      now + BUS_ONLY_MS,
+      'PX',
+      digits(BUS_ONLY_MS + ABSENT_MS)
+    )
   elseif not leased[holder] then
     leased[holder] = true
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
@@ -192,7 +210,9 @@ end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 11 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 10)) end
+  for i = 4, #ARGV, 11 do
+    answers[#answers + 1] = claim(unpack(ARGV, i, i + 10))
+  end
   write_deliveries()
   admit_freed(BUDGET, ready)
   if #ready > 0 then answers[#answers] = { 'released', answers[#answers], ready } end

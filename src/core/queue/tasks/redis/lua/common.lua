@@ -65,9 +65,20 @@ local name_of
 local function to_task(stored)
   name_of = name_of or NAMES(TASK)
   -- Presized for the usual fields, because a table is copied each time it grows.
-  local task = { state = nil, capability = nil, priority = nil, max_attempts = nil, owner = nil, traceparent = nil,
-    submitted_at = nil, ready_at = nil, attempt = nil }
-  for i = 1, #stored, 2 do task[name_of[stored[i]] or stored[i]] = stored[i + 1] end
+  local task = {
+    state = nil,
+    capability = nil,
+    priority = nil,
+    max_attempts = nil,
+    owner = nil,
+    traceparent = nil,
+    submitted_at = nil,
+    ready_at = nil,
+    attempt = nil,
+  }
+  for i = 1, #stored, 2 do
+    task[name_of[stored[i]] or stored[i]] = stored[i + 1]
+  end
   return task
 end
 
@@ -167,23 +178,30 @@ local function pins() return module(load_pins) end
 local is_plain, gate_keys, release_keys
 local function may_have_gates_or_releases()
   if is_plain == nil then
-    is_plain = redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers', PREFIX .. ':waiters:#releases') == 0
+    is_plain = redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers', PREFIX .. ':waiters:#releases')
+      == 0
   end
   return not is_plain
 end
 local function has_gates()
-  gate_keys = gate_keys or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers') or 0
+  gate_keys = gate_keys
+    or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers')
+    or 0
   return gate_keys > 0
 end
 local function has_releases()
-  release_keys = release_keys or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':waiters:#releases') or 0
+  release_keys = release_keys
+    or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':waiters:#releases')
+    or 0
   return release_keys > 0
 end
 
 -- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
 local function has_needs(task) return task.requires or task.version or has_releases() end
 local function route_for(id, task) return has_needs(task) and routes().route_of(id, task) end
-local function is_fit(id, task, instance) return not has_needs(task) or routes().fits(instance, routes().needs_of(id, task)) end
+local function is_fit(id, task, instance)
+  return not has_needs(task) or routes().fits(instance, routes().needs_of(id, task))
+end
 
 -- The reply form of a ready task, parsed by `readyTask` in replies.ts. `record` is not sent; it saves the script a
 -- second read.
@@ -209,7 +227,6 @@ local function describe(id, task)
     is_routed = is_routed,
   }
 end
-
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
@@ -320,7 +337,9 @@ local function place_ready(id, task, ready)
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
   if has_gates() and not gates().publish(id, task) then return end
   local may_publish, agent = true, nil
-  if task.lost_alone then may_publish, agent = suspects().invite(id, task) end
+  if task.lost_alone then
+    may_publish, agent = suspects().invite(id, task)
+  end
   if not may_publish then return end
   local described = describe(id, task)
   described[9] = agent or described[9]
@@ -369,7 +388,11 @@ local function make_ready(id, ready, task)
   else
     may_run = not task.locks or task_locks().take_or_wait(id, task)
   end
-  if may_run then place_ready(id, task, ready) else redis.call('HSET', key_of('task', id), TASK.state, 'limited') end
+  if may_run then
+    place_ready(id, task, ready)
+  else
+    redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+  end
 end
 
 -- Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet.
@@ -456,8 +479,12 @@ local function finish_run(id)
   local ending = { run = id, status = state, ms = ms, type = workflow_type(run.labels) }
   redis.pcall('RPUSH', PREFIX .. ':endings', cjson.encode(ending))
   redis.pcall('LTRIM', PREFIX .. ':endings', -10000, -1)
-  notify_watchers(id, run.owner, run.watched,
-    '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '","ms":' .. string.format('%.0f', ms) .. '}')
+  notify_watchers(
+    id,
+    run.owner,
+    run.watched,
+    '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '","ms":' .. string.format('%.0f', ms) .. '}'
+  )
 end
 
 -- Releases a task's unique key, unless another task now holds it. `unique`: the field TASK.unique.
@@ -488,7 +515,10 @@ end
 local function add_to_history(id, attempt, holder, started_at, err)
   local key = key_of('history', id)
   local began = started_at and (',"began":' .. started_at) or ''
-  redis.call('RPUSH', key, '{"attempt":' .. attempt .. ',"agent":"' .. holder .. '"' .. began
-    .. ',"at":' .. NOW .. ',"error":' .. err .. '}')
+  redis.call(
+    'RPUSH',
+    key,
+    '{"attempt":' .. attempt .. ',"agent":"' .. holder .. '"' .. began .. ',"at":' .. NOW .. ',"error":' .. err .. '}'
+  )
   redis.call('LTRIM', key, -20, -1)
 end

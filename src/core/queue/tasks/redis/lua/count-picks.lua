@@ -7,7 +7,9 @@
 
 local own, holder, ROUTES = pick_list('@' .. ARGV[4]), ARGV[5], PREFIX .. ':waiters:#routes'
 local keys = { own, ROUTES }
-for i = 6, #ARGV do keys[#keys + 1] = pick_list(ARGV[i]) end
+for i = 6, #ARGV do
+  keys[#keys + 1] = pick_list(ARGV[i])
+end
 if redis.call('EXISTS', unpack(keys)) == 0 then return {} end
 
 local function count(key, class, is_started)
@@ -33,7 +35,8 @@ for i = 6, #ARGV do
   local capability = ARGV[i]
   offered[capability] = true
   has_tasks[capability] = redis.call('EXISTS', pick_list(capability)) == 1
-    and not (has_releases() and routes().is_superseded(holder, capability)) and add(pick_list(capability))
+    and not (has_releases() and routes().is_superseded(holder, capability))
+    and add(pick_list(capability))
 end
 if redis.call('EXISTS', ROUTES) == 1 then
   for _, route in ipairs(routes().routes_for(holder, offered)) do

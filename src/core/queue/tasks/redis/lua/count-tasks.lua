@@ -26,6 +26,8 @@ for _, key in ipairs(keys) do
 end
 local reply = { #keys }
 for capability, of in pairs(counts) do
-  for state, count in pairs(of) do reply[#reply + 1] = { capability, state, count } end
+  for state, count in pairs(of) do
+    reply[#reply + 1] = { capability, state, count }
+  end
 end
 return reply

@@ -10,8 +10,18 @@ local function before_parameters(body) return select(2, string.find(body, '"para
 -- -> false: the holder cannot run this input, so nothing was changed
 return function(holder, body, debounce)
   local key, body_key = key_of('task', holder), key_of('body', holder)
-  local task = HMGET(key, TASK.state, TASK.ready_at, TASK.deaths, TASK.submitted_at, TASK.body_tail,
-    TASK.deadline_at, TASK.order_key, TASK.merged, TASK.start_by)
+  local task = HMGET(
+    key,
+    TASK.state,
+    TASK.ready_at,
+    TASK.deaths,
+    TASK.submitted_at,
+    TASK.body_tail,
+    TASK.deadline_at,
+    TASK.order_key,
+    TASK.merged,
+    TASK.start_by
+  )
   local waits = task.state == 'scheduled' or task.state == 'blocked' or task.state == 'limited'
   -- Once a task has been ready, a message with its input may have been published.
   if not waits or task.ready_at or task.deaths or not task.body_tail then return false end
@@ -24,8 +34,13 @@ return function(holder, body, debounce)
   if task.deadline_at and tonumber(task.deadline_at) <= math.max(starts, now) then return false end
   if task.start_by and tonumber(task.start_by) <= math.max(starts, now) then return false end
   local stored = redis.call('GET', body_key)
-  redis.call('SET', body_key, string.sub(stored, 1, before_parameters(stored))
-    .. string.sub(body, before_parameters(body) + 1, #body - tail) .. string.sub(stored, #stored - task.body_tail + 1))
+  redis.call(
+    'SET',
+    body_key,
+    string.sub(stored, 1, before_parameters(stored))
+      .. string.sub(body, before_parameters(body) + 1, #body - tail)
+      .. string.sub(stored, #stored - task.body_tail + 1)
+  )
   redis.call('HSET', key, TASK.merged, math.max(0, tonumber(task.merged) or 0) + 1)
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))

@@ -17,8 +17,15 @@
 local manager, process, last, new = unpack(ARGV, 4, 7)
 local pulse_key, epoch_key = PREFIX .. ':pulse:' .. manager, PREFIX .. ':epoch'
 local HEARTBEAT_MS, HOLD_MS, SAME_MS, HEARTBEAT_TTL_MS = 1000, 5000, 10000, 3600000
-local epoch = HMGET(epoch_key, EPOCH.number, EPOCH.redis_process, EPOCH.noticed_at, EPOCH.redispatch_until,
-  EPOCH.taken_until, EPOCH.latest_time)
+local epoch = HMGET(
+  epoch_key,
+  EPOCH.number,
+  EPOCH.redis_process,
+  EPOCH.noticed_at,
+  EPOCH.redispatch_until,
+  EPOCH.taken_until,
+  EPOCH.latest_time
+)
 local cause = ''
 -- Only a lower value indicates a loss. It may be higher if the response to the last call was lost.
 if last ~= '' and tonumber(redis.call('GET', pulse_key) or -1) < tonumber(last) then
@@ -38,8 +45,16 @@ end
 -- A promoted replica's clock may lag the old primary's, so stored times may be in the future.
 if cause ~= '' then
   redispatch_until, taken_until = latest_time > now and latest_time + HEARTBEAT_MS or now, 0
-  redis.call('HSET', epoch_key, EPOCH.noticed_at, redispatch_until, EPOCH.redispatch_until, redispatch_until,
-    EPOCH.taken_until, 0)
+  redis.call(
+    'HSET',
+    epoch_key,
+    EPOCH.noticed_at,
+    redispatch_until,
+    EPOCH.redispatch_until,
+    redispatch_until,
+    EPOCH.taken_until,
+    0
+  )
 end
 if cause == 'emptied' or cause == 'rewound' then redis.call('HSET', epoch_key, EPOCH.lost_at, now) end
 if now > latest_time then redis.call('HSET', epoch_key, EPOCH.latest_time, now) end

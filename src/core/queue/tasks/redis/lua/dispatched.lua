@@ -16,9 +16,7 @@
 
 -- @include prelude
 
-local function read_to_confirm(key)
-  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at)
-end
+local function read_to_confirm(key) return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at) end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
 local lists = {}
@@ -49,5 +47,7 @@ for i = 5, #ARGV, 6 do
     list[#list + 1] = id
   end
 end
-for class, list in pairs(lists) do redis.call('ZADD', ready_key(class), 'XX', unpack(list)) end
+for class, list in pairs(lists) do
+  redis.call('ZADD', ready_key(class), 'XX', unpack(list))
+end
 return 0

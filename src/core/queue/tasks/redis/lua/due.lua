@@ -24,7 +24,11 @@ for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT',
     if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
     is_found = is_waiting and route_for(id, task) == route
     if is_found then break end
-    if task.listed_in == route then unlist(id, task) else redis.call('ZREM', pick_list(route), id) end
+    if task.listed_in == route then
+      unlist(id, task)
+    else
+      redis.call('ZREM', pick_list(route), id)
+    end
   end
   if redis.call('EXISTS', pick_list(route)) == 0 then
     redis.call('ZREM', ROUTES, route)
@@ -65,8 +69,14 @@ for class = 0, 3 do
       local checks = is_confirmed and (fraction - 0.5) * 2048 or 0
       local is_recent = not is_confirmed and now - (tonumber(task.ready_at) or 0) < LATE_CONFIRM_MS
       local queued_in = task.queued_for == '1' and not task.sent_at and tonumber(task.published_in) or nil
-      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task, queued_in),
-        is_recent and 1 or 0, queued_in }
+      found[#found + 1] = {
+        describe(id, task),
+        is_confirmed and 1 or 0,
+        checks,
+        overtaken_by(task, queued_in),
+        is_recent and 1 or 0,
+        queued_in,
+      }
     elseif score % 1 > 0 then
       redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
     end

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Erases finished tasks of a tenant, whatever still needs them. Included after expiry.lua.
+-- Erases finished tasks of a tenant, whatever still needs them.
 --
 -- ARGV[4..]:
 --   the maximum number of tasks to delete
@@ -28,11 +28,26 @@ end
 
 -- What the run and the tree of a task need to know of it.
 local KEPT = {
-  [TASK.capability] = true, [TASK.priority] = true, [TASK.max_attempts] = true, [TASK.owner] = true,
-  [TASK.submitted_at] = true, [TASK.started_at] = true, [TASK.finished_at] = true, [TASK.attempt] = true,
-  [TASK.token] = true, [TASK.root] = true, [TASK.hops] = true, [TASK.parent] = true, [TASK.ancestors] = true,
-  [TASK.detached] = true, [TASK.detached_ancestor] = true, [TASK.in_run] = true, [TASK.digest] = true,
-  [TASK.traceparent] = true, [TASK.state] = true, [TASK.budgeted] = true,
+  [TASK.capability] = true,
+  [TASK.priority] = true,
+  [TASK.max_attempts] = true,
+  [TASK.owner] = true,
+  [TASK.submitted_at] = true,
+  [TASK.started_at] = true,
+  [TASK.finished_at] = true,
+  [TASK.attempt] = true,
+  [TASK.token] = true,
+  [TASK.root] = true,
+  [TASK.hops] = true,
+  [TASK.parent] = true,
+  [TASK.ancestors] = true,
+  [TASK.detached] = true,
+  [TASK.detached_ancestor] = true,
+  [TASK.in_run] = true,
+  [TASK.digest] = true,
+  [TASK.traceparent] = true,
+  [TASK.state] = true,
+  [TASK.budgeted] = true,
 }
 
 -- The labels of a run of several tasks may also be those of its other tasks.
@@ -45,7 +60,11 @@ local function unindex(id, task)
       kept[#kept + 1] = name
     end
   end
-  if #kept == 0 then redis.call('HDEL', INDEXED, run) else redis.call('HSET', INDEXED, run, table.concat(kept, ' ')) end
+  if #kept == 0 then
+    redis.call('HDEL', INDEXED, run)
+  else
+    redis.call('HSET', INDEXED, run, table.concat(kept, ' '))
+  end
   if task.in_run then redis.call('HDEL', key_of('run', run), RUN.same_tenant) end
 end
 
@@ -58,15 +77,25 @@ local function blank(id)
   for i = 1, #stored, 2 do
     if not KEPT[stored[i]] then redis.call('HDEL', key, stored[i]) end
   end
-  for _, kind in ipairs({ 'once', 'history', 'handoffs', 'open' }) do redis.call('UNLINK', key_of(kind, id)) end
+  for _, kind in ipairs({ 'once', 'history', 'handoffs', 'open' }) do
+    redis.call('UNLINK', key_of(kind, id))
+  end
   local ending = '"completed","output":null'
   if task.state ~= 'completed' then
     -- A task that was cancelled by request cannot be replayed, neither alone nor with a dependency.
     ending = '"cancelled","reason":"cancelled_by_request"'
     redis.call('HSET', key, TASK.state, 'cancelled', TASK.reason, 'cancelled_by_request')
   end
-  redis.call('SET', key_of('outcome', id), '{"id":"' .. id .. '","attempt":' .. (task.attempt or 0) .. ',"status":' .. ending .. '}')
-  redis.call('SET', key_of('body', id), '{"id":"' .. id .. '","capability":"' .. task.capability .. '","parameters":null}')
+  redis.call(
+    'SET',
+    key_of('outcome', id),
+    '{"id":"' .. id .. '","attempt":' .. (task.attempt or 0) .. ',"status":' .. ending .. '}'
+  )
+  redis.call(
+    'SET',
+    key_of('body', id),
+    '{"id":"' .. id .. '","capability":"' .. task.capability .. '","parameters":null}'
+  )
   -- Stops a manager that has already read the tree for the archive.
   redis.call('ZADD', PREFIX .. ':once:#archive-due', 'XX', NOW, root)
   return true

@@ -42,7 +42,9 @@ local function waits_for_letter(id, run_key, members, may_have_letter, is_kept)
   checked = checked + to - from
   for first = from, to - 1, CHECK_BATCH_SIZE do
     local ids = members and redis.call('LRANGE', members, first, math.min(to, first + CHECK_BATCH_SIZE) - 1) or { '' }
-    for i, key in ipairs(ids) do ids[i] = join(id, key) end
+    for i, key in ipairs(ids) do
+      ids[i] = join(id, key)
+    end
     for i, score in ipairs(redis.call('ZMSCORE', burying, unpack(ids))) do
       if score then return now + LATER_MS end
       if may_have_letter and has_letter(ids[i]) then return now + NEEDED_CHECK_MS end
@@ -86,9 +88,12 @@ local function needed_until(id)
   return now
 end
 
-local KINDS = { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watchers', 'fallen', 'history', 'once', 'handoffs' }
+local KINDS =
+  { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watchers', 'fallen', 'history', 'once', 'handoffs' }
 local function delete(id)
-  for _, kind in ipairs(KINDS) do redis.call('UNLINK', key_of(kind, id)) end
+  for _, kind in ipairs(KINDS) do
+    redis.call('UNLINK', key_of(kind, id))
+  end
   -- Tasks that are still waiting for this one resume at a manager's next check.
   redis.call('UNLINK', PREFIX .. ':waiters:' .. id, PREFIX .. ':kept:' .. id, END_LOG .. id)
   redis.call('ZREM', PREFIX .. ':deadlines', id)
@@ -103,7 +108,8 @@ local function members_of(id, run) return run.state and PREFIX .. ':members:{' .
 
 local function read_run(id)
   local run = HMGET(key_of('run', id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at)
-  run.finished_at = tonumber(run.finished_at or not run.state and redis.call('HGET', key_of('task', id), TASK.finished_at) or '')
+  run.finished_at =
+    tonumber(run.finished_at or not run.state and redis.call('HGET', key_of('task', id), TASK.finished_at) or '')
   return run
 end
 
@@ -135,7 +141,9 @@ local function forget_run(id)
     if redis.call('EXISTS', tree, key_of('task', root), key_of('run', root)) == 0 then forget_budget(PREFIX, root) end
   end
   forget_if_empty(id)
-  for root in string.gmatch(indexes or '', 'tree:{(.-)}') do forget_if_empty(root) end
+  for root in string.gmatch(indexes or '', 'tree:{(.-)}') do
+    forget_if_empty(root)
+  end
 end
 
 -- Deletes as many tasks of a run as `max` allows. Any sweep deletes the rest. -> whether the run is gone
@@ -157,7 +165,15 @@ local function delete_run(id, run)
       redis.call('ZADD', retention, 'LT', NOW, id)
       return false
     end
-    redis.call('DEL', run_key, PREFIX .. ':kept:' .. id, PREFIX .. ':waiters:#run:' .. id, key_of('watchers', id), key_of('dependents', id), key_of('reviving', id))
+    redis.call(
+      'DEL',
+      run_key,
+      PREFIX .. ':kept:' .. id,
+      PREFIX .. ':waiters:#run:' .. id,
+      key_of('watchers', id),
+      key_of('dependents', id),
+      key_of('reviving', id)
+    )
     redis.call('ZREM', PREFIX .. ':releasing', id)
     -- The entry remains if an earlier version ended the run.
     redis.call('HDEL', PREFIX .. ':underway', id)

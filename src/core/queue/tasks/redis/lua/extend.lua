@@ -8,8 +8,16 @@
 -- @include prelude
 
 local id, token, ms = unpack(ARGV, 4, 6)
-local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.timeout, TASK.deadline_at, TASK.limit,
-  TASK.order_key, TASK.finished_at)
+local task = HMGET(
+  key_of('task', id),
+  TASK.state,
+  TASK.token,
+  TASK.timeout,
+  TASK.deadline_at,
+  TASK.limit,
+  TASK.order_key,
+  TASK.finished_at
+)
 if task.state ~= 'running' or task.token ~= token then
   if ms == '0' and task.finished_at and task.token == token then module(load_grace).cut_short(id, task) end
   return 0

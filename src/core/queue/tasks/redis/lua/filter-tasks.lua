@@ -16,9 +16,14 @@ local states, capability, parent, tenant, except_tenant = unpack(ARGV, 4, 8)
 local found = {}
 for i = 9, #ARGV do
   local task = HMGET(key_of('task', ARGV[i]), TASK.state, TASK.capability, TASK.parent, TASK.tenant)
-  if task.state and (states == '' or string.find(states, ',' .. task.state .. ',', 1, true))
-    and (capability == '' or task.capability == capability) and (parent == '' or (task.parent or '#none') == parent)
-    and (tenant == '' or task.tenant == tenant) and task.tenant ~= except_tenant then
+  if
+    task.state
+    and (states == '' or string.find(states, ',' .. task.state .. ',', 1, true))
+    and (capability == '' or task.capability == capability)
+    and (parent == '' or (task.parent or '#none') == parent)
+    and (tenant == '' or task.tenant == tenant)
+    and task.tenant ~= except_tenant
+  then
     found[#found + 1] = i - 8
   end
 end

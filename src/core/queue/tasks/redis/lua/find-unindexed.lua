@@ -11,8 +11,19 @@
 local added, unindexed, budgeted = 0, {}, {}
 for i = 4, #ARGV do
   local id = ARGV[i]
-  local task = HMGET(key_of('task', id), TASK.state, TASK.approval, TASK.submitted_at, TASK.started_at, TASK.root,
-    TASK.labels, TASK.tenant, TASK.in_run, TASK.budgeted, TASK.finished_at)
+  local task = HMGET(
+    key_of('task', id),
+    TASK.state,
+    TASK.approval,
+    TASK.submitted_at,
+    TASK.started_at,
+    TASK.root,
+    TASK.labels,
+    TASK.tenant,
+    TASK.in_run,
+    TASK.budgeted,
+    TASK.finished_at
+  )
   if task.budgeted and not task.finished_at then budgeted[#budgeted + 1] = task.root or (split(id)) end
   if is_unindexed(id, task) then unindexed[#unindexed + 1] = id end
   local open, since = key_of('open', id), nil

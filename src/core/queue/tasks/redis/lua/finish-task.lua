@@ -1,4 +1,4 @@
--- Ends tasks and releases their dependents. Included after common.lua.
+-- Ends tasks and releases their dependents.
 
 -- @include common
 -- @lazy suspended
@@ -22,7 +22,9 @@ end
 local function write_collected_ends()
   write_index('SREM', collected_ends.held)
   write_index('ZADD', collected_ends.retention)
-  for run, counts in pairs(run_counts) do write_run_count(run, counts) end
+  for run, counts in pairs(run_counts) do
+    write_run_count(run, counts)
+  end
 end
 
 -- Counts a finished task in its run, and finishes the run after its last task.
@@ -61,7 +63,11 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     redis.call('ZREM', PREFIX .. ':timers', id)
   elseif task.state == 'running' then
     local held = PREFIX .. ':held:' .. task.holder
-    if collected_ends then collect(collected_ends.held, held, id) else redis.call('SREM', held, id) end
+    if collected_ends then
+      collect(collected_ends.held, held, id)
+    else
+      redis.call('SREM', held, id)
+    end
   elseif task.state == 'blocked' then
     blocked[id], open_count[id] = nil, nil
     -- A reopened task waits for the same dependencies and approval.
@@ -99,7 +105,8 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if err then head = head .. ',"error":' .. err end
   if task.untrusted then head = head .. ',"untrusted":' .. task.untrusted end
   -- The same string serves as the stored outcome and the notice, because the output may be large.
-  local outcome = output and ('{' .. head .. ',"' .. (field or 'output') .. '":' .. output .. '}') or ('{' .. head .. '}')
+  local outcome = output and ('{' .. head .. ',"' .. (field or 'output') .. '":' .. output .. '}')
+    or ('{' .. head .. '}')
   redis.call('SET', PREFIX .. ':outcome:' .. name, outcome)
   if output and #output > NOTICE_BYTES then outcome = '{' .. head .. ',"fetch":true}' end
   if task.owner ~= '' or task.watched then notify_watchers(id, task.owner, task.watched, outcome) end
@@ -127,8 +134,13 @@ local function end_dependent(id, capability, rule, parent, parent_state, parents
     state = parent_state
     reason = parent_state == 'dead' and 'dependency_failed' or 'dependency_cancelled'
   end
-  local err = '{"code":"' .. string.upper(reason) .. '","message":"Task ' .. parent .. ' it waited for is '
-    .. parent_state .. '."}'
+  local err = '{"code":"'
+    .. string.upper(reason)
+    .. '","message":"Task '
+    .. parent
+    .. ' it waited for is '
+    .. parent_state
+    .. '."}'
   end_task(id, state, reason, nil, err, parents)
   ended[#ended + 1] = { id, capability, state, reason }
 end
@@ -147,7 +159,9 @@ local function put_compensation_first(id)
       -- Redis users may not call LREM or LPUSH.
       table.insert(entries, 1, table.remove(entries, n))
       redis.call('DEL', list)
-      for from = 1, #entries, 1000 do redis.call('RPUSH', list, unpack(entries, from, math.min(from + 999, #entries))) end
+      for from = 1, #entries, 1000 do
+        redis.call('RPUSH', list, unpack(entries, from, math.min(from + 999, #entries)))
+      end
       return true
     end
   end
@@ -204,7 +218,9 @@ local function release_dependents(parents, budget, ready, ended)
               unblock(child, ready, task)
             else
               -- order.lua also changes the open waits of a task, so its count cannot be cached.
-              if not task.order_key then blocked[child], open_count[child] = task, count end
+              if not task.order_key then
+                blocked[child], open_count[child] = task, count
+              end
               if task.approval then ask_if_last(child, task.approval, now) end
             end
           end

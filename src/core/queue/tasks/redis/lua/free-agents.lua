@@ -54,13 +54,20 @@ local function read_openings(capability)
   for i = 2, #entries, 2 do
     local zeros, slots, urgent, instance, prefetch = string.match(entries[i], '^(0*)(%d+) (%d+) (%S+) ?(%d*)$')
     if not (has_releases() and routes().is_superseded(instance, capability)) then
-      list[#list + 1] = { instance = instance, slots = tonumber(slots), urgent = tonumber(urgent),
-        prefetch = tonumber(prefetch) or 0, level = #zeros }
+      list[#list + 1] = {
+        instance = instance,
+        slots = tonumber(slots),
+        urgent = tonumber(urgent),
+        prefetch = tonumber(prefetch) or 0,
+        level = #zeros,
+      }
       is_any_closed = is_any_closed or urgent == '0'
     end
   end
   if is_any_closed then
-    for _, agent in ipairs(list) do agent.prefetch = 0 end
+    for _, agent in ipairs(list) do
+      agent.prefetch = 0
+    end
   end
   return list
 end

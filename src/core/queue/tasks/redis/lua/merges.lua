@@ -46,7 +46,9 @@ end
 -- -> the number of aliases checked
 function merges.expire(max)
   local due = redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, max)
-  for _, id in ipairs(due) do merges.check(id) end
+  for _, id in ipairs(due) do
+    merges.check(id)
+  end
   return #due
 end
 

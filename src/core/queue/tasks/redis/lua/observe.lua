@@ -22,12 +22,18 @@
 -- -> the list of requested approvals after these changes
 local function changed_list(effects, changes)
   local is_replaced, list = {}, {}
-  for _, key in ipairs(changes.withdrawn) do is_replaced[key] = true end
-  for _, request in ipairs(changes.added) do is_replaced[request[1]] = true end
+  for _, key in ipairs(changes.withdrawn) do
+    is_replaced[key] = true
+  end
+  for _, request in ipairs(changes.added) do
+    is_replaced[request[1]] = true
+  end
   for _, request in ipairs(cjson.decode(redis.call('HGET', effects, '#requested') or '[]')) do
     if not is_replaced[request[1]] then list[#list + 1] = request end
   end
-  for _, request in ipairs(changes.added) do list[#list + 1] = request end
+  for _, request in ipairs(changes.added) do
+    list[#list + 1] = request
+  end
   return #list > 0 and cjson.encode(list) or '[]'
 end
 
@@ -41,8 +47,20 @@ end
 return each_call(function(given)
   local id, token, requested, is_pinning, others, count = unpack(given, 1, 6)
   local key, effects = key_of('task', id), key_of('once', id)
-  local task = HMGET(key, TASK.state, TASK.token, TASK.capability, TASK.attempt, TASK.submitted_at, TASK.wake, TASK.approval,
-    TASK.lost_attempts, TASK.cached, TASK.recalled, TASK.holder)
+  local task = HMGET(
+    key,
+    TASK.state,
+    TASK.token,
+    TASK.capability,
+    TASK.attempt,
+    TASK.submitted_at,
+    TASK.wake,
+    TASK.approval,
+    TASK.lost_attempts,
+    TASK.cached,
+    TASK.recalled,
+    TASK.holder
+  )
   if not task.state or is_open(id) then return { 'unknown' } end
   local release
   if token ~= '' then
@@ -57,7 +75,11 @@ return each_call(function(given)
     stop_asking(id, task.approval)
   elseif token ~= '' and requested ~= '' then
     for i = last_key + 1, #given, 2 do
-      if given[i + 1] == '' then redis.call('HDEL', effects, given[i]) else redis.call('HSET', effects, given[i], given[i + 1]) end
+      if given[i + 1] == '' then
+        redis.call('HDEL', effects, given[i])
+      else
+        redis.call('HSET', effects, given[i], given[i + 1])
+      end
     end
     if redis.call('HGET', effects, '#requested') ~= requested or (tonumber(task.approval) or 0) == 0 then
       redis.call('HSET', effects, '#requested', requested)
@@ -65,10 +87,25 @@ return each_call(function(given)
     end
   end
   local values = {}
-  for i = 7, last_key do values[#values + 1] = redis.call('HGET', effects, given[i]) or '' end
+  for i = 7, last_key do
+    values[#values + 1] = redis.call('HGET', effects, given[i]) or ''
+  end
   local tasks = {}
-  for other in string.gmatch(others, '%S+') do tasks[#tasks + 1] = read_awaited(other) end
-  return { 'seen', NOW, task.state, task.capability, tonumber(task.attempt) or 0, task.submitted_at,
-    task.wake == 'due' and 1 or 0, values, tonumber(task.lost_attempts) or 0, release or '',
-    task.state == 'suspended' and task.cached and not task.recalled and task.holder or '', tasks }
+  for other in string.gmatch(others, '%S+') do
+    tasks[#tasks + 1] = read_awaited(other)
+  end
+  return {
+    'seen',
+    NOW,
+    task.state,
+    task.capability,
+    tonumber(task.attempt) or 0,
+    task.submitted_at,
+    task.wake == 'due' and 1 or 0,
+    values,
+    tonumber(task.lost_attempts) or 0,
+    release or '',
+    task.state == 'suspended' and task.cached and not task.recalled and task.holder or '',
+    tasks,
+  }
 end)

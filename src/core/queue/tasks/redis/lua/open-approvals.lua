@@ -1,4 +1,4 @@
--- Reads the approvals that a task's handler is waiting for. Included after common.lua. The model is
+-- Reads the approvals that a task's handler is waiting for. The model is
 -- memory/approvals.ts.
 
 -- @include common
@@ -11,13 +11,16 @@ end
 local function is_answerable(id, request)
   local effects, key, expires_at = key_of('once', id), unpack(request)
   return (expires_at == 0 or now < expires_at)
-    and redis.call('HEXISTS', effects, '#approval:' .. key) == 0 and redis.call('HEXISTS', effects, '#refusal:' .. key) == 0
+    and redis.call('HEXISTS', effects, '#approval:' .. key) == 0
+    and redis.call('HEXISTS', effects, '#refusal:' .. key) == 0
 end
 
 -- `state` and `approval` are the task's fields TASK.state and TASK.approval.
 -- -> the keys that can be answered now, sorted
 local function open_approvals(id, state, approval)
-  if not state or state == 'blocked' or state == 'completed' or state == 'dead' or state == 'cancelled' then return {} end
+  if not state or state == 'blocked' or state == 'completed' or state == 'dead' or state == 'cancelled' then
+    return {}
+  end
   local is_open_key = {}
   -- Agents of format 1 request an approval only by suspending the task.
   if state == 'suspended' then
@@ -25,7 +28,9 @@ local function open_approvals(id, state, approval)
       if string.sub(target, 1, 10) == '#approval:' then is_open_key[string.sub(target, 11)] = true end
     end
   end
-  for _, request in ipairs(requests_of(id, approval)) do is_open_key[request[1]] = is_answerable(id, request) end
+  for _, request in ipairs(requests_of(id, approval)) do
+    is_open_key[request[1]] = is_answerable(id, request)
+  end
   local keys = {}
   for key, is_open_now in pairs(is_open_key) do
     if is_open_now then keys[#keys + 1] = key end

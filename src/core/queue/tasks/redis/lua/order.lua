@@ -102,7 +102,9 @@ end
 
 -- Releases the new heads. Each ended task releases at most one, so no budget is needed.
 local function advance(ready)
-  for _, key in ipairs(vacated) do give_turn(key, ready) end
+  for _, key in ipairs(vacated) do
+    give_turn(key, ready)
+  end
   vacated = {}
 end
 

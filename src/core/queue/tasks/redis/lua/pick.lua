@@ -27,19 +27,33 @@ local function is_failing(capability) return string.find(' ' .. failing .. ' ', 
 local names, offered = { '@' .. agent }, {}
 for i = 10, #ARGV do
   offered[ARGV[i]] = true
-  if kind == 'started' and not is_failing(ARGV[i]) and not (has_releases() and routes().is_superseded(holder, ARGV[i])) then
+  if
+    kind == 'started'
+    and not is_failing(ARGV[i])
+    and not (has_releases() and routes().is_superseded(holder, ARGV[i]))
+  then
     names[#names + 1] = ARGV[i]
   end
 end
 if ARGV[10] and redis.call('EXISTS', PREFIX .. ':waiters:#routes') == 1 then
-  for _, route in ipairs(routes().routes_for(holder, offered)) do names[#names + 1] = route end
+  for _, route in ipairs(routes().routes_for(holder, offered)) do
+    names[#names + 1] = route
+  end
 end
 
 -- -> the id and the score | nil
 local function first_in(name, band)
   local skips = failing ~= '' and name == names[1]
-  local found = redis.call('ZRANGEBYSCORE', pick_list(name), digits(band), digits(band + now), 'WITHSCORES', 'LIMIT', 0,
-    skips and MAX_SKIPPED or 1)
+  local found = redis.call(
+    'ZRANGEBYSCORE',
+    pick_list(name),
+    digits(band),
+    digits(band + now),
+    'WITHSCORES',
+    'LIMIT',
+    0,
+    skips and MAX_SKIPPED or 1
+  )
   for i = 1, #found, 2 do
     local capability = skips and redis.call('HGET', key_of('task', found[i]), TASK.capability)
     if not capability or not is_failing(capability) then return found[i], found[i + 1] end
@@ -51,7 +65,9 @@ local function first_listed(is_started)
   local band, id, list, oldest = pick_band(class, is_started), nil, nil, nil
   for _, name in ipairs(names) do
     local first, score = first_in(name, band)
-    if first and (not id or tonumber(score) < oldest) then id, list, oldest = first, name, tonumber(score) end
+    if first and (not id or tonumber(score) < oldest) then
+      id, list, oldest = first, name, tonumber(score)
+    end
   end
   return id, list
 end
@@ -94,19 +110,31 @@ end
 local function start_routed(id, task, route)
   if task.state ~= 'ready' or task.listed_in ~= route then return nil end
   local grant = start_or_wait(id, task, holder, level, {})
-  if not grant and task.state == 'ready' and not task.withheld_by then redis.call('ZADD', ready_key(task.priority), NOW, id) end
+  if not grant and task.state == 'ready' and not task.withheld_by then
+    redis.call('ZADD', ready_key(task.priority), NOW, id)
+  end
   return grant
 end
 
 local answer = {}
 for _ = 1, MAX_SKIPPED do
   local id, list = first_listed(true)
-  if not id and kind == 'addressed' then id, list = first_listed(false) end
+  if not id and kind == 'addressed' then
+    id, list = first_listed(false)
+  end
   if not id then break end
   local task = read_task(id)
   local grant
-  if is_route(list) then grant = start_routed(id, task, list) else grant = is_pickable(task, list) and start(id, task) end
-  if task.listed_in == list then unlist(id, task) else redis.call('ZREM', pick_list(list), id) end
+  if is_route(list) then
+    grant = start_routed(id, task, list)
+  else
+    grant = is_pickable(task, list) and start(id, task)
+  end
+  if task.listed_in == list then
+    unlist(id, task)
+  else
+    redis.call('ZREM', pick_list(list), id)
+  end
   if grant then
     -- As in claim.lua: without a lease, no manager would reclaim the task.
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)

@@ -12,7 +12,9 @@
 -- @include prelude
 
 local fields, tasks = {}, {}
-for field in string.gmatch(ARGV[4], '%S+') do fields[#fields + 1] = field end
+for field in string.gmatch(ARGV[4], '%S+') do
+  fields[#fields + 1] = field
+end
 for i = 5, #ARGV do
   local id = ARGV[i]
   local key = key_of('task', id)
@@ -21,7 +23,9 @@ for i = 5, #ARGV do
   local after = string.find(id, '.', 1, true) and redis.call('LRANGE', key_of('after', id), 0, 999) or {}
   local is_first_try = state == 'completed' and values[2] == '1'
   local past = is_first_try and {} or redis.call('LRANGE', key_of('history', id), 0, -1)
-  for n, entry in ipairs(past) do past[n] = string.match(entry, '^.-"at":%d+') .. '}' end
+  for n, entry in ipairs(past) do
+    past[n] = string.match(entry, '^.-"at":%d+') .. '}'
+  end
   tasks[i - 4] = {
     values,
     table.concat(after, ' '),

@@ -7,6 +7,10 @@
 -- @include prelude
 
 local fields, tasks = {}, {}
-for field in string.gmatch(ARGV[4], '%S+') do fields[#fields + 1] = field end
-for i = 5, #ARGV do tasks[i - 4] = redis.call('HMGET', key_of('task', ARGV[i]), unpack(fields)) end
+for field in string.gmatch(ARGV[4], '%S+') do
+  fields[#fields + 1] = field
+end
+for i = 5, #ARGV do
+  tasks[i - 4] = redis.call('HMGET', key_of('task', ARGV[i]), unpack(fields))
+end
 return cjson.encode(tasks)

@@ -31,9 +31,24 @@
 local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
 if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
-local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
-  TASK.failed_dependencies, TASK.finished_at, TASK.approval, TASK.root, TASK.retired_by, TASK.order_key,
-  TASK.body_tail, TASK.limit, TASK.not_before)
+local task = HMGET(
+  key,
+  TASK.state,
+  TASK.deaths,
+  TASK.reason,
+  TASK.deadline_at,
+  TASK.in_run,
+  TASK.unique,
+  TASK.failed_dependencies,
+  TASK.finished_at,
+  TASK.approval,
+  TASK.root,
+  TASK.retired_by,
+  TASK.order_key,
+  TASK.body_tail,
+  TASK.limit,
+  TASK.not_before
+)
 if not task.state then return { 'unknown' } end
 local deaths = tonumber(task.deaths) or 0
 if death ~= '' and (deaths ~= tonumber(death) or task.state ~= 'dead') then
@@ -64,7 +79,9 @@ if task.in_run and redis.call('HGET', run_key, RUN.half_deleted) then return { '
 
 local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
 -- A debounce key only merges inputs, and a replayed task takes part in no merge.
-if unique == '' and task.unique and not task.body_tail then span, unique = string.match(task.unique, '^(.):(.*)$') end
+if unique == '' and task.unique and not task.body_tail then
+  span, unique = string.match(task.unique, '^(.):(.*)$')
+end
 local holder = unique ~= '' and redis.call('HGET', UNIQUES, unique)
 if holder and holder ~= id then
   local ends = redis.call('ZSCORE', WINDOWS, unique)
@@ -125,8 +142,11 @@ local function revive(parent)
       local child_key = key_of('task', child_id)
       local child = HMGET(child_key, TASK.state, TASK.reason, TASK.deadline_at, TASK.order_key, TASK.root)
       -- A dependent that died for an unrelated reason stays dead until it is redriven itself.
-      if can_reopen(child.state, child.reason) and redis.call('HINCRBY', child_key, TASK.failed_dependencies, -1) == 0
-        and ended_by_dependency(child.state, child.reason) then
+      if
+        can_reopen(child.state, child.reason)
+        and redis.call('HINCRBY', child_key, TASK.failed_dependencies, -1) == 0
+        and ended_by_dependency(child.state, child.reason)
+      then
         reopen(child_id, true, child.deadline_at, child.root)
         redis.call('HSET', child_key, TASK.state, 'blocked')
         redis.call('HDEL', child_key, TASK.failed_dependencies)
@@ -143,7 +163,11 @@ while budget > 0 do
   local revived = join(run, name)
   -- If it has ended again in the meantime, its dependents are left unchanged.
   local waits = redis.call('HGET', key_of('task', revived), TASK.state) == 'blocked'
-  if waits then revive(revived) else budget = budget - 1 end
+  if waits then
+    revive(revived)
+  else
+    budget = budget - 1
+  end
   if not waits or redis.call('EXISTS', key_of('fallen', revived)) == 0 then redis.call('LPOP', reviving) end
 end
 -- The task becomes ready only after all dependents are revived, because it could otherwise finish first. If the caller

@@ -12,8 +12,12 @@ if task.state ~= 'running' or task.token ~= token or task.release or task.assign
 local release = routes().traits_of(task.holder).release
 if not release then return 0 end
 local rejected_by = task.rejected_by or ','
-if not string.find(rejected_by, ',' .. release .. ',', 1, true) then task.rejected_by = rejected_by .. release .. ',' end
-if not routes().standing_of({ capability = task.capability, tags = task.requires, rejected_by = task.rejected_by }).is_served then
+if not string.find(rejected_by, ',' .. release .. ',', 1, true) then
+  task.rejected_by = rejected_by .. release .. ','
+end
+if
+  not routes().standing_of({ capability = task.capability, tags = task.requires, rejected_by = task.rejected_by }).is_served
+then
   local accepting = routes().accepting_release(task)
   if not accepting then return 0 end
   pins().set(id, task, accepting)

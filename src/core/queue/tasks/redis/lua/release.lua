@@ -77,10 +77,17 @@ end
 admit_later()
 -- A task that has become due may wait at a gate.
 has_gate_checks = has_gate_checks or loaded[load_gates]
-local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
+local more = #due >= max
+  or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
-  or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1
+  or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0
+  or redis.call('EXISTS', UNLOCKED) == 1
   or has_gate_checks and redis.call('ZCOUNT', GATES, '-inf', now) > 0
   or has_stopping and redis.call('ZCOUNT', STOPPING, '-inf', now) > 0
 flush_notices()
-return { ready, ended, more and 1 or 0, ms_until_first({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) }
+return {
+  ready,
+  ended,
+  more and 1 or 0,
+  ms_until_first({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }),
+}

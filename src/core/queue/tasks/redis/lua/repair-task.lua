@@ -76,8 +76,11 @@ if holder and redis.call('SADD', PREFIX .. ':held:' .. holder, id) == 1 then rec
 if holder_seen ~= '' and holder_seen ~= holder and redis.call('SREM', PREFIX .. ':held:' .. holder_seen, id) == 1 then
   record_repair('held')
 end
-if agent_seen ~= '' and not (state == 'ready' and task.reserved_agent == agent_seen)
-  and redis.call('SREM', PREFIX .. ':reserved:' .. agent_seen, id) == 1 then
+if
+  agent_seen ~= ''
+  and not (state == 'ready' and task.reserved_agent == agent_seen)
+  and redis.call('SREM', PREFIX .. ':reserved:' .. agent_seen, id) == 1
+then
   record_repair('reserved')
 end
 
@@ -95,9 +98,7 @@ put('deadlines', deadlines, ends)
 local may_hold, lent = {}, task.limit and limits().lent_by(task)
 for _, use in ipairs(task.limit and limits().uses_of(task.limit) or {}) do
   may_hold[use.key] = state == 'ready' or state == 'running'
-  if state == 'running' and not lent[use.key] and limits().add_slot(use.key, id) then
-    record_repair('slot')
-  end
+  if state == 'running' and not lent[use.key] and limits().add_slot(use.key, id) then record_repair('slot') end
 end
 if limit_seen ~= '' then may_hold[limit_seen] = may_hold[limit_seen] or false end
 for key, may in pairs(may_hold) do
@@ -112,7 +113,8 @@ local own_line = queue_limit
 for _, name in ipairs({ own_line or '', line_seen }) do
   local class, line, tenant = string.match(name, '^p([0-3]):{(.-)}:(.*)$')
   if class then
-    local limit, is_present = string.match(line, '^[^#]*'), redis.call('ZSCORE', limits().waiting_key(line, class, tenant), id)
+    local limit, is_present =
+      string.match(line, '^[^#]*'), redis.call('ZSCORE', limits().waiting_key(line, class, tenant), id)
     if state == 'limited' and name == own_line then
       if not is_present or not redis.call('ZSCORE', limits().turns_key(line, class), tenant) then
         limits().join_line(id, limit, line, task)
@@ -143,9 +145,18 @@ local is_between_attempts = state == 'suspended' or state == 'retrying'
 if state == 'limited' and task.locks and not task.limit and lock_place ~= 'waits' then
   if task_locks().take_or_wait(id, task) then place_ready(id, read_task(id), ready) end
   record_repair('locks')
-elseif lock_place ~= 'none' and state ~= 'limited' and state ~= 'ready' and state ~= 'running'
-  and not (is_between_attempts and lock_place == 'kept') then
-  if is_between_attempts then task_locks().end_attempt(id, task) else task_locks().leave_all(id, task) end
+elseif
+  lock_place ~= 'none'
+  and state ~= 'limited'
+  and state ~= 'ready'
+  and state ~= 'running'
+  and not (is_between_attempts and lock_place == 'kept')
+then
+  if is_between_attempts then
+    task_locks().end_attempt(id, task)
+  else
+    task_locks().leave_all(id, task)
+  end
   record_repair('locks')
 end
 
@@ -202,9 +213,14 @@ if state == 'blocked' then
     local after = redis.call('LRANGE', key_of('after', id), 0, MAX_EDGES)
     if #after <= MAX_EDGES then restore_open(after) end
   end
-elseif state and state ~= 'suspended' and not can_reopen(state, task.reason)
+elseif
+  state
+  and state ~= 'suspended'
+  and not can_reopen(state, task.reason)
   -- A cached task keeps its targets while it runs.
-  and redis.call('HEXISTS', key_of('task', id), TASK.cached) == 0 and redis.call('UNLINK', open) == 1 then
+  and redis.call('HEXISTS', key_of('task', id), TASK.cached) == 0
+  and redis.call('UNLINK', open) == 1
+then
   record_repair('open')
 end
 
@@ -223,8 +239,11 @@ if state == 'dead' and not ended_by_dependency(state, task.reason) then
 end
 put('burying', burying, publish_at)
 
-if unique ~= '' and redis.call('HGET', PREFIX .. ':uniques', unique) == id
-  and not redis.call('ZSCORE', PREFIX .. ':windows', unique) then
+if
+  unique ~= ''
+  and redis.call('HGET', PREFIX .. ':uniques', unique) == id
+  and not redis.call('ZSCORE', PREFIX .. ':windows', unique)
+then
   local waits = state == 'blocked' or state == 'scheduled' or state == 'limited' or state == 'ready'
   -- 's': it holds the key until it starts, 'f': until it finishes.
   local holds_until = task.unique and string.sub(task.unique, 3) == unique and string.sub(task.unique, 1, 1)

@@ -25,7 +25,9 @@ local held = PREFIX .. ':held:' .. holder
 -- Renews the listed attempts. -> up to `max` lost ones, which leave `held`; and whether there are more
 local function pop_unlisted()
   local listed, lost = {}, {}
-  for i = 9, #ARGV do listed[ARGV[i]] = true end
+  for i = 9, #ARGV do
+    listed[ARGV[i]] = true
+  end
   for _, id in ipairs(redis.call('SMEMBERS', held)) do
     local task = HMGET(key_of('task', id), TASK.started_at, TASK.renewed_at)
     if listed[id] and task.started_at then
@@ -45,7 +47,10 @@ local function pop_any() return redis.call('SPOP', held, max), redis.call('SCARD
 local function lost_too_often(lost, lost_alone)
   local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
   if lost_alone == 0 then return fact end
-  return fact .. ' In ' .. lost_alone .. ' of these attempts it was the only suspect on its agent, so it probably causes '
+  return fact
+    .. ' In '
+    .. lost_alone
+    .. ' of these attempts it was the only suspect on its agent, so it probably causes '
     .. 'the crashes. Check the log and the memory limit of that agent, and fix the handler or the input before a replay.'
 end
 
@@ -62,8 +67,13 @@ for _, id in ipairs(ids) do
     if not is_suspect(task) then suspects().record_company(id, task, blamed) end
     task.lost_attempts = lost
     suspects().record_loss(id, task)
-    add_to_history(id, task.attempt, holder, task.started_at,
-      '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}')
+    add_to_history(
+      id,
+      task.attempt,
+      holder,
+      task.started_at,
+      '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}'
+    )
     if lost > tonumber(max_lost) then
       local err = '{"code":"AGENTS_LOST","message":"' .. lost_too_often(lost, task.lost_alone or 0) .. '"}'
       suspects().forgive_company(id, task)
@@ -74,7 +84,11 @@ for _, id in ipairs(ids) do
       drop_timeout(id, task.timeout, task.deadline_at)
       if task.locks or task.owns_tickets then task_locks().end_attempt(id, task) end
       if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end
-      if suspects().put_back(id, task) then withheld[#withheld + 1] = { id, task.capability } else make_ready(id, ready) end
+      if suspects().put_back(id, task) then
+        withheld[#withheld + 1] = { id, task.capability }
+      else
+        make_ready(id, ready)
+      end
     end
   end
 end

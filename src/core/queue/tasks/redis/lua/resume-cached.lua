@@ -20,13 +20,18 @@ if task.state ~= 'suspended' then return { task.state == 'running' and 'held' or
 
 local function start()
   local is_changed = class ~= '' and task.submitted_priority and task.priority ~= class
-  local may_continue = not is_changed and not is_suspect(task)
+  local may_continue = not is_changed
+    and not is_suspect(task)
     and (not task.locks or task_locks().holds_under(id, task.locks, token))
   suspended().stop_waiting(id)
   make_ready(id, ready, task)
   keeps_token[task] = true
   local grant = may_continue and #ready == 1 and ready[1][1] == id and try_start(id, task, holder, '0')
-  if grant then ready = {} else forget_targets(id, task) end
+  if grant then
+    ready = {}
+  else
+    forget_targets(id, task)
+  end
   return grant
 end
 

@@ -7,5 +7,7 @@
 -- @include core/ports/archive/marks
 -- @lazy merges
 
-for i = 4, #ARGV do module(load_merges).check(ARGV[i]) end
+for i = 4, #ARGV do
+  module(load_merges).check(ARGV[i])
+end
 return 0

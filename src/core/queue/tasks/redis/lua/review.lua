@@ -20,14 +20,22 @@ local runs, tasks, needed, replayable, queued = 0, 0, 0, 0, 0
 -- Whether a task ended while its message was in RabbitMQ, and that may still be there. An agent that finds no record
 -- for a message takes the task for lost, and runs it.
 local function is_queued(id)
-  local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.ready_at, TASK.started_at, TASK.due_at,
-    TASK.assigned_to)
+  local task = HMGET(
+    key_of('task', id),
+    TASK.state,
+    TASK.capability,
+    TASK.ready_at,
+    TASK.started_at,
+    TASK.due_at,
+    TASK.assigned_to
+  )
   if task.state ~= 'cancelled' and task.state ~= 'dead' then return false end
   local started_at, due_at = tonumber(task.started_at or 0), tonumber(task.due_at or 0)
   if due_at > now then return true end
   if not task.assigned_to and string.find(drained, ' ' .. task.capability .. ' ', 1, true) then return false end
   if due_at > started_at then return true end
-  return tonumber(task.ready_at or 0) > started_at and redis.call('HEXISTS', PREFIX .. ':leftovers', task.capability) == 1
+  return tonumber(task.ready_at or 0) > started_at
+    and redis.call('HEXISTS', PREFIX .. ':leftovers', task.capability) == 1
 end
 
 local function is_read(id)

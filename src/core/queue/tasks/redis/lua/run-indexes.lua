@@ -13,7 +13,9 @@ local function index_run(run, at, names, is_new)
   local all, is_changed = is_new and names or known or '', false
   for name in string.gmatch(names, '%S+') do
     if redis.call('ZADD', PREFIX .. ':' .. name, at, run) == 1 then is_changed = true end
-    if not string.find(all, name, 1, true) then all, is_changed = all .. ' ' .. name, true end
+    if not string.find(all, name, 1, true) then
+      all, is_changed = all .. ' ' .. name, true
+    end
   end
   if is_changed and not is_new then redis.call('HSET', INDEXED, run, all) end
   return is_changed
@@ -24,7 +26,9 @@ local function unindex_run(run)
   if has_indexes == nil then has_indexes = redis.pcall('EXISTS', INDEXED) == 1 end
   local names = has_indexes and redis.call('HGET', INDEXED, run)
   if not names then return end
-  for name in string.gmatch(names, '%S+') do redis.call('ZREM', PREFIX .. ':' .. name, run) end
+  for name in string.gmatch(names, '%S+') do
+    redis.call('ZREM', PREFIX .. ':' .. name, run)
+  end
   redis.call('HDEL', INDEXED, run)
 end
 

@@ -15,8 +15,12 @@ for i = 7, #ARGV, 4 do
   local capability, slots, urgent, prefetch = unpack(ARGV, i, i + 3)
   -- Earlier versions would assign tasks without applying the limits that the agent declares.
   if redis.call('HEXISTS', PREFIX .. ':turns:declared:' .. capability, agent) == 0 then
-    redis.call('HSET', PREFIX .. ':openings:' .. capability, agent,
-      zeros .. slots .. ' ' .. urgent .. ' ' .. instance .. (prefetch == '0' and '' or ' ' .. prefetch))
+    redis.call(
+      'HSET',
+      PREFIX .. ':openings:' .. capability,
+      agent,
+      zeros .. slots .. ' ' .. urgent .. ' ' .. instance .. (prefetch == '0' and '' or ' ' .. prefetch)
+    )
   end
 end
 return 1

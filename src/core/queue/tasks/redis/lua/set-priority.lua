@@ -15,14 +15,17 @@ local id, class = unpack(ARGV, 4, 5)
 local key, task = key_of('task', id), read_task(id)
 if not task.state or is_open(id) then return { 'unknown' } end
 local state, previous = task.state, task.priority
-if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then return { 'refused', state } end
+if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then
+  return { 'refused', state }
+end
 if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
 local is_delayed = state == 'retrying' and task.due_at
 local has_message = is_delayed or state == 'ready' and not task.withheld_by
 -- An eager agent that has left may return.
 local function may_get_eager_agent()
-  return limits().has_bus_only_agent(task.capability) or redis.call('EXISTS', PREFIX .. ':offers:' .. task.capability) == 0
-    and redis.call('EXISTS', PREFIX .. ':turns:bus:' .. task.capability) == 1
+  return limits().has_bus_only_agent(task.capability)
+    or redis.call('EXISTS', PREFIX .. ':offers:' .. task.capability) == 0
+      and redis.call('EXISTS', PREFIX .. ':turns:bus:' .. task.capability) == 1
 end
 if has_message and may_get_eager_agent() then return { 'published' } end
 
@@ -35,7 +38,9 @@ local function store_class()
   -- Earlier versions then do not compare the task with the message in which another program published it.
   redis.call('HSETNX', key, TASK.merged, 0)
   local body = redis.call('GET', key_of('body', id))
-  if body then redis.call('SET', key_of('body', id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1))) end
+  if body then
+    redis.call('SET', key_of('body', id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1)))
+  end
 end
 
 local ready, delayed = {}, 0

@@ -55,8 +55,14 @@ local function delay(id, ms)
   local due_at = now + ms
   redis.call('HSET', key, TASK.state, 'retrying')
   local task = read_task(id)
-  if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks or is_bus_only(task.holder)
-    or route_for(id, task) then
+  if
+    ms > LADDER_TOP_MS
+    or task.least_connections
+    or task.limit
+    or task.locks
+    or is_bus_only(task.holder)
+    or route_for(id, task)
+  then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', PREFIX .. ':timers', due_at, id)
     return nil
@@ -69,7 +75,9 @@ end
 
 local function is_any_ready_before(class)
   local keys = {}
-  for more_urgent = 0, class - 1 do keys[#keys + 1] = ready_key(digits(more_urgent)) end
+  for more_urgent = 0, class - 1 do
+    keys[#keys + 1] = ready_key(digits(more_urgent))
+  end
   return #keys > 0 and redis.call('EXISTS', unpack(keys)) > 0
 end
 
@@ -97,7 +105,9 @@ local function first_waiting(names, class)
     local first, since = unpack(redis.call('ZRANGE', key, 0, 0, 'WITHSCORES'))
     if first then
       count = count + redis.call('ZCARD', key)
-      if not id or tonumber(since) < oldest then id, line, capability, oldest = first, key, name, tonumber(since) end
+      if not id or tonumber(since) < oldest then
+        id, line, capability, oldest = first, key, name, tonumber(since)
+      end
     end
   end
   return id, line, capability, count
@@ -107,11 +117,17 @@ end
 local function take_class_turn(capabilities)
   local key, waits, urgent = PREFIX .. ':unplaced:order:' .. capabilities, {}, nil
   for class = 3, 0, -1 do
-    if redis.call('EXISTS', ready_key(class)) == 1 then waits[class], urgent = true, class end
+    if redis.call('EXISTS', ready_key(class)) == 1 then
+      waits[class], urgent = true, class
+    end
   end
   local stored = redis.call('GET', key)
   local class, class_order = limits().next_class(stored, waits)
-  if class_order then redis.call('SET', key, class_order, 'PX', CLASS_ORDER_MS) elseif stored then redis.call('DEL', key) end
+  if class_order then
+    redis.call('SET', key, class_order, 'PX', CLASS_ORDER_MS)
+  elseif stored then
+    redis.call('DEL', key)
+  end
   return class, urgent
 end
 
@@ -123,14 +139,19 @@ local function take_waiting(capabilities, least, yields, holder, level)
   local names, lines = {}, {}
   for name in string.gmatch(capabilities, '[^,]+') do
     names[#names + 1] = name
-    for class = 0, least do lines[#lines + 1] = PREFIX .. ':unplaced:p' .. class .. ':' .. name end
+    for class = 0, least do
+      lines[#lines + 1] = PREFIX .. ':unplaced:p' .. class .. ':' .. name
+    end
   end
   -- Redis users created by an earlier version have no access to these keys.
   local exist = redis.pcall('EXISTS', unpack(lines))
   if type(exist) ~= 'number' or exist == 0 then return 0 end
   local agent = redis.call('HGET', PREFIX .. ':owners', holder)
-  if not agent or redis.call('HGET', PREFIX .. ':health', agent) == 'unhealthy'
-    or redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1 then
+  if
+    not agent
+    or redis.call('HGET', PREFIX .. ':health', agent) == 'unhealthy'
+    or redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1
+  then
     return 0
   end
   for _, class in ipairs({ take_class_turn(capabilities) }) do
@@ -221,10 +242,14 @@ local function settle(i)
           free_agents().use_queues(task.capability)
           redis.call('HINCRBY', key, TASK.attempt, -1)
         end
-        if not (verdict == 'decline' and task.lost_alone and suspects().put_back(id, task)) then make_ready(id, ready) end
+        if not (verdict == 'decline' and task.lost_alone and suspects().put_back(id, task)) then
+          make_ready(id, ready)
+        end
       end
     end
-    if #parents > 0 then more, budget = release_dependents(parents, budget, ready, ended) end
+    if #parents > 0 then
+      more, budget = release_dependents(parents, budget, ready, ended)
+    end
     -- After each settlement, so that its agent can take the admitted task without a message.
     budget = admit_freed(budget, ready)
     resume_waiters(ready)
@@ -238,7 +263,9 @@ local function settle(i)
   end
 end
 write_after(function()
-  for i = 5, #ARGV, 10 do settle(i) end
+  for i = 5, #ARGV, 10 do
+    settle(i)
+  end
 end, function()
   write_collected_ends()
   flush_notices()

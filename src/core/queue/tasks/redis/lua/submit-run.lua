@@ -50,8 +50,8 @@
 -- @lazy free-agents
 -- @include assign-ready
 
-local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered,
-  watermark, shared = unpack(ARGV, 4, 18)
+local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered, watermark, shared =
+  unpack(ARGV, 4, 18)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
 local FIRST_RECORD = 19 + shared
@@ -145,8 +145,26 @@ local full = above_watermark(watermark)
 if full then return full end
 
 if mode == 'new' then
-  redis.call('HSET', run_key, RUN.state, 'open', RUN.total, total, RUN.done, 0, RUN.failed, 0, RUN.digest, digest,
-    RUN.owner, owner, RUN.submitted_at, now, RUN.labels, labels)
+  redis.call(
+    'HSET',
+    run_key,
+    RUN.state,
+    'open',
+    RUN.total,
+    total,
+    RUN.done,
+    0,
+    RUN.failed,
+    0,
+    RUN.digest,
+    digest,
+    RUN.owner,
+    owner,
+    RUN.submitted_at,
+    now,
+    RUN.labels,
+    labels
+  )
   if budgeted == '1' then redis.call('HSET', run_key, RUN.budgeted, 1) end
   if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
   redis.call('ZADD', PREFIX .. ':runs', now, run)
@@ -155,13 +173,36 @@ if mode == 'new' then
 elseif mode == 'append' then
   if not status then
     -- A standalone task becomes the first task of a run.
-    local task = HMGET(key_of('task', run), TASK.state, TASK.owner, TASK.submitted_at, TASK.digest, TASK.parent,
-      TASK.labels, TASK.budgeted)
+    local task = HMGET(
+      key_of('task', run),
+      TASK.state,
+      TASK.owner,
+      TASK.submitted_at,
+      TASK.digest,
+      TASK.parent,
+      TASK.labels,
+      TASK.budgeted
+    )
     local is_over = task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled'
     local has_failed = is_over and task.state ~= 'completed'
-    redis.call('HSET', run_key, RUN.total, 1, RUN.done, is_over and 1 or 0, RUN.failed, has_failed and 1 or 0,
-      RUN.owner, task.owner, RUN.submitted_at, task.submitted_at, RUN.digest, task.digest or '',
-      RUN.labels, not task.parent and task.labels or '{}')
+    redis.call(
+      'HSET',
+      run_key,
+      RUN.total,
+      1,
+      RUN.done,
+      is_over and 1 or 0,
+      RUN.failed,
+      has_failed and 1 or 0,
+      RUN.owner,
+      task.owner,
+      RUN.submitted_at,
+      task.submitted_at,
+      RUN.digest,
+      task.digest or '',
+      RUN.labels,
+      not task.parent and task.labels or '{}'
+    )
     if task.budgeted and not task.parent then redis.call('HSET', run_key, RUN.budgeted, 1) end
     redis.call('HSET', key_of('task', run), TASK.in_run, 1)
     redis.call('RPUSH', members, '')
@@ -174,8 +215,19 @@ if indexes ~= '' then index_run(run, redis.call('ZSCORE', PREFIX .. ':runs', run
 -- Deletes a task that already exists although its run is new. This happens if Redis was emptied, the task was restored
 -- from its message, and its run is then resubmitted. Reports on the old task are rejected as stale.
 local function discard(id)
-  local task = HMGET(key_of('task', id), TASK.state, TASK.priority, TASK.holder, TASK.reserved_agent, TASK.unique,
-    TASK.limit, TASK.locks, TASK.owns_tickets, TASK.approval, TASK.order_key)
+  local task = HMGET(
+    key_of('task', id),
+    TASK.state,
+    TASK.priority,
+    TASK.holder,
+    TASK.reserved_agent,
+    TASK.unique,
+    TASK.limit,
+    TASK.locks,
+    TASK.owns_tickets,
+    TASK.approval,
+    TASK.order_key
+  )
   stop_asking(id, task.approval)
   unindex_run(id)
   redis.call('ZREM', ready_key(task.priority), id)
@@ -188,9 +240,17 @@ local function discard(id)
   if task.order_key then order().leave(id, task.order_key) end
   if task.limit then limits().leave_limit(id, task.limit, task.state) end
   if task.locks or task.owns_tickets then task_locks().leave_all(id, task) end
-  redis.call('UNLINK', key_of('task', id), key_of('outcome', id), key_of('open', id), key_of('watchers', id),
-    key_of('history', id), key_of('once', id), key_of('handoffs', id),
-    suspended().waiters_key(id))
+  redis.call(
+    'UNLINK',
+    key_of('task', id),
+    key_of('outcome', id),
+    key_of('open', id),
+    key_of('watchers', id),
+    key_of('history', id),
+    key_of('once', id),
+    key_of('handoffs', id),
+    suspended().waiters_key(id)
+  )
 end
 
 -- new_dependents: dependency key -> entries to add to its list of dependents.
@@ -245,7 +305,9 @@ while ARGV[i] do
     local id = join(run, key)
     local fields, dependencies, following = layout(i)
     local size = SHARED_SIZE + dependencies - 1 - fields
-    for j = SHARED_SIZE + 1, size do record[j] = ARGV[fields + j - SHARED_SIZE - 1] end
+    for j = SHARED_SIZE + 1, size do
+      record[j] = ARGV[fields + j - SHARED_SIZE - 1]
+    end
     if mode ~= 'append' and redis.call('EXISTS', key_in_run('task', key)) == 1 then discard(id) end
     redis.call('HSET', key_in_run('task', key), unpack(record, 1, size))
     redis.call('SET', key_in_run('body', key), body)

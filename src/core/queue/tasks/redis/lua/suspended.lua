@@ -50,7 +50,9 @@ local function is_satisfied(id, target)
     return redis.call('EXISTS', key) == 0 or redis.call('HEXISTS', key, VOTE.decision) == 1
   end
   local root, round = string.match(target, '^#budget:(.+):(%d+)$')
-  if root then return (tonumber(redis.call('HGET', PREFIX .. ':budget:{' .. root .. '}', 'round')) or 0) > tonumber(round) end
+  if root then
+    return (tonumber(redis.call('HGET', PREFIX .. ':budget:{' .. root .. '}', 'round')) or 0) > tonumber(round)
+  end
   local state = redis.call('HGET', key_of('task', target), TASK.state)
   return is_final(state), state == 'suspended' or state == 'blocked' or target == id
 end
@@ -156,7 +158,9 @@ end
 -- finished meanwhile has left `open`, which then has fewer than `size`. -> false: the holder must look again
 local function change_targets(id, added, changes, resumes_at)
   local open = key_of('open', id)
-  for _, target in ipairs(changes.removed) do redis.call('SREM', open, target) end
+  for _, target in ipairs(changes.removed) do
+    redis.call('SREM', open, target)
+  end
   if #added > 0 and not missing(id, added, true) then return false end
   add_targets(id, added)
   if redis.call('SCARD', open) ~= changes.size then return false end
@@ -213,7 +217,11 @@ local function target_ended(id, target, ready)
   if task.state ~= 'suspended' and not task.cached then return end
   if redis.call('SREM', key_of('open', id), target) == 0 or task.state ~= 'suspended' or task.recalled then return end
   if task.resumes_on ~= 'any' and redis.call('EXISTS', key_of('open', id)) == 1 then return end
-  if task.cached then recall(id, task.holder) else resume(id, ready) end
+  if task.cached then
+    recall(id, task.holder)
+  else
+    resume(id, ready)
+  end
 end
 
 -- Resumes a task suspended on `target` ('': any target), or notifies its running attempt. The caller must flush the
@@ -265,8 +273,8 @@ end
 -- its holder has not answered a recall.
 -- -> the number of targets checked
 local function check_suspended(id, ready)
-  local task = HMGET(key_of('task', id), TASK.state, TASK.resumes_on, TASK.resumes_at, TASK.cached, TASK.recalled,
-    TASK.holder)
+  local task =
+    HMGET(key_of('task', id), TASK.state, TASK.resumes_on, TASK.resumes_at, TASK.cached, TASK.recalled, TASK.holder)
   if task.state ~= 'suspended' then
     redis.call('ZREM', SUSPENDED, id)
     return 0

@@ -27,7 +27,9 @@ elseif action == 'postpone' then
   if marks_of(root) then marks.request_sweep(root) end
 elseif action == 'due' then
   local roots = redis.call('ZRANGEBYSCORE', SWEEPS, '-inf', now, 'LIMIT', 0, ARGV[5])
-  for _, due in ipairs(roots) do redis.call('ZADD', SWEEPS, now + LEASE_MS, due) end
+  for _, due in ipairs(roots) do
+    redis.call('ZADD', SWEEPS, now + LEASE_MS, due)
+  end
   return { now + LEASE_MS, roots }
 elseif tonumber(redis.call('ZSCORE', SWEEPS, root) or '') == tonumber(ARGV[6]) then
   if ARGV[7] == '1' then

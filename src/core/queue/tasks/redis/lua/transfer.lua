@@ -1,4 +1,4 @@
--- Transfers a task to another capability or agent, keeping its handler's recorded state. Included after common.lua.
+-- Transfers a task to another capability or agent, keeping its handler's recorded state.
 
 -- @include common
 

@@ -13,14 +13,20 @@ local function passed_on(id, mark)
   rest, omitted = rest or string.sub(mark, 1, -2), tonumber(omitted) or 0
   local source, listed = string.match(rest, '^(.*),"via":%[(.*)%]$')
   local via = {}
-  for quoted in string.gmatch(listed or '', '[^,]+') do via[#via + 1] = quoted end
+  for quoted in string.gmatch(listed or '', '[^,]+') do
+    via[#via + 1] = quoted
+  end
   via[#via + 1] = '"' .. id .. '"'
   if #via > MAX_VIA then
     table.remove(via, 2)
     omitted = omitted + 1
   end
-  return (source or rest) .. ',"via":[' .. table.concat(via, ',') .. ']'
-    .. (omitted > 0 and ',"omitted":' .. digits(omitted) or '') .. '}'
+  return (source or rest)
+    .. ',"via":['
+    .. table.concat(via, ',')
+    .. ']'
+    .. (omitted > 0 and ',"omitted":' .. digits(omitted) or '')
+    .. '}'
 end
 
 -- Marks a task, unless it has a mark. Its body gets a copy, which its messages and dead letters then carry.

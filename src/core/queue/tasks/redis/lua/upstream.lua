@@ -29,7 +29,9 @@ local function find_unfinished(id, task)
       end
     end
   end
-  for settled in pairs(has_skipped and {} or seen) do is_settled[settled] = true end
+  for settled in pairs(has_skipped and {} or seen) do
+    is_settled[settled] = true
+  end
 end
 
 -- Makes the task wait for one unfinished ancestor, after which it is checked again. -> whether it waits

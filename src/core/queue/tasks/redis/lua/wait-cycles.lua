@@ -83,8 +83,12 @@ local function closes_cycle(id, targets, any)
     tasks[n] = '["' .. task .. '","' .. redis.call('HGET', key_of('task', task), TASK.capability) .. '"]'
   end
   local kept = redis.call('HGET', key_of('once', id), '#circles')
-  redis.call('HSET', key_of('once', id), '#circles',
-    (kept and string.sub(kept, 1, -2) .. ',' or '[') .. '[' .. table.concat(tasks, ',') .. ']]')
+  redis.call(
+    'HSET',
+    key_of('once', id),
+    '#circles',
+    (kept and string.sub(kept, 1, -2) .. ',' or '[') .. '[' .. table.concat(tasks, ',') .. ']]'
+  )
   return true
 end
 
