@@ -4,6 +4,10 @@
 -- TASK.limit holds the result, so the rest of admission sees one list. TASK.declared records the declaration that it
 -- includes, and try_start refuses a task whose record is outdated.
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include capacity
+-- @include lending
+
 -- The tasks whose limits this call changed. They have spent no tokens of those, even if they resume.
 local has_new_limits = {}
 
@@ -14,7 +18,9 @@ local function join_uses(own, declared)
     if not weights[use.key] then keys[#keys + 1] = use.key end
     weights[use.key] = math.max(weights[use.key] or 0, use.weight)
   end
-  for n, key in ipairs(keys) do keys[n] = weights[key] == 1 and key or key .. '=' .. digits(weights[key]) end
+  for n, key in ipairs(keys) do
+    keys[n] = weights[key] == 1 and key or key .. '=' .. digits(weights[key])
+  end
   return #keys > 0 and table.concat(keys, ',') or nil
 end
 

@@ -2,6 +2,9 @@
 -- the end, or the grace period is over. limits.lua does the same for slots. A lazy module; the model is memory/grace.ts.
 --
 -- An entry includes the order key, because the task may be deleted before its grace period ends.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local STOPPING = PREFIX .. ':waiters:#stopping'
 -- Equals GRACE_MS in grace.ts.
 local GRACE_MS = 30000
@@ -11,7 +14,9 @@ local function is_stopping(id, order_key) return redis.call('ZSCORE', STOPPING, 
 
 -- As place_of in task-locks.lua, without the locks that a task keeps for its grace period.
 local function lock_place(id, task)
-  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then return 'none' end
+  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then
+    return 'none'
+  end
   return task_locks().place_of(id, task.locks)
 end
 

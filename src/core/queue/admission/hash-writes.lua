@@ -2,6 +2,8 @@
 -- written once, at the end, so the module must read these fields from its own tables. The first file of the module
 -- limits(), see limits.lua.
 
+-- @include core/queue/tasks/redis/lua/common
+
 -- By Redis key and field: the value | false: delete the field
 local unwritten = {}
 
@@ -9,7 +11,11 @@ local function write_hashes()
   local set, deleted = {}, {}
   for hash, fields in pairs(unwritten) do
     for field, value in pairs(fields) do
-      if value then collect(set, hash, field, value) else collect(deleted, hash, field) end
+      if value then
+        collect(set, hash, field, value)
+      else
+        collect(deleted, hash, field)
+      end
     end
   end
   unwritten = {}
@@ -20,7 +26,9 @@ end
 -- `fields`: as in `unwritten`.
 local function change_hash(hash, fields)
   unwritten[hash] = unwritten[hash] or {}
-  for field, value in pairs(fields) do unwritten[hash][field] = value end
+  for field, value in pairs(fields) do
+    unwritten[hash][field] = value
+  end
   if not is_buffering then write_hashes() end
 end
 

@@ -1,4 +1,3 @@
-#!lua
 -- Records the result of a probe that probe.lua granted. If the lease has passed to another holder, only a success
 -- counts. Without that exception, a breaker whose calls outlast the lease would never close.
 --
@@ -9,6 +8,9 @@
 --   random: a number from 0 to 1
 --   err: JSON | ""
 -- Reply: state JSON | "", "closed" | "open" if this call changed it | "", ms now
+
+-- @include common
+
 local name, holder, result, random, err = unpack(ARGV, 3, 7)
 local before, json = read(name)
 local is_mine = before and before.probe and before.probe.holder == holder

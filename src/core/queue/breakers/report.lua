@@ -1,4 +1,3 @@
-#!lua
 -- Counts call results, and opens the breakers whose failure rate reaches the threshold.
 --
 -- ARGV[3..], per report, as written by `argumentsOf` in core/queue/breakers/redis-store.ts; "" for an absent value:
@@ -19,6 +18,9 @@
 --
 -- The window is divided into slices. Its hash counts '<ms of the slice> s' (succeeded) and '<ms> f' (failed).
 -- A second hash holds each agent's latest report: '<ms> <1 if failing> <number of calls>'.
+
+-- @include common
+
 local SLICES = 6
 
 -- -> whether this has begun the count

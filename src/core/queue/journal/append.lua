@@ -15,6 +15,9 @@
 --   {1, id of the entry}
 --   {0, number of the last entry, its SHA-256, the current time in ms}: retry with these
 --   {2}: the decision was appended before
+
+-- @include common
+
 local known_number, entry, hash, max_entries, is_copied, decision_actions, content, mark = unpack(ARGV, 4, 11)
 local MARK_MS, MAX_TRIMMED = 86400000, 10
 local number, last_hash, copied = unpack(redis.call('HMGET', HEAD, 'n', 'hash', 'copied'))
@@ -41,7 +44,8 @@ if surplus <= 0 or is_copied == '1' and not copied then return { 1, id } end
 -- As isDecision() in decisions.ts.
 local function is_decision(link)
   local stored = decoded(link).entry
-  return type(stored) == 'table' and stored.outcome == 'done'
+  return type(stored) == 'table'
+    and stored.outcome == 'done'
     and string.find(decision_actions, ' ' .. tostring(stored.action) .. ' ', 1, true)
     and not (type(stored.details) == 'table' and stored.details.no_effect)
 end

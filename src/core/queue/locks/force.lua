@@ -8,6 +8,10 @@
 --   what: "lock" | "task" | "instances"
 --   the lock name; or the task, and the instances that may hold locks for it; or the instances
 -- Reply, per holding ticket: lock, mode, instance, task or '', token, time of the grant in ms
+
+-- @include common
+-- @include locks
+
 local by, reason, after_ms, what = unpack(ARGV, 3, 6)
 local tickets = {}
 if what == 'lock' then
@@ -17,14 +21,18 @@ else
   local tasks = what == 'task' and { ARGV[7] } or {}
   if what == 'instances' then
     for i = 7, #ARGV do
-      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do tasks[#tasks + 1] = task end
+      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do
+        tasks[#tasks + 1] = task
+      end
     end
   end
   for _, task in ipairs(tasks) do
     for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do
       tickets[#tickets + 1] = ticket
     end
-    for _, ticket in ipairs(owned_by(task)) do tickets[#tickets + 1] = ticket end
+    for _, ticket in ipairs(owned_by(task)) do
+      tickets[#tickets + 1] = ticket
+    end
   end
   for i = what == 'task' and 8 or 7, #ARGV do
     for _, ticket in ipairs(redis.call('SMEMBERS', PREFIX .. ':locks-of:' .. ARGV[i])) do

@@ -5,13 +5,22 @@
 -- Reply: the current time in ms, 1 | 0: the instance was declared dead; then per ticket:
 --   token | "waits" | "gone": no such ticket, or held but unconfirmed since a recovery (see regain.lua)
 --   expiry in ms or ''
+
+-- @include common
+-- @include locks
+-- @include lease
+
 local instance, lease_ms = ARGV[3], ARGV[4]
 local reply = { whole(now), renew_lease(instance, lease_ms) and 1 or 0 }
 record_lease(lease_ms)
 for i = 5, #ARGV do
   local t = read_ticket(ARGV[i])
   if t.lock and is_unconfirmed(t) then
-    if t.token then t = {} else redis.call('HSET', ticket_key(ARGV[i]), TICKET.recovery, recovery.number) end
+    if t.token then
+      t = {}
+    else
+      redis.call('HSET', ticket_key(ARGV[i]), TICKET.recovery, recovery.number)
+    end
   end
   if t.lock and not t.token then
     admit_waiting(t.lock)

@@ -3,6 +3,10 @@
 --
 -- ARGV[3..]: instance, tickets
 -- Reply, per ticket: 1 | 0: the instance has no such ticket; then the locks that may have more waiters to admit
+
+-- @include common
+-- @include locks
+
 local instance = ARGV[3]
 local reply, more = {}, {}
 for i = 4, #ARGV do
@@ -14,5 +18,7 @@ for i = 4, #ARGV do
     if admit_waiting(t.lock) then more[#more + 1] = t.lock end
   end
 end
-for _, lock in ipairs(more) do reply[#reply + 1] = lock end
+for _, lock in ipairs(more) do
+  reply[#reply + 1] = lock
+end
 return reply

@@ -7,6 +7,10 @@
 --   gone_ms: how long an instance whose process is gone keeps its tickets, because it may be reconnecting
 -- Reply: the next cursor | 0: done | -1: restart | -2: call recovered.lua, then restart; then per released lock:
 --   lock, mode, instance, task or '', "forced" | "expired" | "agent_gone" | "lease_expired"
+
+-- @include common
+-- @include locks
+
 local from, gone_ms = tonumber(ARGV[3]), tonumber(ARGV[4])
 local MAX_INSTANCES, MAX_TICKETS = 500, 250
 local GONE = 2
@@ -22,7 +26,9 @@ local function free(ticket, cause)
   end_ticket(ticket, t, { cause = t.token and 'expired' or 'timeout' })
   admit_waiting(t.lock)
   if not t.token then return end
-  for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do reply[#reply + 1] = value end
+  for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do
+    reply[#reply + 1] = value
+  end
 end
 
 if from == 0 then
@@ -50,7 +56,9 @@ for i = 1, #instances, 2 do
     elseif not is_gone or now - gone_since >= gone_ms then
       local tickets = redis.call('SRANDMEMBER', PREFIX .. ':locks-of:' .. instance, left)
       table.sort(tickets)
-      for _, ticket in ipairs(tickets) do free(ticket, is_gone and 'agent_gone' or 'lease_expired') end
+      for _, ticket in ipairs(tickets) do
+        free(ticket, is_gone and 'agent_gone' or 'lease_expired')
+      end
       left, moved = left - #tickets, moved + 1
       if left <= 0 then
         -- The next call restarts from the beginning, because the list has shrunk.

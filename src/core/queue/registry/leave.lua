@@ -6,6 +6,11 @@
 -- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired", ms to keep exposed capabilities and guards
 -- ARGV[7..]: name and JSON of each capability that a stopping agent exposes
 -- Reply: 1: the instance was the agent's current one; or it stopped, and an offline record was deleted | 0
+
+-- @include common
+-- @include declarations
+-- @include core/queue/routes/traits
+
 local agent, instance, reason = unpack(ARGV, 3, 5)
 local json = redis.call('HGET', AGENTS, agent)
 local record = json and cjson.decode(json)
@@ -38,7 +43,9 @@ if was_online and reason == 'stopped' then
       redis.pcall('PEXPIRE', guards, ARGV[6])
     end
   end
-  for i = 7, #ARGV, 2 do redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1]) end
+  for i = 7, #ARGV, 2 do
+    redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1])
+  end
   if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, ARGV[6]) end
 end
 if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, 'inbox:' .. agent) end

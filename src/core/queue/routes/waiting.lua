@@ -2,6 +2,10 @@
 --
 -- A listed task has no message. Agents pick it when a slot becomes free (pick.lua). For agents that do not, a manager
 -- dispatches the first task of each list regularly (due.lua), and each success makes two more tasks due.
+
+-- @include core/queue/registry/common
+-- @lazy routes
+
 local ROUTES = PREFIX .. ':waiters:#routes'
 -- As ROUTE_CHECK_MS in due.lua.
 local ROUTE_CHECK_MS = 500
@@ -34,7 +38,9 @@ local function notify_agents(route, needs)
   local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. needs.capability, MAX_NOTIFIED, 'WITHVALUES')
   for i = 2, #offers, 2 do
     local instance = string.match(offers[i], ' (.*)')
-    if routes().fits(instance, needs) then redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[{"kind":"picks"}]') end
+    if routes().fits(instance, needs) then
+      redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[{"kind":"picks"}]')
+    end
   end
 end
 

@@ -1,4 +1,7 @@
--- Shared code of the schedule scripts. Loaded after the tasks' common.lua.
+-- Shared code of the schedule scripts.
+
+-- @include core/queue/tasks/redis/lua/common
+
 local SCHEDULES = PREFIX .. ':schedules'
 -- How often a manager checks whether the task that blocks a queued occurrence has ended.
 local RECHECK_MS = 1000
@@ -34,7 +37,9 @@ local function track_task(key, id)
   end
   if #ids >= MAX_EARLIER_TASKS then
     local dropped = 1
-    while ids[dropped] and is_unfinished(ids[dropped]) do dropped = dropped + 1 end
+    while ids[dropped] and is_unfinished(ids[dropped]) do
+      dropped = dropped + 1
+    end
     table.remove(ids, ids[dropped] and dropped or 1)
   end
   ids[#ids + 1] = id

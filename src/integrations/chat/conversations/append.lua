@@ -2,6 +2,10 @@
 -- Adds an open turn, unless a turn has its task.
 --
 -- -> the turn | the reply of above_watermark()
+
+-- @include common
+-- @include base/redis/watermark
+
 local watermark, about, lists, retention, replaces, task, request, outcome = unpack(ARGV, 4)
 local known = redis.call('HGET', STATE, '#' .. task)
 if known then return read_turn(known) end
@@ -13,6 +17,17 @@ if redis.call('HSETNX', STATE, 'about', about) == 1 then
 end
 if replaces ~= '' then redis.call('ZREMRANGEBYSCORE', CURRENT, replaces, '+inf') end
 local number = redis.call('HINCRBY', STATE, 'turns', 1)
-redis.call('HSET', STATE, 'retention', retention, '#' .. task, number, 'a' .. number, whole(now), 'r' .. number, request)
+redis.call(
+  'HSET',
+  STATE,
+  'retention',
+  retention,
+  '#' .. task,
+  number,
+  'a' .. number,
+  whole(now),
+  'r' .. number,
+  request
+)
 redis.call('ZADD', CURRENT, number, number)
 return write_turn(number, 'open', outcome)

@@ -1,4 +1,3 @@
-#!lua
 -- Stores a checkpoint.
 --
 -- ARGV[5..]:
@@ -9,6 +8,9 @@
 --   uses: JSON list of the names of its values
 --   name, value, name, value, ...: the new values
 -- Reply: 1 | 0: a newer attempt owns the thread
+
+-- @include common
+
 local token, namespace, id, text, uses = unpack(ARGV, 5, 9)
 if is_stale(token) then return 0 end
 local name = namespace .. '\0' .. id
@@ -16,6 +18,8 @@ if id ~= '' then
   redis.call('HSET', STATE, 'c' .. name, text, 'u' .. name, uses)
   redis.call('ZADD', NAMES, 0, 'c' .. name)
 end
-for i = 10, #ARGV, 2 do redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1]) end
+for i = 10, #ARGV, 2 do
+  redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1])
+end
 keep(thread, retention_ms)
 return 1

@@ -4,12 +4,19 @@
 -- ARGV[5]: maximum number of due threads | '' for a review
 -- ARGV[6..], for a review: 1 to change nothing | 0, the threads
 -- Reply: {number of threads examined, {threads of tasks}}
+
+-- @include common
+
 local function apply_policy(name)
   local due_at = redis.call('ZSCORE', THREADS, name)
   if not due_at then return end
   -- Earlier versions did not record their period.
   local written_at = math.min(now, due_at - (redis.call('HGET', state_key(name), '#kept') or retention_ms))
-  if written_at + retention_ms > now then keep(name, retention_ms, written_at) else delete(name) end
+  if written_at + retention_ms > now then
+    keep(name, retention_ms, written_at)
+  else
+    delete(name)
+  end
 end
 
 local of_tasks = {}

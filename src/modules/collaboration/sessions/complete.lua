@@ -1,4 +1,3 @@
-#!lua
 -- Completes a session. If the caller lists the correct findings, all findings are graded and count toward the expertise
 -- of their authors.
 --
@@ -9,6 +8,9 @@
 --   numbers of the correct findings, separated by spaces
 -- Reply: {"done", 1 if this call completed it | 0, number of findings, ms when it was started, {participants}}
 --   | {"missing", number}: there is no such finding | {"unknown"} | {"completed"}
+
+-- @include common
+
 local outcome, digest, is_judged = unpack(ARGV, 6, 8)
 local EXPERTISE_MS = 90 * 86400000
 local session = HMGET(SESSION_KEY, SESSION.started_at, SESSION.completed_at, SESSION.completion, SESSION.findings)
@@ -44,7 +46,17 @@ for i = 1, #members, 2 do
     redis.call('PEXPIRE', key, EXPERTISE_MS)
   end
 end
-redis.call('HSET', SESSION_KEY, SESSION.outcome, outcome, SESSION.completed_by, who, SESSION.completed_at, ms(now),
-  SESSION.completion, digest)
+redis.call(
+  'HSET',
+  SESSION_KEY,
+  SESSION.outcome,
+  outcome,
+  SESSION.completed_by,
+  who,
+  SESSION.completed_at,
+  ms(now),
+  SESSION.completion,
+  digest
+)
 keep()
 return { 'done', 1, count, started_at, names }

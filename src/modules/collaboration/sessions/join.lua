@@ -1,8 +1,10 @@
-#!lua
 -- Adds the caller to the participants, or changes its focus.
 --
 -- ARGV[6]: focus: JSON | '' to leave it as it is
 -- Reply: {"done", 1 if it is new | 0} | {"unknown"} | {"completed"} | {"full", "participants"}
+
+-- @include common
+
 local refused = refusal()
 if refused then return refused end
 if is_full() then return { 'full', 'participants' } end

@@ -1,8 +1,10 @@
-#!lua
 -- Gives up a question that the caller has claimed and not answered.
 --
 -- ARGV[6]: question: digest
 -- Reply: {"done", 0, 1 if the caller had claimed it | 0} | {"unknown"} | {"completed"}
+
+-- @include common
+
 local question = ARGV[6]
 local refused = refusal()
 if refused then return refused end

@@ -4,6 +4,9 @@
 -- ARGV[5]: maximum number of due threads | '' for a review
 -- ARGV[6..], for a review: purge what ended before this ms | '', 1 for a dry run | 0, the threads
 -- Reply: number of threads examined, ids of the archived threads, numbers of deleted and open threads
+
+-- @include common
+
 local before, is_dry = tonumber(ARGV[6] or ''), ARGV[7] == '1'
 local is_review = ARGV[8]
 local ids = is_review and { unpack(ARGV, 8) } or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, ARGV[5])
@@ -28,8 +31,8 @@ end
 local archived, deleted, open = {}, 0, 0
 for _, id in ipairs(ids) do
   local key = thread_key(id)
-  local thread = HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at,
-    THREAD.ended_at)
+  local thread =
+    HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at, THREAD.ended_at)
   if thread.status == 'open' then
     open = open + 1
     if not is_review then

@@ -1,11 +1,13 @@
 #!lua flags=no-writes
--- Checks that a blocked task is listed as a dependent of each task it waits for. Loaded after the task scripts'
--- common.lua.
+-- Checks that a blocked task is listed as a dependent of each task it waits for.
 --
 -- ARGV[4..]: id of the blocked task, maximum number of list entries to compare
 -- ARGV[6..]: keys of its presumed dependencies
 -- Reply, per key: {1 if the task still waits for it | 0, state of the dependency | '',
 --   "listed" | "not" | "unsure": the list is longer than the maximum}
+
+-- @include core/queue/tasks/redis/lua/common
+
 local id, most = ARGV[4], tonumber(ARGV[5])
 local run, own_key = split(id)
 local open = key_of('open', id)

@@ -1,6 +1,12 @@
 -- Keeps limits working beside processes of release 566a41e1, which know neither invitations nor side lines. Part of the
 -- module limits().
 
+-- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/admission/capacity
+-- @include core/queue/admission/invitations
+-- @include core/queue/admission/wait-queues
+-- @include core/queue/admission/lanes
+
 local POLL_MS = 100
 
 -- Such processes start and end tasks without withdrawing their invitations.
@@ -8,7 +14,8 @@ local function drop_void_invitations(key)
   for id, invitation in pairs(invitations_of(key)) do
     local state = invitation.ends <= now and (redis.call('HGET', key_of('task', id), TASK.state) or '')
     if state and state ~= 'ready' then
-      local has_started = invitation.route ~= ASKED and invitation.route ~= KEPT
+      local has_started = invitation.route ~= ASKED
+        and invitation.route ~= KEPT
         and (state == 'running' or state == 'completed')
       if has_started then take_slot(key, id, invitation.weight) end
       if has_started and state ~= 'running' then free_slot(id, key) end

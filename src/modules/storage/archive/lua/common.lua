@@ -1,9 +1,12 @@
--- The prelude of the scripts of the archive. Included after marks.lua. See docs/internals/adr/0023-the-archive.md.
+-- The prelude of the scripts of the archive. See docs/internals/adr/0023-the-archive.md.
 --
 -- To archive a tree, a manager reserves it with a token, computes its digest, reads it, and commits the row. One script
 -- then checks the token and the digest, sets the marks, and removes the tree from all indexes. Further scripts delete
 -- the tasks of a large tree. A restore takes a new token, writes the tasks, and in its last script adds the indexes and
 -- removes the marks. A row is replaced only by one that was read later.
+
+-- @include core/ports/archive/marks
+
 local PREFIX = ARGV[1]
 local DUE, RUNS = PREFIX .. ':once:#archive-due', PREFIX .. ':runs'
 local seconds, micros = unpack(redis.call('TIME'))
@@ -35,7 +38,11 @@ local function unmark(name)
   local from, to = string.find(marks, old, 1, true)
   if not from then return end
   marks = string.sub(marks, 1, from - 1) .. string.sub(marks, to + 1)
-  if marks == '' then redis.call('HDEL', ARCHIVED, field) else redis.call('HSET', ARCHIVED, field, marks) end
+  if marks == '' then
+    redis.call('HDEL', ARCHIVED, field)
+  else
+    redis.call('HSET', ARCHIVED, field, marks)
+  end
 end
 
 -- After Redis may have lost data, managers restore the marks from PostgreSQL. '#checked' is the time of that loss,

@@ -6,6 +6,11 @@
 --   opens: the marks to remove, after which the tree is in Redis again
 --   ends: true in the last step of either direction
 -- Reply, per step: 1 if it has run | 0
+
+-- @include core/ports/archive/marks
+-- @include common
+-- @include survey
+
 local function run(step)
   local root = step.root
   if tonumber(redis.call('ZSCORE', DUE, root)) ~= tonumber(step.token) then return 0 end
@@ -20,9 +25,13 @@ local function run(step)
       if each[1] ~= root then mark(each[1]) end
     end
   end
-  for _, command in ipairs(step.commands) do redis.call(unpack(command)) end
+  for _, command in ipairs(step.commands) do
+    redis.call(unpack(command))
+  end
   if step.opens then
-    for _, name in ipairs(step.opens) do unmark(name) end
+    for _, name in ipairs(step.opens) do
+      unmark(name)
+    end
     redis.call('HINCRBY', ARCHIVED, '#restores', 1)
     redis.call('ZADD', DUE, now, root)
   elseif step.ends then
@@ -32,5 +41,7 @@ local function run(step)
 end
 
 local answers = {}
-for i, step in ipairs(cjson.decode(ARGV[2])) do answers[i] = run(step) end
+for i, step in ipairs(cjson.decode(ARGV[2])) do
+  answers[i] = run(step)
+end
 return answers

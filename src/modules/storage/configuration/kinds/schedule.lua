@@ -1,14 +1,21 @@
 -- A schedule, with its next occurrence and counters. The value is the JSON list of the fields and values of its hash.
+
+-- @include core/queue/schedules/schedule-common
+
 local kind = {}
 
 function kind.names() return redis.call('ZRANGE', SCHEDULES, 0, -1) end
 
 function kind.read(name)
   local stored, fields, values, sorted = redis.call('HGETALL', schedule_key(name)), {}, {}, {}
-  for i = 1, #stored, 2 do fields[#fields + 1], values[stored[i]] = stored[i], stored[i + 1] end
+  for i = 1, #stored, 2 do
+    fields[#fields + 1], values[stored[i]] = stored[i], stored[i + 1]
+  end
   -- The order of a hash changes when Redis restarts.
   table.sort(fields)
-  for i, field in ipairs(fields) do sorted[2 * i - 1], sorted[2 * i] = field, values[field] end
+  for i, field in ipairs(fields) do
+    sorted[2 * i - 1], sorted[2 * i] = field, values[field]
+  end
   return #sorted > 0 and cjson.encode(sorted)
 end
 
@@ -18,3 +25,5 @@ function kind.write(name, value)
   redis.call('HSET', schedule_key(name), unpack(cjson.decode(value)))
   schedule_check(name)
 end
+
+-- @include modules/storage/configuration/sync

@@ -1,8 +1,11 @@
 #!lua flags=allow-oom
--- Deletes the chunks and log lines of tasks. Included after output/common.lua.
+-- Deletes the chunks and log lines of tasks.
 --
 -- ARGV[2..]: task ids
 -- Reply: how many of the tasks are dealt with
+
+-- @include core/queue/output/common
+
 local STEP = 100
 local records_left = 2000
 for i = 2, #ARGV do

@@ -4,11 +4,15 @@
 -- ARGV[4..]: entries of `approvals`
 -- Reply, per entry: 0 | {capability, JSON of [its labels, those of its run], risk of the task | '', tenant | '',
 --   per approval that its handler waits for: key, risk as JSON | '', question as JSON | ''}
+
+-- @include prelude
+-- @include open-approvals
+
 local answers = {}
 for i = 4, #ARGV do
   local since, id = string.match(ARGV[i], '^(%d+) (.+)$')
-  local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels,
-    TASK.tenant)
+  local task =
+    HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels, TASK.tenant)
   local open, keys = key_of('open', id), {}
   local asks = tonumber(task.approval or '') == tonumber(since)
   if asks and task.state ~= 'blocked' then

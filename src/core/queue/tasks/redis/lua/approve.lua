@@ -10,6 +10,12 @@
 --   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
 --   {key and JSON of each answer to the handler}
+
+-- @include prelude
+-- @include core/queue/ledger/outbox
+-- @lazy suspended
+-- @include open-approvals
+
 local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_agent = unpack(ARGV, 4, 11)
 local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
@@ -46,8 +52,11 @@ if task.state ~= 'blocked' then
   local keys, rest = among_many()
   for _, key in ipairs(keys or open_approvals(id, task.state, task.approval)) do
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
-    if may_answer(key) and (shown_question == '' or shown_question == question)
-      and (shown_risk == '' or shown_risk == risk) then
+    if
+      may_answer(key)
+      and (shown_question == '' or shown_question == question)
+      and (shown_risk == '' or shown_risk == risk)
+    then
       local asked = ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}'
       local answer = '{"at":' .. NOW .. fields .. asked .. '}'
       record_decision(PREFIX, decision, ',"key":' .. cjson.encode(key) .. asked)
@@ -64,11 +73,20 @@ if task.state ~= 'blocked' then
   if #answers > 0 and rest then redis.call('HSET', effects, '#requested', cjson.encode(rest)) end
   if #answers > 0 and not others then stop_asking(id, task.approval) end
   flush_notices()
-  return { #answers == 0 and 'not_waiting' or refuses == '1' and 'refused' or 'approved', ready, task.capability, answers }
+  return {
+    #answers == 0 and 'not_waiting' or refuses == '1' and 'refused' or 'approved',
+    ready,
+    task.capability,
+    answers,
+  }
 end
 local open = key_of('open', id)
-if refuses == '1' or shown_question ~= '' or (asked_key ~= '' and asked_key ~= '#approval')
-  or redis.call('SREM', open, '#approval') == 0 then
+if
+  refuses == '1'
+  or shown_question ~= ''
+  or (asked_key ~= '' and asked_key ~= '#approval')
+  or redis.call('SREM', open, '#approval') == 0
+then
   return { 'not_waiting', {}, task.capability, {} }
 end
 record_decision(PREFIX, decision)

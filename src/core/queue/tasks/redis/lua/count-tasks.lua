@@ -3,6 +3,9 @@
 --
 -- ARGV[4..]: run, first and last position among its tasks
 -- Reply: the number of tasks in this range, {capability, state, count}, ...
+
+-- @include prelude
+
 local run, first, last = unpack(ARGV, 4, 6)
 local keys = redis.call('LRANGE', PREFIX .. ':members:{' .. run .. '}', first, last)
 if #keys == 0 and first == '0' then keys = { '' } end
@@ -23,6 +26,8 @@ for _, key in ipairs(keys) do
 end
 local reply = { #keys }
 for capability, of in pairs(counts) do
-  for state, count in pairs(of) do reply[#reply + 1] = { capability, state, count } end
+  for state, count in pairs(of) do
+    reply[#reply + 1] = { capability, state, count }
+  end
 end
 return reply

@@ -13,9 +13,10 @@
 --     '': presumably still queued
 --   checks: how many times a manager found the task unclaimed (rules/outbox.ts)
 -- Reply: 0
-local function read_to_confirm(key)
-  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at)
-end
+
+-- @include prelude
+
+local function read_to_confirm(key) return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at) end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
 local lists = {}
@@ -46,5 +47,7 @@ for i = 5, #ARGV, 6 do
     list[#list + 1] = id
   end
 end
-for class, list in pairs(lists) do redis.call('ZADD', ready_key(class), 'XX', unpack(list)) end
+for class, list in pairs(lists) do
+  redis.call('ZADD', ready_key(class), 'XX', unpack(list))
+end
 return 0

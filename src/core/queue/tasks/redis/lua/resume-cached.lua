@@ -7,6 +7,12 @@
 --   class: the priority that the code has seen | '': any
 --   drops: 1 if the holder has dropped the code instead | 0
 -- Reply: a grant | "held": an earlier call has resumed it | "gone", {tasks that are now ready}
+
+-- @include prelude
+-- @lazy suspended
+-- @include cancel-gate
+-- @include core/queue/admission/start
+
 local id, token, holder, class, drops = unpack(ARGV, 4, 8)
 local task, ready = read_task(id), {}
 if not task.cached or task.token ~= token or task.holder ~= holder then return { 'gone', ready } end
@@ -14,13 +20,18 @@ if task.state ~= 'suspended' then return { task.state == 'running' and 'held' or
 
 local function start()
   local is_changed = class ~= '' and task.submitted_priority and task.priority ~= class
-  local may_continue = not is_changed and not is_suspect(task)
+  local may_continue = not is_changed
+    and not is_suspect(task)
     and (not task.locks or task_locks().holds_under(id, task.locks, token))
   suspended().stop_waiting(id)
   make_ready(id, ready, task)
   keeps_token[task] = true
   local grant = may_continue and #ready == 1 and ready[1][1] == id and try_start(id, task, holder, '0')
-  if grant then ready = {} else forget_targets(id, task) end
+  if grant then
+    ready = {}
+  else
+    forget_targets(id, task)
+  end
   return grant
 end
 

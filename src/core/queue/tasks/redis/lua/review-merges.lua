@@ -2,5 +2,12 @@
 -- Deletes those of these aliases whose tasks are gone.
 --
 -- ARGV[4..]: aliases
-for i = 4, #ARGV do module(load_merges).check(ARGV[i]) end
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @lazy merges
+
+for i = 4, #ARGV do
+  module(load_merges).check(ARGV[i])
+end
 return 0

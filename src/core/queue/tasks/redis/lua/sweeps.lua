@@ -6,6 +6,10 @@
 --   "postpone", root
 --   "due", the maximum number. Reply: {ms until which they are reserved, {roots}}
 --   "finish", root, ms until which it was reserved, 1 to keep its marks | 0
+
+-- @include prelude
+-- @include cancel-gate
+
 local LEASE_MS = 10000
 local SWEEPS = PREFIX .. ':sweeps'
 local marks = module(load_cancel_marks)
@@ -23,7 +27,9 @@ elseif action == 'postpone' then
   if marks_of(root) then marks.request_sweep(root) end
 elseif action == 'due' then
   local roots = redis.call('ZRANGEBYSCORE', SWEEPS, '-inf', now, 'LIMIT', 0, ARGV[5])
-  for _, due in ipairs(roots) do redis.call('ZADD', SWEEPS, now + LEASE_MS, due) end
+  for _, due in ipairs(roots) do
+    redis.call('ZADD', SWEEPS, now + LEASE_MS, due)
+  end
   return { now + LEASE_MS, roots }
 elseif tonumber(redis.call('ZSCORE', SWEEPS, root) or '') == tonumber(ARGV[6]) then
   if ARGV[7] == '1' then

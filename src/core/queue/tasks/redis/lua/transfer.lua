@@ -1,4 +1,6 @@
--- Transfers a task to another capability or agent, keeping its handler's recorded state. Included after common.lua.
+-- Transfers a task to another capability or agent, keeping its handler's recorded state.
+
+-- @include common
 
 -- `number`: the handoff's index in the task. `answer`: JSON.
 local function record_answer(id, number, answer)

@@ -3,6 +3,8 @@
 --
 -- An operator may cancel a dependency to get past an approval, so above such a task, blocked tasks do not count.
 
+-- @include common
+
 -- The tasks that this call has found to be ended, together with everything above them.
 local is_settled = {}
 
@@ -27,7 +29,9 @@ local function find_unfinished(id, task)
       end
     end
   end
-  for settled in pairs(has_skipped and {} or seen) do is_settled[settled] = true end
+  for settled in pairs(has_skipped and {} or seen) do
+    is_settled[settled] = true
+  end
 end
 
 -- Makes the task wait for one unfinished ancestor, after which it is checked again. -> whether it waits

@@ -1,6 +1,9 @@
 -- Finds cycles of tasks that wait for each other without a timeout. Loaded by suspended.lua when a task starts to wait
 -- for a task that is itself waiting. The model is memory/deadlocks.ts.
 
+-- @include common
+-- @include blockers
+
 -- The maximum number of tasks that one call visits. Further tasks are assumed not to be waiting.
 local MAX_VISITED = 1000
 
@@ -80,8 +83,12 @@ local function closes_cycle(id, targets, any)
     tasks[n] = '["' .. task .. '","' .. redis.call('HGET', key_of('task', task), TASK.capability) .. '"]'
   end
   local kept = redis.call('HGET', key_of('once', id), '#circles')
-  redis.call('HSET', key_of('once', id), '#circles',
-    (kept and string.sub(kept, 1, -2) .. ',' or '[') .. '[' .. table.concat(tasks, ',') .. ']]')
+  redis.call(
+    'HSET',
+    key_of('once', id),
+    '#circles',
+    (kept and string.sub(kept, 1, -2) .. ',' or '[') .. '[' .. table.concat(tasks, ',') .. ']]'
+  )
   return true
 end
 
