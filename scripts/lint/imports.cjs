@@ -15,7 +15,7 @@ const LAYERS = [
   ['core/ports', ...below('core', 'catalog.ts emitter.ts spans.ts')],
   ...below(
     'core/queue',
-    'pending-work ledger journal blobs values events breakers releases routes registry access requests locks',
+    'pending-work permissions ledger journal blobs values events breakers releases routes registry access requests locks',
   ),
   ...below('core/queue', 'costs budgets'),
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
@@ -31,6 +31,7 @@ const LAYERS = [
 
   // The stores of integrations stand among the modules, because retention, erasure and the views cover their data.
   'app/catalog.ts',
+  'app/redis-permissions.ts',
   ...below('integrations', 'ai/models ai/history ai/web langgraph/graphs'),
   ...below('modules', 'database dead-letters'),
   ...below('modules/views', 'tree tasks why'),

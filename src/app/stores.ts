@@ -45,6 +45,7 @@ import type { AuditStore } from '../modules/views/audit/store.js';
 import type { OverviewStore } from '../modules/views/overview/store.js';
 import type { ThroughputStore } from '../modules/views/throughput/store.js';
 import type { Keys } from './catalog.js';
+import { redisPermissions } from './redis-permissions.js';
 
 export interface Stores extends CoreStores {
   /** @internal */
@@ -148,7 +149,7 @@ export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnect
 export function redisStores(connections: StoreConnections): Stores {
   const { redis, keys, postgres, partition = 0 } = connections;
   const database = new InstallationDatabase(redis, keys, postgres, partition);
-  const stores = { ...storesOn(connections), database };
+  const stores = { ...storesOn(connections), database, permissions: redisPermissions(redis, keys) };
   if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
   const { withArchive } =
     require('../modules/storage/archive/read-through.js') as typeof import('../modules/storage/archive/read-through.js');

@@ -20,6 +20,7 @@ import type { LimitStore } from './queue/limits/store.js';
 import type { LockStore } from './queue/locks/store.js';
 import type { OutputStore } from './queue/output/store.js';
 import type { PendingWork } from './queue/pending-work/indexes.js';
+import type { WithPermissions } from './queue/permissions/permissions.js';
 import type { AgentStore } from './queue/registry/store.js';
 import type { ReleaseStore } from './queue/releases/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
@@ -42,7 +43,7 @@ export interface Partitioning {
   extend(): Promise<void>;
 }
 
-export interface CoreStores extends ModuleReads {
+export interface CoreStores extends ModuleReads, WithPermissions {
   /** undefined: the installation has one partition. */
   readonly partitions?: Partitioning;
   /** Unset in memory. */

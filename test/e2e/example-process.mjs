@@ -1,5 +1,9 @@
 // Runs examples sequentially in one process, since loading Muster takes more CPU time than most of them. Exits when the
 // event loop is empty.
+import { register } from 'node:module';
+
+register('./example-resolver.mjs', import.meta.url);
+
 const own = { ...process.env };
 let out = '';
 process.stdout.write = (text) => {

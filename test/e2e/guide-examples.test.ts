@@ -1,19 +1,21 @@
-// The examples of these pages print the documented output, both without services and unchanged on RabbitMQ and Redis.
+// The examples of these pages print the documented output, both without services and on all three servers, where
+// the client and each agent have their logins of `muster access apply`.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { Foreign } from '../protocol/foreign.js';
+import { DeployedWorld } from '../support/deployed-world.js';
+import { postgresSettings } from '../support/postgres.js';
 
 const root = path.resolve(__dirname, '../..');
 
-let foreign: Foreign;
+let w: DeployedWorld;
 beforeAll(async () => {
-  foreign = await Foreign.open();
+  w = await DeployedWorld.open({ settings: await postgresSettings() });
 });
-afterAll(() => foreign.close());
+afterAll(() => w.close());
 
 const blobs = mkdtempSync(path.join(tmpdir(), 'muster-blobs-'));
 const MUSTER_BLOBS = pathToFileURL(blobs).href;
@@ -58,12 +60,12 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
   });
 }
 
-/** The agents and capabilities of each example, whose queues are removed afterwards. */
+/** The agents and capabilities of each example, for the roster. */
 const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agent: string, capability: string])[]])[] =
   [
     ['rehearsal', []],
     ['autonomy', [['keeper', 'restart']]],
-    ['notifications', [['manager', 'muster-notify']]],
+    ['notifications', []],
     [
       'untrusted',
       [
@@ -243,6 +245,9 @@ const PAGES: Record<string, string> = {
   'inter-agent-events': 'guides/requests',
 };
 
+/** These make calls that docs/reference/access.md reserves for operators. */
+const FOR_OPERATORS = ['autonomy', 'locks', 'notifications', 'tenants', 'webhooks'];
+
 describe.each(EXAMPLES)('the example of %s', (name, owns) => {
   const file = path.join(root, `examples/${name}.mjs`);
   const page = readFileSync(path.join(root, `docs/${PAGES[name] ?? `guides/${name}`}.md`), 'utf8');
@@ -261,10 +266,16 @@ describe.each(EXAMPLES)('the example of %s', (name, owns) => {
     expect(await run(file)).toBe(printed);
   }, 120_000);
 
-  it('prints the same on RabbitMQ and Redis', async () => {
-    for (const [agent, capability] of owns) foreign.remember(agent, capability);
-    const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
-    expect(await run(file, { AMQP_URL, REDIS_URL, MUSTER_PREFIX, MUSTER_BLOBS })).toBe(printed);
+  it('prints the same with restricted logins', async () => {
+    const ids = [...new Set(owns.map(([id]) => id))];
+    const agents = ids.map((id) => ({
+      id,
+      capabilities: owns.flatMap(([agent, offer]) => (agent === id ? offer : [])),
+    }));
+    await w.logins.apply({ agents });
+    const EXAMPLE_LOGINS = JSON.stringify(Object.fromEntries(ids.map((id) => [id, w.logins.as(`agent.${id}`)])));
+    const client = w.logins.as(FOR_OPERATORS.includes(name) ? 'operator' : 'publisher');
+    expect(await run(file, { ...client, EXAMPLE_LOGINS, MUSTER_BLOBS, MUSTER_METRICS_PORT: '0' })).toBe(printed);
   }, 120_000);
 });
 

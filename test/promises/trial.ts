@@ -26,6 +26,7 @@ import { Operator, type Task } from './operator.js';
 import { needsServers, type Plan } from './plan.js';
 import { taskTicket } from './task-ticket.js';
 import { TARGET, Timeline } from './timeline.js';
+import { agentId } from './ways/desk.js';
 import { WAYS } from './ways/index.js';
 import type { Request, TicketView, Way } from './ways/way.js';
 
@@ -107,7 +108,7 @@ export class Trial {
     const order = () => ({ account: String(this.chance.from(1e9, 3e9)), usd: this.chance.from(20, 900) });
     const services = await startServices(this.evidence, { acme: order(), globex: order() }, this.timeline);
     this.#cleanups.push(services.close);
-    this.installation = await (needsServers(this.#plan) ? openOnServers : openInMemory)(this.#folder);
+    this.installation = await (needsServers(this.#plan) ? openOnServers : openInMemory)(this.#folder, way);
     this.#cleanups.push(this.installation.close);
     const { api } = this.installation;
     this.operator = new Operator(api);
@@ -147,7 +148,10 @@ export class Trial {
   }
 
   async #startCoordinator(setup = this.supervisor.setup): Promise<void> {
-    const coordinator = await this.#way.coordinator?.(await this.installation.connect('coordinator'), setup);
+    const coordinator = await this.#way.coordinator?.(
+      await this.installation.connect(agentId(setup, 'coordinator')),
+      setup,
+    );
     this.#cleanups.push(() => coordinator?.stop());
   }
 

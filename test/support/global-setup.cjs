@@ -1,6 +1,7 @@
 // Starts one private RabbitMQ and one Redis for the whole run, and sets MUSTER_TEST_AMQP_URL and MUSTER_TEST_REDIS_URL.
 // If these are already set, those servers are used (for example, a broker of another version). PostgreSQL starts when a
 // test first needs it (postgres.ts).
+// With your own broker, also set MUSTER_TEST_MANAGEMENT_URL.
 // MUSTER_TEST_REDIS_CLUSTER=1: use a Redis Cluster, for the store tests (`npm run test:redis-cluster`).
 // MUSTER_TEST_PARTITIONS=3: use a Redis Cluster, with this many partitions per installation.
 // MUSTER_TEST_NO_SERVICES=1: start no servers.
@@ -43,16 +44,19 @@ async function startMissingServers() {
     rabbitmq: !amqp,
     redis: !redis,
     saveCpu: true,
+    // For logins.ts, which needs none of its statistics.
+    managementPlugin: true,
     // Each quorum queue updates its statistics every 5 s. No test reads them here, and for a thousand queues that takes
     // a tenth of a core.
     rabbitmqFlags: ['-rabbit quorum_tick_interval 600000'],
     // The broker creates no queue while it flushes its log, for about 4 ms per queue in it. A log of 64 MB has
     // thousands of the tests' queues.
-    rabbitmqLines: ['raft.wal_max_size_bytes = 4000000'],
+    rabbitmqLines: ['raft.wal_max_size_bytes = 4000000', 'management_agent.disable_metrics_collector = true'],
     log: process.env.MUSTER_TEST_VERBOSE === '1' ? (line) => process.stderr.write(`${line}\n`) : () => {},
   });
   // Set before jest forks the processes that run test files: they inherit it.
   if (services.amqpUrl) process.env.MUSTER_TEST_AMQP_URL = services.amqpUrl;
+  if (services.managementUrl) process.env.MUSTER_TEST_MANAGEMENT_URL = services.managementUrl;
   if (services.redisUrl) process.env.MUSTER_TEST_REDIS_URL = services.redisUrl;
   globalThis.musterTestServices = services;
   if (!amqp) globalThis.musterTestBrokerWatch = watchBroker(services, join(directory, 'log/rabbitmq.log'));

@@ -71,6 +71,10 @@ export async function postgresUrl(): Promise<string> {
   return answer;
 }
 
+/** For a test that runs with PostgreSQL wherever it is installed. */
+export const postgresSettings = async (): Promise<{ MUSTER_POSTGRES_URL?: string }> =>
+  findPostgres() === undefined ? {} : { MUSTER_POSTGRES_URL: await postgresUrl() };
+
 /**
  * Called in Jest's main process. It starts a server when a test first requests its address at this port, since most
  * runs need none.

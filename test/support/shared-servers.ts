@@ -9,3 +9,4 @@ export function sharedAddress(variable: string): string {
 
 export const sharedAmqpUrl = (): string => sharedAddress('MUSTER_TEST_AMQP_URL');
 export const sharedRedisUrl = (): string => sharedAddress('MUSTER_TEST_REDIS_URL');
+export const sharedManagementUrl = (): string => sharedAddress('MUSTER_TEST_MANAGEMENT_URL');

@@ -26,6 +26,8 @@ envFrom: []
 #   command, args        As in Kubernetes.
 #   kind                 sdk (default): connects to the servers. http: connects only to the API, as Python agents do.
 #   login                Of an SDK pool: { password } or { existingSecret, passwordKey }. Default: generated.
+#   subscriptions        Of an SDK pool: the names of its durable subscriptions.
+#   schedules            Of an SDK pool: the names of the schedules that it manages. A final * matches any ending.
 #   apiKey               Of an HTTP pool: { existingSecret, key }. The default key is MUSTER_API_KEY.
 #   probes               Set it if an HTTP pool serves /healthz and /readyz on port 9464, as the Python template does.
 #   concurrency          Tasks per pod of an SDK pool, as WORKER_CONCURRENCY. `autoscaling` makes the default 2.
@@ -47,8 +49,8 @@ pools:
     capabilities: [greet]
 
 # Applications that submit tasks through RabbitMQ: { name, login, sdk, instances }. The user is PREFIX.NAME.
-# `sdk: true` also admits it to Redis and PostgreSQL, where it can read, change and approve every task. It then calls
-# connect({ name }) with one of its `instances`, by default its name.
+# `sdk: true` also admits it to Redis and PostgreSQL, where it can read, change and approve every task. It may then have
+# `subscriptions` and `schedules`, like a pool. `instances` lists the names that it passes to connect(), if any.
 publishers: []
 
 # Managers also read the Secret muster-notifications, and API servers muster-webhooks, if these exist.

@@ -7,7 +7,7 @@ import type { Config } from '../../base/process/config.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
-import { brokerUserOf, isPoolUser, poolUser } from '../../core/queue/access/identity.js';
+import { rosterLoginOf } from '../../core/queue/access/identity.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import type { Client } from '../client/client.js';
@@ -84,9 +84,9 @@ export function agent(
 }
 
 /** The pool whose RabbitMQ login the process uses, if any. */
-function poolOf({ AMQP_URL, MUSTER_PREFIX }: Config): string | undefined {
-  const user = brokerUserOf(AMQP_URL) ?? '';
-  return isPoolUser(MUSTER_PREFIX, user) ? user.slice(poolUser(MUSTER_PREFIX, '').length) : undefined;
+function poolOf(config: Config): string | undefined {
+  const login = rosterLoginOf(config);
+  return login?.kind === 'pool' ? login.name : undefined;
 }
 
 /**

@@ -27,6 +27,7 @@ import type { Locks } from '../../core/queue/locks/client.js';
 import type { LockHolder } from '../../core/queue/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { LogLine, LogOptions } from '../../core/queue/output/logs/contract.js';
+import { requiringAccess } from '../../core/queue/permissions/permissions.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../../core/queue/registry/contract.js';
 import { candidatesFor } from '../../core/queue/requests/candidates.js';
 import type { ResponseEvent } from '../../core/queue/requests/contract.js';
@@ -230,6 +231,7 @@ export class Client {
         require('../../modules/automation/triggers/client.js') as typeof import('../../modules/automation/triggers/client.js');
       const triggers = new Triggers(this.#instance, this.identity, this.callerContext);
       this.#triggers = forOperators('triggers', triggers, this.callerContext, ['get', 'list']);
+      requiringAccess(this.#instance.ports, 'triggers', triggers);
     }
     return this.#triggers;
   }
@@ -241,6 +243,7 @@ export class Client {
         require('../../modules/automation/notifications/client.js') as typeof import('../../modules/automation/notifications/client.js');
       const notifications = new Notifications(this.#instance, this.identity);
       this.#notifications = forOperators('notifications', notifications, this.callerContext, ['list']);
+      requiringAccess(this.#instance.ports, 'notifications', notifications);
     }
     return this.#notifications;
   }
@@ -265,6 +268,7 @@ export class Client {
         require('../../modules/automation/autonomy/client.js') as typeof import('../../modules/automation/autonomy/client.js');
       const autonomy = new Autonomy(this.#instance, this.identity);
       this.#autonomy = forOperators('autonomy', autonomy, this.callerContext, ['shares', 'rules', 'routing']);
+      requiringAccess(this.#instance.ports, 'autonomy', autonomy);
     }
     return this.#autonomy;
   }

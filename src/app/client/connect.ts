@@ -33,6 +33,7 @@ import { createLog, type LogLevel, logged } from '../telemetry/log.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { countUnscraped, RedisUnscrapedStore } from '../telemetry/unscraped.js';
 import { Client } from './client.js';
+import { defaultName } from './default-name.js';
 import { type Hooks, readHooks } from './hooks.js';
 import { checkFallback, reportFallback } from './memory-fallback.js';
 import { openPartitions } from './partitions.js';
@@ -49,7 +50,7 @@ export interface ConnectOptions {
   readonly memory?: boolean;
   /** The level of defaults of this client and the agents that start on it. Overrides MUSTER_DEFAULTS and the project. */
   readonly defaults?: DefaultsLevel;
-  /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client'. */
+  /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client', or a name that the login may use. */
   readonly name?: string;
   /**
    * Set to false if the program handles SIGTERM and Ctrl-C itself. By default its agents finish their tasks within
@@ -64,18 +65,24 @@ export interface ConnectOptions {
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options, CONNECT_OPTIONS, TYPO_CHECKED);
-  return outsideWork(() => openClient(configOf(options), options));
+  return connectAs('client', options);
+}
+
+/** Like connect(), for a process that is called `usualName` if its login allows that. */
+export async function connectAs(usualName: string, options: ConnectOptions): Promise<Client> {
+  return outsideWork(() => openClient(configOf(options), options, usualName));
 }
 
 /** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
 export async function openClient(
   config: Config,
   options: Pick<ConnectOptions, 'name' | 'memory' | 'hooks'>,
+  usualName = 'client',
 ): Promise<Client> {
-  const name = options.name ?? 'client';
+  const name = options.name ?? usualName;
   const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
   try {
-    const instance = await Instance.open(ports, config, name);
+    const instance = await Instance.open(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
     watchOffers(instance);
     if (ports.unscraped !== undefined && options.hooks?.metrics === undefined)
       instance.endUnscraped = countUnscraped(ports.unscraped, instance.emitter, ports.clock);

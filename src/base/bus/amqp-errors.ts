@@ -1,6 +1,6 @@
 // Translates RabbitMQ and amqplib errors into those of base/errors/errors.ts.
 
-import { BrokerRefused, BrokerUnavailable, InvalidConfig, NotSupported } from '../errors/errors.js';
+import { BrokerDenied, BrokerUnavailable, InvalidConfig, NotSupported } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { whyUnreachable } from '../net/unreachable.js';
 
@@ -37,13 +37,16 @@ export function causeCode(error: unknown): number | undefined {
   return amqpCode((error as { cause?: unknown } | undefined)?.cause);
 }
 
+/** Whether the broker has accepted the login, but denied it this operation. */
+export const isBrokerDenial = (error: unknown): boolean => causeCode(error) === ACCESS_REFUSED;
+
 /** Translates a refusal by the broker, or the loss of the channel. */
 export function translate(error: unknown, where: string): unknown {
   const why = reason(error);
   const cause = { cause: error };
   switch (amqpCode(error)) {
     case 403:
-      return BrokerRefused(where, why, cause);
+      return BrokerDenied(where, why, cause);
     case 404:
     case 406:
       return InvalidConfig(`the broker responded with '${why}'`, cause);
@@ -75,7 +78,8 @@ const PUBLISH = { classId: 60, methodId: 40 };
 /** Returns undefined if the error was not caused by a message. */
 export function publishFault(error: Error): PublishFault | undefined {
   const code = amqpCode(error);
-  const exchange = /exchange '([^']*)'/.exec(error.message)?.[1];
+  const named = /exchange '([^']*)'/.exec(error.message)?.[1];
+  const exchange = named === 'amq.default' ? '' : named;
   if (exchange !== undefined && (code === 404 || code === 403)) {
     const routingKey = /access to topic '([^']*)'/.exec(error.message)?.[1];
     return { kind: 'exchange', code, exchange, ...(routingKey === undefined ? {} : { routingKey }) };

@@ -31,7 +31,7 @@ const QUORUM_DECLARE_TIMEOUT_MS = 30_000;
  * - check: only report what is missing, for users without the permission to declare.
  * - skip: neither declare nor check.
  *
- * The queues of a process are declared in every mode.
+ * The queues of a process, and a topology with `isOwn`, are declared in every mode.
  */
 export type TopologyMode = 'create' | 'check' | 'skip';
 
@@ -71,8 +71,9 @@ export class Declarer {
 
   /** In 'check' mode, rejects with TOPOLOGY_MISSING if an exchange or queue does not exist. */
   async declare(whole: Topology, how?: 'once'): Promise<void> {
-    const topology = this.#mode === 'create' ? whole : ownedByProcess(whole);
-    if (this.#mode === 'check') await this.#check(whole);
+    const mode = whole.isOwn ? 'create' : this.#mode;
+    const topology = mode === 'create' ? whole : ownedByProcess(whole);
+    if (mode === 'check') await this.#check(whole);
     // A manager that removes unused queues may delete each queue once, between its declaration and its bindings.
     for (let retries = topology.queues.length; ; retries--) {
       try {
@@ -134,7 +135,7 @@ export class Declarer {
   async #check({ exchanges, queues }: Topology): Promise<void> {
     const missing: string[] = [];
     for (const { name, internal } of exchanges) {
-      if (!internal && !(await this.#exists(() => this.findExchange(name)))) missing.push(`exchange '${name}'`);
+      if (!internal && !(await this.findExchange(name))) missing.push(`exchange '${name}'`);
     }
     for (const { name, kind } of queues) {
       if (kind !== 'quorum' || this.#seenQueues.has(name)) continue;
@@ -144,7 +145,7 @@ export class Declarer {
   }
 
   /**
-   * RabbitMQ 4.3 refuses to look up a queue or exchange that this user has no permission for: assume that it exists.
+   * Since 4.2.6, RabbitMQ refuses lookups for which this user lacks a permission: assume that the object exists.
    */
   #exists(lookup: () => Promise<boolean>): Promise<boolean> {
     return lookup().catch((error) => {
@@ -194,9 +195,9 @@ export class Declarer {
     let pending = this.#lookups.get(name);
     if (pending === undefined) {
       const send = () => this.#found('exchange.declare', (ch) => ch.checkExchange(name));
-      pending = this.#connection.attempt(send).then((found) => {
-        if (found !== undefined) this.#seenExchanges.add(name);
-        return found !== undefined;
+      pending = this.#exists(async () => (await this.#connection.attempt(send)) !== undefined).then((exists) => {
+        if (exists) this.#seenExchanges.add(name);
+        return exists;
       });
       this.#lookups.set(name, pending);
       pending.finally(() => this.#lookups.delete(name)).catch(() => {});

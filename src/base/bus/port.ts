@@ -127,6 +127,8 @@ export interface Topology {
   readonly bindings: readonly { readonly exchange: string; readonly queue: string; readonly routingKey: string }[];
   readonly links?: readonly Link[];
   readonly taps?: readonly Tap[];
+  /** It is declared even by a process that leaves the shared topology to others. */
+  readonly isOwn?: boolean;
 }
 
 /** An exchange-to-exchange binding: a matching message is forwarded to the exchange `to` with the same key. */

@@ -4,7 +4,7 @@
 import type { ConfirmChannel, Message } from 'amqplib';
 import { InFlightMap } from '../async/in-flight-map.js';
 import {
-  BrokerRefused,
+  BrokerDenied,
   BrokerUnavailable,
   Closed,
   ConfirmTimeout,
@@ -277,7 +277,7 @@ export class Publisher {
     const { exchange, routingKey } = message;
     if (exchange !== fault.exchange || (fault.routingKey ?? routingKey) !== routingKey) return undefined;
     if (fault.code === 404) return Unroutable(exchange, routingKey, { cause });
-    return BrokerRefused(this.#connection.where, reason(cause), { cause });
+    return BrokerDenied(this.#connection.where, reason(cause), { cause });
   }
 
   /**

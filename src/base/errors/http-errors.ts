@@ -6,6 +6,13 @@ export const Forbidden = defineError(
   { status: 403, retryable: false },
   (what: string, why: string) => `${what} is not allowed: ${why}. Nothing was done; ask your administrator for access.`,
 );
+/** The process's own login at the servers lacks a permission. */
+export const RoleRequired = defineError(
+  'FORBIDDEN',
+  { status: 403, retryable: false },
+  (call: string, resource: string, next: string) =>
+    `${call} needs access to ${resource}, which this login lacks. The call had no effect. Next: ${next}.`,
+);
 export const UnreadableRequest = defineError(
   'UNREADABLE_REQUEST',
   { status: 400, retryable: false },

@@ -1,6 +1,7 @@
 // The PostgreSQL client. The `pg` package is loaded, and connections are opened, on the first query.
 
 import type { Pool, PoolClient } from 'pg';
+import { markHandled } from '../async/mark-handled.js';
 import { Closed, InvalidConfig, PostgresUnavailable } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
 import { isStoreOutage } from '../errors/store-outage.js';
@@ -8,6 +9,7 @@ import { type ClientTls, clientTls, isMissingRoot, withRootCertificate } from '.
 import { isCertificateRefused } from '../net/unreachable.js';
 import { type Config, fromEnvironment } from '../process/config.js';
 import { loadError } from '../process/packages.js';
+import { type Cancel, systemClock } from '../time/clock.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
 import { connectError, isConflict, isDenied, isReadOnly, queryError, stateOf } from './errors.js';
 import { quoted } from './privileges.js';
@@ -24,6 +26,8 @@ export interface PostgresOptions {
   readonly prefix: string;
   /** Tables are neither created nor migrated. */
   readonly onlyReads?: boolean;
+  /** How long an unused connection stays open. */
+  readonly idleMs?: number;
   /** Replaces the login of the address. `password` is called if the server asks for one. */
   readonly login?: { readonly user: string; readonly password: () => string } | undefined;
 }
@@ -65,6 +69,9 @@ export class Postgres {
   #pool: Pool | undefined;
   #guard: Guard | undefined;
   #closed = false;
+  /** The calls of keepOpen() that were not cancelled. */
+  #keepers = 0;
+  #cancelKeepAlive: Cancel | undefined;
 
   constructor(options: PostgresOptions) {
     const address = parsePostgresUrl(options.url);
@@ -127,10 +134,35 @@ export class Postgres {
     }
   }
 
+  /**
+   * Keeps a connection from becoming idle. A role has only one password, so after a change of it, a process can store
+   * the result of its running work only through a connection that it already has.
+   */
+  keepOpen(): Cancel {
+    if (this.#keepers++ === 0) this.#keepAlive();
+    return () => {
+      if (--this.#keepers === 0) this.#cancelKeepAlive?.();
+    };
+  }
+
+  #keepAlive(): void {
+    if (this.#closed) return;
+    this.#cancelKeepAlive = systemClock.after(this.#idleMs / 3, () => {
+      this.#keepAlive();
+      // An outage is recorded in `failure`, and reported by the next statement of the work itself.
+      if (this.#pool?.idleCount === this.#pool?.totalCount) void markHandled(this.query('SELECT 1'));
+    });
+  }
+
+  get #idleMs(): number {
+    return this.#options.idleMs ?? IDLE_MS;
+  }
+
   /** Waits for running queries. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    this.#cancelKeepAlive?.();
     await this.#pool?.end();
   }
 
@@ -172,7 +204,7 @@ export class Postgres {
       application_name: name,
       max: MAX_CONNECTIONS,
       connectionTimeoutMillis: CONNECT_MS,
-      idleTimeoutMillis: IDLE_MS,
+      idleTimeoutMillis: this.#idleMs,
       query_timeout: QUERY_MS,
       keepAlive: true,
       allowExitOnIdle: true,

@@ -8,6 +8,7 @@ export type Command = readonly [name: string, ...args: Argument[]];
 
 const reader = loadReader('base/redis', 'commands');
 const writer = loadScript('base/redis', 'commands');
+const checker = loadScript('base/redis', 'may-run');
 
 function run(script: Script, redis: Redis, prefix: string, commands: readonly Command[]): Promise<Reply[]> {
   return runScript(redis, script, [prefix, ...counted(commands)]) as Promise<Reply[]>;
@@ -20,3 +21,7 @@ export const writeAll = (redis: Redis, prefix: string, commands: readonly Comman
 /** Like writeAll(), for commands that only read. Works while Redis rejects writes. */
 export const readAll = (redis: Redis, prefix: string, commands: readonly Command[]): Promise<Reply[]> =>
   run(reader, redis, prefix, commands);
+
+/** Whether the user of the connection may run each command. */
+export const mayRun = async (redis: Redis, prefix: string, commands: readonly Command[]): Promise<boolean[]> =>
+  (await run(checker, redis, prefix, commands)).map(Boolean);

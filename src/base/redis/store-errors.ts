@@ -1,6 +1,6 @@
 // Translates Redis errors into those of base/errors/errors.ts. The outcome of a write is known only if Redis responded.
 
-import { StoreReadOnly, StoreUnavailable, StoreUnreachable } from '../errors/errors.js';
+import { StoreDenied, StoreReadOnly, StoreUnavailable, StoreUnreachable } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { isConnectionRefused, whyUnreachable, withTlsSettings } from '../net/unreachable.js';
 
@@ -21,7 +21,6 @@ const REFUSALS: Readonly<Record<string, readonly [why: string, next: string]>> =
 
 /** The wording of an ACL denial inside a script varies between Redis versions. */
 const NO_PERMISSION = /^NOPERM|user executing the script can't|ACL failure in script/;
-const GRANT_HINT = "the Redis user lacks a permission; after an upgrade, run 'muster access apply --redis'";
 
 /** The error for a failed command or script. `what` names the operation, and precedes the cause. */
 export function storeError(error: unknown, what?: string): MusterError {
@@ -31,8 +30,8 @@ export function storeError(error: unknown, what?: string): MusterError {
   // An error from inside a script may follow an earlier write, so its outcome is unknown.
   const word = text.split(' ', 1)[0]!;
   const refusal = text.includes('@user_script') ? undefined : REFUSALS[word];
-  if (refusal === undefined)
-    return StoreUnavailable(NO_PERMISSION.test(text) ? `${GRANT_HINT} (${why})` : why, { cause: error });
+  if (NO_PERMISSION.test(text)) return StoreDenied(why, { cause: error, details: { denied: true } });
+  if (refusal === undefined) return StoreUnavailable(why, { cause: error });
   return StoreReadOnly(`${refusal[0]} (${why})`, refusal[1], {
     cause: error,
     details: { takes_changes: false, refusal: word },
@@ -61,7 +60,7 @@ export async function withStoreErrors<T>(call: () => Promise<T>, what?: string):
 
 /** Whether the Redis user lacks a permission. */
 export function isDenied(error: unknown): boolean {
-  return error instanceof MusterError && error.message.includes(GRANT_HINT);
+  return error instanceof MusterError && error.details.denied === true;
 }
 
 /** Whether Redis responded that it rejects writes. */

@@ -1,7 +1,9 @@
 // Records operator actions in the journal, with the object's settings before and after.
 
 import type { Instance, Ports } from '../../app/instance.js';
+import { isDenied } from '../../base/redis/store-errors.js';
 import { type Details, isStoreUnavailable, type JournalAction, recorded } from '../../core/queue/journal/record.js';
+import { mayAccess } from '../../core/queue/permissions/permissions.js';
 
 type Settings = Readonly<Record<string, unknown>>;
 
@@ -31,10 +33,12 @@ export async function journaled<T>(
   work: () => Promise<T>,
   detailsOf?: (done: T) => Details,
 ): Promise<T> {
+  // Every login may decide, and a manager then moves the entry to the journal.
+  if (isDecision && !(await mayAccess(ports, 'journal'))) return work();
   const read = async (): Promise<Seen> => (state === undefined ? UNKNOWN : state(ports));
   const before = await read().catch((error: unknown): Seen => {
     // The action would fail in the same way, after another timeout.
-    if (isStoreUnavailable(error)) throw error;
+    if (isStoreUnavailable(error) && !isDenied(error)) throw error;
     return UNKNOWN;
   });
   const describe = async (done: T): Promise<Details | undefined> => {
@@ -42,7 +46,7 @@ export async function journaled<T>(
     const changed = detailsOf?.(done) ?? changeOf(before, await read().catch((): Seen => UNKNOWN));
     return details === undefined ? changed : { ...details, ...changed };
   };
-  return recorded(ports.journal, act, work, describe, (done) => isDecision && hadEffect?.(done) !== false);
+  return recorded(ports, act, work, describe, (done) => isDecision && hadEffect?.(done) !== false);
 }
 
 const UNKNOWN: unique symbol = Symbol('unknown');

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { identity, messageId, runId, taskId } from '../../base/names.js';
 import { chronologicalCursor, fromCursor, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
+import { requireAccess } from '../../core/queue/permissions/permissions.js';
 import {
   message,
   messageSpec,
@@ -34,6 +35,7 @@ export const openThread = operation({
   errors: ['IDEMPOTENCY_CONFLICT'],
   async run(caller, { subject, ...options }) {
     const { client, actor, idempotencyKey } = caller;
+    if (!isAgent(caller)) await requireAccess(client.instance.ports, 'journal', "'thread.open'");
     const { id } = await client.threads.open(subject, { ...options, idempotencyKey });
     if (!isAgent(caller)) {
       const { metadata: _, ...details } = { subject, ...options };

@@ -4,6 +4,7 @@ import { runId } from '../../base/names.js';
 import { chronologicalCursor, flag, fromCursor, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { ballotSpec, vote, voteSpec } from '../../core/ports/votes/contract.js';
+import { requireAccess } from '../../core/queue/permissions/permissions.js';
 import { toVote } from '../../modules/collaboration/votes/client.js';
 import { VoteNotFound } from '../../modules/collaboration/votes/errors.js';
 import { isAgent, operation, storeQuery } from './operation.js';
@@ -28,6 +29,7 @@ export const openVote = operation({
   errors: ['IDEMPOTENCY_CONFLICT'],
   async run(caller, { question, timeout_ms: timeoutMs, ...options }) {
     const { client, actor, idempotencyKey } = caller;
+    if (!isAgent(caller)) await requireAccess(client.instance.ports, 'journal', "'vote.open'");
     const opened = await client.votes.open(question, { ...options, timeoutMs, idempotencyKey });
     if (!isAgent(caller)) {
       const { id: object, voters, quorum, threshold } = opened;

@@ -2,9 +2,10 @@
 // redriven. A task without a record is stored again under its id. Any other message goes back to the handler that could
 // not read it, under an idempotent id, and an event to its subscription.
 
+import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import { addressOf } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../base/bus/port.js';
-import { subscriptionQueue } from '../../base/bus/topology.js';
+import { exchangeName, subscriptionKey, subscriptionQueue } from '../../base/bus/topology.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
@@ -335,9 +336,26 @@ async function resend(
   }
 }
 
-/** Through the default exchange, which reaches only this queue, and returns the event if the queue is gone. */
+/**
+ * An exchange and a key that reach only this subscription, and return the event if its queue is gone. The default
+ * exchange reaches every queue, so operators may not use it. They bind a key that no agent may publish or bind.
+ */
+async function routeTo({ bus, prefix }: LetterDeps, name: string): Promise<[exchange: string, routingKey: string]> {
+  const queue = subscriptionQueue(prefix, name);
+  const binding = { exchange: exchangeName(prefix, 'reply'), queue, routingKey: subscriptionKey(name) };
+  try {
+    if ((await bus.inspect(queue)) !== undefined)
+      await bus.declare({ exchanges: [], queues: [], bindings: [binding], isOwn: true }, 'once');
+    return [binding.exchange, binding.routingKey];
+  } catch (error) {
+    if (!isBrokerDenial(error)) throw error;
+    // For a manager whose administrator makes all bindings.
+    return ['', queue];
+  }
+}
+
 async function redeliver(
-  { bus, prefix }: LetterDeps,
+  deps: LetterDeps,
   letter: DeadLetter,
   message: IncomingMessage,
   inHeaders: string | undefined,
@@ -352,7 +370,8 @@ async function redeliver(
   const address = { 'x-muster-exchange': message.exchange, 'x-muster-key': message.routingKey };
   const headers = { ...own, ...address, [REPLAY_HEADER]: letter.id };
   try {
-    await bus.publish({ ...copyOf({ message }, '', subscriptionQueue(prefix, name)), appId: 'muster', headers });
+    const route = await routeTo(deps, name);
+    await deps.bus.publish({ ...copyOf({ message }, ...route), appId: 'muster', headers });
     return { outcome: 'done', isEvent: true };
   } catch (error) {
     const { code } = errorRecord(error);

@@ -115,9 +115,9 @@ it('lists the limits that RabbitMQ does not report', () => {
   expect(negotiatedFindings('4.3.5', 128, needs)).toContainEqual(expect.objectContaining({ unchecked: true }));
 });
 
-it('warns about RabbitMQ 4.3.0', () => {
+it('warns about RabbitMQ 4.2.6 and 4.3.0', () => {
   const isWarned = (version: string) => brokerFindings({ where: '', version }).some(({ level }) => level === 'warning');
-  expect(['4.2.5', '4.3.0', '4.3.1'].map(isWarned)).toEqual([false, true, false]);
+  expect(['4.2.5', '4.2.6', '4.2.7', '4.3.0', '4.3.1'].map(isWarned)).toEqual([false, true, false, true, false]);
 });
 
 it('has the counts of the manual', () => {

@@ -1,10 +1,14 @@
-// An installation on RabbitMQ, PostgreSQL and a Redis of its own, whose agents are processes.
+// An installation on RabbitMQ, PostgreSQL and a Redis of its own, whose agents are processes. Every process has
+// the login of `muster access apply`, and a command that Redis denies fails the trial.
 import { randomUUID } from 'node:crypto';
 import { eventually } from '../../support/eventually.js';
+import { Logins, USERS } from '../../support/logins.js';
 import { postgresUrl } from '../../support/postgres.js';
 import { RedisServers } from '../../support/redis-servers.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { World } from '../../support/world.js';
+import { agentId } from '../ways/desk.js';
+import type { WayName } from '../ways/index.js';
 import { type Installation, serveApi, settingsFor } from './installation.js';
 import { startNodeAgent } from './processes.js';
 
@@ -16,8 +20,7 @@ class ReplaceableRedis extends RedisServers {
     const { program, ports } = await RedisServers.prepare(1);
     const redis = new ReplaceableRedis(program);
     redis.#port = ports[0]!;
-    redis.configure(redis.#port, [`requirepass ${redis.password}`, 'save ""']);
-    await redis.#launch();
+    await redis.#launch([]);
     return redis;
   }
 
@@ -33,34 +36,52 @@ class ReplaceableRedis extends RedisServers {
     this.#savedFile = this.#file;
   }
 
-  async replace(data: 'none' | 'saved'): Promise<void> {
+  async replace(data: 'none' | 'saved', users: readonly string[]): Promise<void> {
     await this.kill(this.#port);
     this.#file = data === 'saved' ? this.#savedFile : `${randomUUID()}.rdb`;
-    await this.#launch();
+    await this.#launch(users);
   }
 
-  async #launch(): Promise<void> {
+  async #launch(users: readonly string[]): Promise<void> {
+    this.configure(this.#port, [`requirepass ${this.password}`, 'save ""', ...users]);
     this.start(this.#port, '--dbfilename', this.#file);
     const ping = () => this.ask(this.#port, (redis) => redis.ping()).catch(String);
     await eventually(ping, (response) => response === 'PONG');
   }
 }
 
-export async function openOnServers(folder: string): Promise<Installation> {
+/** Of all ways. */
+const CAPABILITIES = ['desk', 'pay', 'track', 'specialist', 'bank'];
+
+export async function openOnServers(folder: string, way: WayName): Promise<Installation> {
   const redis = await ReplaceableRedis.open();
   const postgres = await TcpProxy.start(await postgresUrl());
   const settings = { ...settingsFor(folder), MUSTER_POSTGRES_URL: postgres.url };
   const world = await World.open({ redisUrl: redis.url, settings });
-  await world.manager();
-  const api = await serveApi(world.client);
+  const logins = new Logins(world.settings);
+  const isBusOnly = way === 'amqp';
+  const agents = [
+    ...['clerk', 'clerk-2'].map((id) => ({ id, capabilities: CAPABILITIES, kind: isBusOnly ? 'bus' : 'full' })),
+    ...(isBusOnly ? ['coordinator', 'coordinator-2'] : []).map((id) => ({ id, capabilities: ['desk'] })),
+  ];
+  await logins.apply({ agents, users: USERS });
+  await world.manager(logins.as('manager'));
+  const api = await serveApi(await world.connect('api', logins.as('manager')));
   return {
     api: api.url,
-    client: world.client,
-    connect: (name) => world.connect(name),
-    startAgent: (way, setup) => startNodeAgent({ way, setup, settings: world.settings }),
+    client: await world.connect('client', logins.as('publisher')),
+    connect: (name) => world.connect(name, logins.as(`agent.${name}`)),
+    startAgent(_, setup) {
+      const own = logins.as(`agent.${agentId(setup)}`);
+      if (!isBusOnly) return startNodeAgent({ way, setup, settings: own });
+      return startNodeAgent({ way, setup: { ...setup, brokerUrl: own.AMQP_URL }, settings: logins.as('publisher') });
+    },
     servers: {
       saveRedis: () => redis.save(),
-      replaceRedis: (data) => redis.replace(data),
+      async replaceRedis(data) {
+        await logins.assertNoDenials();
+        await redis.replace(data, logins.redisLines());
+      },
       recovered: () =>
         eventually(
           () => world.client.instance.ports.recovery!.isComplete().catch(String),
@@ -74,7 +95,7 @@ export async function openOnServers(folder: string): Promise<Installation> {
     async close() {
       await api.stop();
       await world.close();
-      await Promise.all([postgres.stop(), redis.stop()]);
+      await logins.assertNoDenials().finally(() => Promise.all([postgres.stop(), redis.stop()]));
     },
   };
 }

@@ -1,9 +1,11 @@
 // The promise for messages, on real servers: what Muster has accepted is handled, or Muster reports that it was not.
 import fc from 'fast-check';
+import type { Client } from '../../../src/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
+import { DeployedWorld } from '../../support/deployed-world.js';
 import { eventually } from '../../support/eventually.js';
 import { sampleOf } from '../../support/seeds.js';
-import { type World, world } from '../../support/world.js';
+import type { World } from '../../support/world.js';
 import { type Kind, MAX_ATTEMPTS, type Message, RECEIVERS, type Receiver } from './receivers.js';
 
 /** More than an agent has slots. */
@@ -14,21 +16,24 @@ const REDELIVERY_MS = 100_000;
 jest.setTimeout(2 * REDELIVERY_MS);
 
 describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open) => {
+  let deployed: DeployedWorld;
   let w: World;
+  let client: Client;
   let receiver: Receiver;
   let stop: () => Promise<unknown>;
   let next = 0;
   beforeAll(async () => {
     // The failures of these tests would open the breaker of `request`.
-    w = await world({ settings: { MUSTER_BREAKER_VOLUME: 10_000 } });
+    deployed = await DeployedWorld.open({ settings: { MUSTER_BREAKER_VOLUME: 10_000 } });
+    w = deployed.admin;
     for (const name of ['parallel', 'ordered']) w.noteDurable(name);
-    await w.manager();
-    receiver = await open(w);
+    client = await deployed.connect();
+    receiver = await open(deployed);
     stop = await receiver.start();
   });
   afterAll(async () => {
     await receiver.close();
-    await w.close();
+    await deployed.close();
   });
 
   const draw = (maxFailures: number): Message[] =>
@@ -42,13 +47,13 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
       .flatMap((call) => (call[0] === kind && call[2] === step && numbers(messages).includes(call[1]) ? call[1] : []));
   const sorted = (all: readonly number[]): number[] => all.toSorted((a, b) => a - b);
   const ask = (message: Message, options = {}) =>
-    w.client
+    client
       .request('receiver', 'request', message, { timeoutMs: 60_000, wait: true, ...options })
       .catch(({ code }) => code);
   const publish = (messages: readonly Message[]) =>
-    Promise.all(messages.map((one) => w.client.publish('order.paid', one)));
+    Promise.all(messages.map((one) => client.publish('order.paid', one)));
   const broadcast = (messages: readonly Message[]) =>
-    Promise.all(messages.map((one) => w.client.broadcast('broadcast', one)));
+    Promise.all(messages.map((one) => client.broadcast('broadcast', one)));
 
   async function expectOnce(kind: Kind, messages: readonly Message[]): Promise<void> {
     const done = await eventually(

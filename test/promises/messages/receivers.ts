@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { capability, deliveryOf } from '../../../src/index.js';
 import { startAgent } from '../../python/support.js';
+import type { DeployedWorld } from '../../support/deployed-world.js';
 import { serving } from '../../support/http.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
-import type { World } from '../../support/world.js';
 
 export type Kind = 'parallel' | 'ordered' | 'request' | 'broadcast';
 export type Call = readonly [kind: Kind, n: number, step: 'began' | 'done'];
@@ -28,8 +28,11 @@ export interface Receiver {
   close(): Promise<void>;
 }
 
-async function typescript(w: World): Promise<Receiver> {
-  const network = await TcpProxy.start(w.amqpUrl);
+async function typescript({ admin: w, logins }: DeployedWorld): Promise<Receiver> {
+  const agent = { id: 'receiver', capabilities: ['request', 'broadcast'], subscriptions: ['parallel', 'ordered'] };
+  await logins.apply({ agents: [agent] });
+  const settings = logins.as('agent.receiver');
+  const network = await TcpProxy.start(settings.AMQP_URL!);
   const calls: Call[] = [];
   const act = async (kind: Kind, given: unknown, attempt: number): Promise<number> => {
     const { n, ms, failures } = given as Message;
@@ -44,7 +47,7 @@ async function typescript(w: World): Promise<Receiver> {
     capability('broadcast').handle((input) => act('broadcast', input, Number.POSITIVE_INFINITY)),
   ];
   async function start() {
-    const running = await w.join('receiver', offers, {}, { AMQP_URL: network.url });
+    const running = await w.join('receiver', offers, {}, { ...settings, AMQP_URL: network.url });
     for (const [durable, concurrency] of [
       ['parallel', 8],
       ['ordered', 1],
@@ -61,8 +64,8 @@ async function typescript(w: World): Promise<Receiver> {
   return { calls: () => calls, start, network, close: () => w.endMembers().then(() => network.stop()) };
 }
 
-async function python(w: World): Promise<Receiver> {
-  const http = await serving(await w.connect('api'));
+async function python({ admin: w, logins }: DeployedWorld): Promise<Receiver> {
+  const http = await serving(await w.connect('api', logins.as('manager')));
   const network = await TcpProxy.start(http.api.url);
   const processes: Awaited<ReturnType<typeof startAgent>>[] = [];
   w.note('receiver', ['request', 'broadcast']);

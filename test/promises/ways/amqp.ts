@@ -1,8 +1,9 @@
 // A bus-only agent that runs the bank's tools (docs/integrations/protocol.md). Such an agent has no steps or budgets, so
 // a workflow calls the model, and submits a task for each tool call.
 //
-// The agent borrows a client's broker connection, so that it also runs on virtual time.
+// In memory, the agent borrows a client's broker connection, so that it runs on virtual time.
 import { capability, workflow } from 'muster';
+import { openBus } from '../../../src/base/bus/bus.js';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { startAmqpAgent } from '../../support/amqp-agent.js';
 import { agentId, callBank, callModelWithin, RETRY, runLoop, type Ticket } from './desk.js';
@@ -23,9 +24,12 @@ export const amqpAgent: Way = {
     'coordinator',
   ),
 
-  agent: ({ instance }, setup) =>
+  agent: async ({ instance }, setup) =>
     startAmqpAgent({
-      bus: instance.ports.bus,
+      bus:
+        setup.brokerUrl === undefined
+          ? instance.ports.bus
+          : await openBus({ urls: [setup.brokerUrl], name: 'bank', topology: 'skip', sendUserId: true }),
       clock: systemClock,
       prefix: instance.config.MUSTER_PREFIX,
       id: agentId(setup),

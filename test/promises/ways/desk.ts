@@ -11,6 +11,8 @@ export interface Setup {
   /** The release that the agent states, if any. */
   readonly releaseName?: 'r1' | 'r2';
   readonly modelTimeoutMs: number;
+  /** On servers, RabbitMQ's address with the login of a bus-only agent. */
+  readonly brokerUrl?: string;
 }
 
 /** Both releases run at the same time. */

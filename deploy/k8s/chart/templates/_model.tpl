@@ -170,17 +170,22 @@ per release, the current one first.
     {{- end }}
     {{- $_ := set $workload "login" $login }}
     {{- $logins = append $logins $login }}
-    {{- $agents = append $agents (dict "id" $id "pool" true "capabilities" $workload.capabilities) }}
+    {{- $agents = append $agents (merge (dict "id" $id "pool" true "capabilities" $workload.capabilities) (pick . "subscriptions" "schedules")) }}
+  {{- else if or .subscriptions .schedules }}
+    {{- fail (printf "The HTTP pool '%s' has no login at the servers: its API key decides what it may do. Remove its subscriptions and schedules." .name) }}
   {{- end }}
   {{- if .autoscaling }}{{ $scaled = concat $scaled .capabilities }}{{ end }}
   {{- $workloads = append $workloads $workload }}
 {{- end }}
 {{- $publishers := list }}
 {{- range .Values.publishers }}
+  {{- if and (or .subscriptions .schedules) (not .sdk) }}
+    {{- fail (printf "The subscriptions and schedules of the publisher '%s' need Redis. Set sdk: true, or remove them." .name) }}
+  {{- end }}
   {{- $login := dict "user" (printf "%s.%s" $model.prefix .name) }}
   {{- include "muster.model.password" (dict "root" $ "into" $login "given" .login "key" (include "muster.variable" (print "muster." .name))) }}
   {{- $publishers = append $publishers $login }}
-  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
+  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (pick . "subscriptions" "schedules") (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
 {{- end }}
 {{- $_ := set $model "image" $image }}
 {{- $_ := set $model "manager" $manager }}

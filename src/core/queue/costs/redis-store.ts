@@ -100,7 +100,7 @@ export class RedisCostStore implements CostStore {
       } while (cursor !== '0');
       return fields;
     } catch (error) {
-      // The Redis users of agents and publishers may not scan.
+      // Until release 0.4.0, the Redis users of agents and publishers were created without HSCAN.
       if (!(error as Error).message.startsWith('NOPERM')) throw error;
       return Object.entries(await this.#redis.hgetall(key));
     }

@@ -2,22 +2,26 @@
 
 import { errorRecord } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
+import { requireAccess, type WithPermissions } from '../permissions/permissions.js';
 import type { Journal, NewJournalEntry } from './store.js';
 
 export type JournalAction = Omit<NewJournalEntry, 'outcome' | 'details'>;
 export type Details = NonNullable<NewJournalEntry['details']>;
 
 /**
+ * Rejects with FORBIDDEN, before the work, if this login may not write to the journal.
  * Rejects if `work` rejects. If the work succeeds but cannot be recorded, rejects with the journal's error.
  * `isRecorded`: whether the work has written its own entry.
  */
 export async function recorded<T>(
-  journal: Journal,
+  stores: WithPermissions & { readonly journal: Journal },
   act: JournalAction,
   work: () => Promise<T>,
   detailsOf: (done: T) => Details | undefined | Promise<Details | undefined>,
   isRecorded: (done: T) => boolean = () => false,
 ): Promise<T> {
+  const { journal } = stores;
+  await requireAccess(stores, 'journal', `'${act.action}'`);
   let done: T;
   try {
     done = await work();

@@ -53,5 +53,5 @@ export function freeLocks(
     await ports.locks.sweep();
     return [...new Set(held.map(({ lock }) => lock))].sort();
   };
-  return recorded(ports.journal, { ...act, reason: order.reason }, free, (locks) => ({ locks: locks.slice(0, 100) }));
+  return recorded(ports, { ...act, reason: order.reason }, free, (locks) => ({ locks: locks.slice(0, 100) }));
 }

@@ -1,6 +1,7 @@
 // A process's private queue for requests, replies and broadcasts. The queue is transient: messages are not acked, and
 // the broker deletes the queue when the connection closes.
 
+import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
 import type { Bus, IncomingMessage, Subscription } from '../../../base/bus/port.js';
 import {
   BROADCAST_KEY,
@@ -10,8 +11,10 @@ import {
   instanceQueue,
   instanceTopology,
 } from '../../../base/bus/topology.js';
+import { MailboxRefused } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { agentOf } from '../../../base/instances.js';
 import { validateQuickly } from '../../../base/validation/validate.js';
 import { errorInText } from '../../../base/wire/agent-events.js';
 import { translate } from '../../../base/wire/requests.js';
@@ -94,7 +97,11 @@ export class Mailbox {
   async open(): Promise<void> {
     const { bus, prefix, instance } = this.#deps;
     await bus.declare(baseTopology(prefix));
-    await bus.declare(instanceTopology(prefix, instance));
+    await bus.declare(instanceTopology(prefix, instance)).catch((cause) => {
+      throw isBrokerDenial(cause)
+        ? MailboxRefused(agentOf(instance), instanceQueue(prefix, instance), { cause })
+        : cause;
+    });
     await bus.declare(broadcastTopology(prefix, instance)).catch((error) => {
       if ((error as { code?: unknown }).code !== 'BROKER_REFUSED') throw error;
     });

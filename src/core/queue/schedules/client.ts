@@ -6,6 +6,7 @@ import { listTenant } from '../../../base/paging.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import type { CoreInstance } from '../../instance.js';
+import { mayAccess, requireAccess } from '../permissions/permissions.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import type { Origin } from '../tasks/origin.js';
@@ -86,9 +87,10 @@ export class Schedules {
     );
   }
 
-  /** All schedules, or those whose tasks belong to `tenant`, sorted by name. */
+  /** All schedules that this login may access, or those whose tasks belong to `tenant`, sorted by name. */
   async list(options: { readonly tenant?: string } = {}): Promise<readonly Schedule[]> {
     checkOptions('schedules.list', options, { tenant: true });
+    await requireAccess(this.#instance.ports, 'schedules', "'schedules.list'");
     const all = await schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
     return all.filter(({ task }) => !isForeign(task, this.#caller));
   }
@@ -156,9 +158,14 @@ export class Schedules {
     this.#instance.emitter.emit('schedule.removed', { schedule: name });
   }
 
-  #storedName(name: string): Promise<string> {
-    const { schedules } = this.#instance.ports;
-    return storedName('schedule', name, this.#caller, async (stored) => (await schedules.find(stored))?.spec.task);
+  async #storedName(name: string): Promise<string> {
+    const { ports } = this.#instance;
+    const find = async (schedule: string) =>
+      (await mayAccess(ports, { schedule })) ? (await ports.schedules.find(schedule))?.spec.task : undefined;
+    const schedule = await storedName('schedule', name, this.#caller, find);
+    // The given name first, since it is the one that belongs in the roster.
+    for (const each of new Set([name, schedule])) await requireAccess(ports, { schedule: each }, 'The call');
+    return schedule;
   }
 
   async #found(name: string): Promise<StoredSchedule> {

@@ -1,6 +1,7 @@
 // The ScheduleStore on Redis, with one script for each method. The scripts are beside this file.
 
 import type { Redis } from 'ioredis';
+import { type Command, mayRun } from '../../../base/redis/commands.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { storeFull, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -53,7 +54,10 @@ export class RedisScheduleStore implements ScheduleStore {
 
   async list(): Promise<readonly StoredSchedule[]> {
     const names = await this.#call(() => this.#redis.zrange(this.#keys.schedules, 0, '-1'));
-    return this.#load(names.sort());
+    // A roster may grant a login only some of them.
+    const reads = names.map((name): Command => ['HGETALL', this.#keys.schedule(name)]);
+    const isAllowed = await mayRun(this.#redis, this.#keys.prefix, reads);
+    return this.#load(names.filter((_, i) => isAllowed[i]).sort());
   }
 
   async remove(name: string): Promise<boolean> {

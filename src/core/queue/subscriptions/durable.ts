@@ -19,7 +19,7 @@ import { HeldEvent } from './held-event.js';
 import { Leader } from './leader.js';
 import { keyOf, Repeats } from './repeats.js';
 import { judgeEvent } from './rules.js';
-import { declareSubscription, SubscriptionQueue } from './subscription-queue.js';
+import { SubscriptionQueue } from './subscription-queue.js';
 
 /** How often the entry in the index is written again, in case Redis has lost it. */
 const INDEX_EVERY_MS = 30_000;
@@ -99,7 +99,7 @@ export class DurableSubscriber implements Listener {
   /** If it rejects, call stop(). */
   async start(): Promise<void> {
     const { ports, emitter } = this.#instance;
-    await declareSubscription(this.#instance, this.#topology);
+    await this.#queue.declare(this.#topology);
     if (this.#options.replace) await this.#queue.replacePatterns(this.#options.patterns);
     const indexed = this.#index();
     inBackground(emitter, `index of subscription ${this.#queue.name}`, indexed);

@@ -1,13 +1,17 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
 import { inBackground, reportFailure } from '../../../base/async/service.js';
-import type { Topology } from '../../../base/bus/port.js';
+import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
+import type { Delivery, Topology } from '../../../base/bus/port.js';
 import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
+import { RoleRequired } from '../../../base/errors/http-errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { isTopicPattern } from '../../../base/names.js';
 import { primaryNamesOf } from '../../../base/wire/events.js';
 import type { CoreInstance } from '../../instance.js';
+import { rosterLoginOf } from '../access/identity.js';
 import { announceSubscriber } from '../events/publish.js';
+import { grantHint } from '../permissions/permissions.js';
 import type { SubscriptionFailure } from './contract.js';
 
 /** The binding for retries goes with the queue, which another process may delete and create again. */
@@ -42,6 +46,8 @@ export class SubscriptionQueue {
   readonly queue: string;
   readonly #instance: CoreInstance;
   #returns: { readonly isOpen: Promise<boolean>; readonly until: number } | undefined;
+  /** The roster grants it to this login, which therefore declares it whatever MUSTER_TOPOLOGY says. */
+  #isGranted = false;
   #failure: { readonly atMs: number; readonly retryAt: string } | undefined;
 
   constructor(instance: CoreInstance, name: string) {
@@ -54,6 +60,46 @@ export class SubscriptionQueue {
   topology(patterns: readonly string[], expiresMs?: number): Topology {
     const bound = boundPatterns(this.#instance, patterns);
     return subscriptionTopology(this.#instance.config.MUSTER_PREFIX, this.name, bound, expiresMs);
+  }
+
+  /** Declares the queue for a subscriber in this process. Rejects with FORBIDDEN if its login may not read it. */
+  async declare(topology: Topology): Promise<void> {
+    const { config } = this.#instance;
+    if (config.MUSTER_TOPOLOGY === 'create' || rosterLoginOf(config) === undefined)
+      return declareSubscription(this.#instance, topology);
+    try {
+      await declareSubscription(this.#instance, { ...topology, isOwn: true });
+      this.#isGranted = true;
+    } catch (error) {
+      if (!isBrokerDenial(error) && propertyOf(error, 'code') !== 'INVALID_CONFIG') throw error;
+      // An administrator may have declared the queue, and granted only the permission to read it.
+      if (!(await this.#mayRead()))
+        throw RoleRequired(
+          "'subscribe'",
+          `the subscription '${this.name}'`,
+          `${grantHint('subscriptions')}; only the role manager needs no grant`,
+          {
+            cause: error,
+          },
+        );
+      await declareSubscription(this.#instance, topology);
+    }
+  }
+
+  /** AMQP cannot check a permission without using it. */
+  async #mayRead(): Promise<boolean> {
+    const { bus } = this.#instance.ports;
+    const delivered: Delivery[] = [];
+    try {
+      if ((await bus.inspect(this.queue)) === undefined) return false;
+      const consumer = await bus.consume(this.queue, { prefetch: 1 }, (delivery) => void delivered.push(delivery));
+      await consumer.cancel();
+    } catch (error) {
+      if (isBrokerDenial(error)) return false;
+      throw error;
+    }
+    for (const delivery of delivered) delivery.requeue();
+    return true;
   }
 
   /** Records patterns that are bound, and unbinds all others. */
@@ -101,9 +147,9 @@ export class SubscriptionQueue {
 
   async #bindReturns(): Promise<boolean> {
     const { ports, config, dispatcher } = this.#instance;
-    if (config.MUSTER_TOPOLOGY !== 'create') return false;
+    if (config.MUSTER_TOPOLOGY !== 'create' && !this.#isGranted) return false;
     await dispatcher.openLadder();
-    await ports.bus.declare(subscriptionReturns(config.MUSTER_PREFIX, this.name), 'once');
+    await ports.bus.declare({ ...subscriptionReturns(config.MUSTER_PREFIX, this.name), isOwn: true }, 'once');
     return true;
   }
 

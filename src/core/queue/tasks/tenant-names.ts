@@ -39,6 +39,9 @@ const prefixed = (tenant: string, name: string): string =>
 const suffixed = (tenant: string, name: string): string =>
   `${name.slice(0, 23)}-${hash('sha256', keyOfTenant(tenant, name), 'hex').slice(0, 16)}`;
 
+/** A Redis pattern that matches suffixed() for every tenant. */
+export const suffixedPattern = (name: string): string => `${name.slice(0, 23)}-${'[0-9a-f]'.repeat(16)}`;
+
 const KINDS = {
   // The start of the key selects the partition.
   'idempotency key': { own: (tenant, key) => `${key}/#${tenant}`, error: IdempotencyConflict },

@@ -3,6 +3,7 @@
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import type { CoreInstance } from '../../instance.js';
 import type { StepNames } from '../../ports/modules.js';
+import { requireAccess } from '../../queue/permissions/permissions.js';
 import { handBack } from '../../queue/tasks/attempts/settle.js';
 import { runIdOfKey } from '../../queue/tasks/prepare.js';
 import { QUESTION, REQUESTED, RISK } from '../../queue/tasks/rules/approvals.js';
@@ -37,6 +38,7 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
       `Workflow '${id}' cannot be restored, since its task has expired`,
       `Run 'muster dlq replay ${id}' first, which recreates the task`,
     );
+  if (task?.status === 'dead') await requireAccess(ports, 'deadLetters', 'Restoring a dead workflow');
   const { to, state, progress } = await findStep(instance, workflow, step, 'The restore point');
   const dropped = progress.after(to).map(({ name }) => name);
   // Format 1 records no waits. A step stays in `doing` after its end, until another one begins.

@@ -1,7 +1,7 @@
 // chatHandler(): the one route of a chat, for any server that speaks the Fetch API. See ../protocol.ts.
 import { z } from 'zod';
 import type { Client } from '../../../app/client/client.js';
-import { connect } from '../../../app/client/connect.js';
+import { connectAs } from '../../../app/client/connect.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
@@ -172,7 +172,7 @@ const SHARED = Symbol.for('muster.chat.client');
 function sharedClient(): Promise<Client> {
   const shared = globalThis as { [SHARED]?: Promise<Client> };
   // The web server decides when the process ends.
-  shared[SHARED] ??= connect({ name: 'chat', signals: false }).catch((error) => {
+  shared[SHARED] ??= connectAs('chat', { signals: false }).catch((error) => {
     delete shared[SHARED];
     throw error;
   });

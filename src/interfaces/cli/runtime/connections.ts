@@ -5,7 +5,7 @@ import { connect as connectSocket } from 'node:net';
 import type { Redis } from 'ioredis';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import type { Client } from '../../../app/client/client.js';
-import { connect } from '../../../app/client/connect.js';
+import { type ConnectOptions, connectAs } from '../../../app/client/connect.js';
 import { openPartitions, type Partitions } from '../../../app/client/partitions.js';
 import { journalOf, redisStores, type StoreReader, type Stores } from '../../../app/stores.js';
 import { reason } from '../../../base/bus/amqp-errors.js';
@@ -145,13 +145,18 @@ export function readPartitions(config: Config, redis: Redis, postgres?: Postgres
  * Opens a full client, for commands that write or send messages. Closing it waits until newly ready tasks have been
  * published to RabbitMQ.
  */
-export async function withClient<T>(work: (client: Client) => Promise<T>): Promise<T> {
+export async function withClient<T>(
+  work: (client: Client) => Promise<T>,
+  settings?: ConnectOptions['settings'],
+): Promise<T> {
   const config = liveConfig();
   // Fail fast on a closed port; the client would retry for ten seconds.
   await Promise.all([checkBroker(config.AMQP_URL), checkStore(config.REDIS_URL)]);
   // A command in a service's container inherits its level, and `info` would repeat the command's output as log lines.
   const level = config.MUSTER_LOG_LEVEL;
-  const client = await connect({ name: 'cli', settings: { MUSTER_LOG_LEVEL: level === 'info' ? 'warn' : level } });
+  const client = await connectAs('cli', {
+    settings: { ...settings, MUSTER_LOG_LEVEL: level === 'info' ? 'warn' : level },
+  });
   // Disable the client's warning about unoffered capabilities. Commands print their own.
   client.instance.offerWatch = undefined;
   try {

@@ -61,7 +61,7 @@ async function setShare(
     await ports.releases.promote(name, percent, noteText(note));
     return before?.percent;
   };
-  await recorded(ports.journal, act, set, (before) => ({
+  await recorded(ports, act, set, (before) => ({
     ...(before !== undefined && { before: { percent: before } }),
     after: { percent, ...note.rollbackIf },
   }));

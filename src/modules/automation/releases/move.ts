@@ -45,7 +45,7 @@ export async function moveRelease(
   };
   if (dry_run) return move();
   const act = { actor, action: 'release.move', object: from, ...(force !== undefined && { reason: force }) };
-  return recorded(instance.ports.journal, act, move, ({ moved, stayed }) => ({
+  return recorded(instance.ports, act, move, ({ moved, stayed }) => ({
     moved,
     stayed,
     ...(ids && { ids: ids.slice(0, 100) }),

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { RedisAclRefused } from '../../../base/errors/errors.js';
 import { storeError } from '../../../base/redis/store-errors.js';
+import { systemNames } from '../../../base/time/clock.js';
 import { isAgentUser, isPoolUser } from '../../../core/queue/access/identity.js';
 import type { ApplyOptions } from './apply.js';
 import type { Passwords } from './definitions.js';
@@ -22,8 +23,6 @@ export interface RedisPlan {
   readonly differing: readonly string[];
 }
 
-const PROBE = 'muster-access-probe';
-
 /** The changes that this server needs. Rejects with STORE_REFUSED. */
 export async function planRedis(
   redis: Redis,
@@ -32,6 +31,8 @@ export async function planRedis(
   passwords: Passwords,
   { prefix, prune, keepsPools, rotate }: Omit<ApplyOptions, 'vhost'>,
 ): Promise<RedisPlan> {
+  // Random, because other commands may be using this server.
+  const probe = `muster-access-probe-${systemNames.name(12)}`;
   const changes: RedisChange[] = [];
   const differing: string[] = [];
   try {
@@ -39,8 +40,8 @@ export async function planRedis(
       const password = passwords[user.name]!;
       const [reset, on, digest, ...rules] = aclRules(user, password) as [string, string, string, ...string[]];
       const now = await describe(redis, user.name);
-      await redis.call('ACL', 'SETUSER', PROBE, 'reset', ...user.rules);
-      const after = (await describe(redis, PROBE))!.rights;
+      await redis.call('ACL', 'SETUSER', probe, 'reset', ...user.rules);
+      const after = (await describe(redis, probe))!.rights;
       const isSet = now?.isOn === true && now.digests.length > 0;
       if (isSet && !rotate && !now.digests.includes(digest)) differing.push(user.name);
       const kept = isSet && !rotate ? now.digests : [digest];
@@ -65,7 +66,7 @@ export async function planRedis(
   } catch (error) {
     throw refusedBy(where, error);
   } finally {
-    await redis.call('ACL', 'DELUSER', PROBE).catch(() => undefined);
+    await redis.call('ACL', 'DELUSER', probe).catch(() => undefined);
   }
 }
 

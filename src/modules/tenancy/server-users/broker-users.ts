@@ -7,12 +7,14 @@ import { LADDER_LEVELS } from '../../../base/bus/delay-ladder.js';
 import {
   BROADCAST_KEY,
   delayQueues,
+  deliverExchange,
   type EXCHANGE_KINDS,
   type ExchangeKind,
   exchangeName,
+  subscriptionKey,
 } from '../../../base/bus/topology.js';
 import { agentUser, poolUser } from '../../../core/queue/access/identity.js';
-import { instancesOf, type Roster, type RosterAgent, type RosterUser } from './roster.js';
+import { connectionNames, type Grants, type Roster, type RosterAgent, type RosterUser } from './roster.js';
 
 export interface TopicRight {
   readonly exchange: string;
@@ -46,10 +48,13 @@ const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[
 const whole = (...patterns: readonly string[]): string =>
   patterns.length === 0 ? NOTHING : `^${patterns.length === 1 ? patterns[0] : `(${patterns.join('|')})`}$`;
 
-export function brokerUsers(prefix: string, { agents, users }: Roster): BrokerUser[] {
+export function brokerUsers(prefix: string, roster: Roster): BrokerUser[] {
+  const { agents, users } = roster;
   return [
-    ...agents.map((agent) => (agent.kind === 'bus' ? busAgent(prefix, agent) : fullAgent(prefix, agent))),
-    ...users.map((user) => otherUser(prefix, user)),
+    ...agents.map((agent) =>
+      agent.kind === 'bus' ? busAgent(prefix, agent) : withSubscriptions(prefix, fullAgent(prefix, agent), agent),
+    ),
+    ...users.map((user) => withSubscriptions(prefix, otherUser(prefix, user, connectionNames(user, roster)), user)),
   ];
 }
 
@@ -120,7 +125,7 @@ function busAgent(prefix: string, agent: RosterAgent): BrokerUser {
   };
 }
 
-function otherUser(prefix: string, user: RosterUser): BrokerUser {
+function otherUser(prefix: string, user: RosterUser, instances: readonly string[]): BrokerUser {
   const name = userName(prefix, user);
   const everything = `^${quoted(prefix)}\\.`;
   switch (user.role) {
@@ -130,12 +135,12 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
     case 'provisioner':
       return { name, configure: everything, write: everything, read: everything, topics: [] };
     case 'operator': {
-      const own = ownQueues(prefix, instancesOf(user));
+      const own = ownQueues(prefix, instances);
       const kept = `${quoted(prefix)}\\.(dlq\\.${NAME}|unrouted)`;
       // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
       // not allow reading its messages.
       const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue)`;
-      // To count and delete durable subscriptions, and to remove their patterns.
+      // To count and delete durable subscriptions, to remove their patterns, and to replay their events.
       const subscriptions = `${quoted(prefix)}\\.sub\\.${ID}(\\.${NAME})?`;
       return {
         name,
@@ -155,7 +160,6 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
       };
     }
     case 'publisher': {
-      const instances = instancesOf(user);
       const own = ownQueues(prefix, instances);
       return {
         name,
@@ -172,6 +176,30 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
       };
     }
   }
+}
+
+/** Lets a user declare and read its durable subscriptions, and retry and dead-letter their events. */
+function withSubscriptions(prefix: string, user: BrokerUser, { subscriptions = [] }: Grants): BrokerUser {
+  if (subscriptions.length === 0) return user;
+  const queues = `${quoted(prefix)}\\.sub\\.${oneOf(subscriptions)}`;
+  const keys = oneOf(subscriptions.map(subscriptionKey));
+  const added: TopicRight[] = [
+    topic(prefix, 'dlx', '^malformed\\.subscription$', NOTHING),
+    ...delayQueues(prefix).map((exchange) => ({ exchange, write: `^${PATH}${keys}$`, read: NOTHING })),
+    { exchange: deliverExchange(prefix), write: NOTHING, read: `^#\\.${keys}$` },
+  ];
+  const topics = new Map(user.topics.map((right) => [right.exchange, right]));
+  for (const right of added) {
+    const before = topics.get(right.exchange);
+    topics.set(right.exchange, before === undefined ? right : { ...before, write: `${before.write}|${right.write}` });
+  }
+  return {
+    name: user.name,
+    configure: `${user.configure}|${whole(queues)}`,
+    write: `${user.write}|${whole(queues, exchanges(prefix, 'dlx'), ladder(prefix))}`,
+    read: `${user.read}|${whole(queues, quoted(deliverExchange(prefix)))}`,
+    topics: [...topics.values()],
+  };
 }
 
 /** The agent may send requests to any other, and receive its own messages. */

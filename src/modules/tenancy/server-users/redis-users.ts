@@ -2,9 +2,11 @@
 // runs with its caller's permissions. SECURITY.md describes the harm that an agent can still do within these rules.
 import { createHash } from 'node:crypto';
 import { type Keys, keysFor } from '../../../app/catalog.js';
+import { OVER_HTTP } from '../../../base/instances.js';
 import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
+import { suffixedPattern } from '../../../core/queue/tasks/tenant-names.js';
 import { agentsUser, userName } from './broker-users.js';
-import type { Roster, RosterAgent } from './roster.js';
+import type { Grants, Roster, RosterAgent } from './roster.js';
 
 export interface RedisUser {
   readonly name: string;
@@ -24,6 +26,7 @@ const READS = [
   'hexists',
   'hlen',
   'hrandfield',
+  'hscan',
   'lindex',
   'llen',
   'lpos',
@@ -35,6 +38,7 @@ const SET_READS = [
   'sismember',
   'smembers',
   'srandmember',
+  'sscan',
   'zcard',
   'zcount',
   'zmscore',
@@ -81,8 +85,6 @@ export const MORE_COMMANDS: readonly string[] = [
   'multi',
   'exec',
   'scan',
-  'hscan',
-  'sscan',
   'zscan',
   'pubsub|numsub',
   'pubsub|channels',
@@ -161,11 +163,17 @@ export function redisUsers(prefix: string, { agents, users }: Roster, inCluster 
   return [
     ...agents
       .filter(({ kind }) => kind === 'full')
-      .map((one) => ({ name: agentsUser(prefix, one), rules: everywhere((keys) => agent(keys, one)) })),
+      .map((one) => ({
+        name: agentsUser(prefix, one),
+        rules: everywhere((keys) => [...agent(keys, one), ...scheduleRules(keys, one)]),
+      })),
     // Without access, the user still exists, so that applying the roster revokes what it had before.
     ...users.map((user) => ({
       name: userName(prefix, user),
-      rules: user.redis === false ? allowed([]) : everywhere(ROLES[user.role]),
+      rules:
+        user.redis === false
+          ? allowed([])
+          : everywhere((keys) => [...ROLES[user.role](keys), ...scheduleRules(keys, user)]),
     })),
   ];
 }
@@ -188,10 +196,13 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
   // Excludes the sets of held tasks: a claim in another agent's name would have to write to that agent's set.
   const keys = new Set([...patterns].filter(([name]) => name !== 'held').map(([, pattern]) => `~${pattern}`));
   const held = patterns.get('held')!;
+  // Exactly six characters, like an instance suffix: `web-*` would also match the sets of `web-admin`.
+  const instance = `${id}${pool ? '-*' : ''}-??????`;
   return [
     ...keys,
-    // Exactly six characters, like an instance suffix: `web-*` would also match the sets of `web-admin`.
-    `~${held.replace(/\*$/, `${id}${pool ? '-*' : ''}-??????`)}`,
+    `~${all.held(instance)}`,
+    // `muster mcp` claims tasks as an HTTP agent.
+    `~${all.held(OVER_HTTP + instance)}`,
     ...readable(all),
     ...channels(all),
     ...allowed(COMMANDS),
@@ -199,6 +210,14 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
     // set.
     `(~${held} +srem +scard +smembers +exists)`,
   ];
+}
+
+/** The granted schedules, also under the names that tenants get, and the index that all schedules share. */
+function scheduleRules(prefix: string, { schedules = [] }: Grants): string[] {
+  if (schedules.length === 0) return [];
+  const keys = keysFor(prefix);
+  const names = new Set(schedules.flatMap((name) => [name, suffixedPattern(name)]));
+  return [...Array.from(names, (name) => `~${keys.schedule(name)}`), `(~${keys.schedules} +zadd +zrem +zrange)`];
 }
 
 function client(prefix: string): string[] {

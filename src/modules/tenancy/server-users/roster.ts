@@ -13,6 +13,22 @@ import type { AgentRecord } from '../../../core/queue/registry/contract.js';
  */
 export const USER_ROLES = ['manager', 'operator', 'publisher', 'provisioner'] as const;
 
+/** What an application may manage without an operator's login. */
+const grants = {
+  /** The durable subscriptions that it may declare and read. */
+  subscriptions: z.array(name).max(200).optional(),
+  /** The names of its schedules. A final `*` matches any ending. */
+  schedules: z
+    .array(
+      z
+        .string()
+        .max(64)
+        .regex(/^([a-z0-9_-]+\*?|\*)$/, 'must be a name, which may end with *'),
+    )
+    .max(200)
+    .optional(),
+};
+
 const rosterAgent = z.strictObject({
   id: agentName,
   /** One user for any number of agents, whose ids start with this id and a hyphen. */
@@ -22,6 +38,7 @@ const rosterAgent = z.strictObject({
   kind: z.enum(['full', 'bus']).default('full'),
   /** The capabilities for which it may submit tasks. Default: all, or none for an agent without Redis. */
   submits: z.array(name).max(200).optional(),
+  ...grants,
 });
 const rosterUser = z.strictObject({
   name: name,
@@ -32,6 +49,7 @@ const rosterUser = z.strictObject({
   postgres: z.literal(true).optional(),
   /** For a publisher that uses only RabbitMQ: its Redis user may do nothing. */
   redis: z.literal(false).optional(),
+  ...grants,
 });
 const roster = z.strictObject({
   agents: z.array(rosterAgent).max(20_000).default([]),
@@ -40,6 +58,7 @@ const roster = z.strictObject({
 });
 export type RosterAgent = z.infer<typeof rosterAgent>;
 export type RosterUser = z.infer<typeof rosterUser>;
+export type Grants = Pick<RosterAgent, keyof typeof grants>;
 export interface Roster {
   readonly agents: readonly RosterAgent[];
   readonly users: readonly RosterUser[];
@@ -78,13 +97,39 @@ export function readRoster(document: unknown): Roster {
       'The roster',
       `the ${withoutRedis.role} '${withoutRedis.name}' needs Redis; remove 'redis: false', which is only for publishers`,
     );
+  for (const agent of agents) if (agent.kind === 'bus') refuseGrants(agent.id, agent);
+  for (const user of users) if (user.role !== 'publisher' || user.redis === false) refuseGrants(user.name, user);
   // Users of agents are called '<prefix>.agent.<id>', and no other user may get such a name.
   if (users.some((user) => user.name === 'agent')) throw InvalidInput('The roster', "no user may be called 'agent'");
   return { agents, users };
 }
 
+function refuseGrants(login: string, { subscriptions = [], schedules = [] }: Grants): void {
+  if (subscriptions.length + schedules.length > 0)
+    throw InvalidInput(
+      'The roster',
+      `'subscriptions' and 'schedules' are only for agents and publishers that use Redis; remove them from '${login}'`,
+    );
+}
+
+/** The names under which Muster's own processes connect. */
+const STANDARD_NAMES = ['manager', 'api', 'cli', 'client', 'chat', 'mcp', 'demo'];
+
+/**
+ * The names under which a user may connect. A process without a name tries 'client', 'cli' and that of its user. The last
+ * is added if it is needed, unless it would open the mailbox of another login.
+ */
+export function connectionNames(user: RosterUser, { agents, users }: Roster): readonly string[] {
+  const listed = instancesOf(user);
+  const { name: own } = user;
+  const isTaken =
+    [...STANDARD_NAMES, ...users.flatMap(instancesOf)].includes(own) ||
+    agents.some(({ id, pool }) => (pool ? isOfPool(id, own) : id === own));
+  return isTaken || listed.includes('client') || listed.includes('cli') ? listed : [...listed, own];
+}
+
 /** Managers and provisioners may use any name for their instances. */
-export const instancesOf = ({ role, instances }: RosterUser): readonly string[] =>
+const instancesOf = ({ role, instances }: RosterUser): readonly string[] =>
   instances ?? (role === 'operator' ? ['cli'] : role === 'publisher' ? ['client'] : []);
 
 export function rosterOf(records: readonly AgentRecord[]): Roster {

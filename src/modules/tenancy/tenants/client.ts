@@ -23,6 +23,7 @@ import { warnOfOtherUnits } from '../../../core/queue/costs/units.js';
 import { isStoreUnavailable } from '../../../core/queue/journal/record.js';
 import { type LimitOptions, Limits } from '../../../core/queue/limits/client.js';
 import { BURST_PROBLEM, isBurstValid, readRate } from '../../../core/queue/limits/contract.js';
+import { requireAccess } from '../../../core/queue/permissions/permissions.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import type { TenantHost } from './ports.js';
 import { describeTenants, limitOfTenant, readTenant } from './read.js';
@@ -44,6 +45,7 @@ export class Tenants {
    * call that completes the tenant has `key` in its result. Rejects with TENANT_EXISTS if the tenant has other settings.
    */
   async create(given: NewTenant, by = this.#identity): Promise<CreatedTenant> {
+    await requireAccess(this.#instance.ports, 'apiKeys', "'tenants.create'");
     const { tenants, clock } = this.#instance.ports;
     const wanted = validate(newTenant, given, 'The tenant');
     const { name, budget, per, on_budget_spent, concurrency, rate, burst } = wanted;
@@ -72,6 +74,7 @@ export class Tenants {
   /** Changes the given settings. They also apply to queued and running tasks. Rejects with TENANT_NOT_FOUND. */
   async set(name: string, changes: TenantChanges): Promise<Tenant> {
     const { ports } = this.#instance;
+    await requireAccess(ports, 'apiKeys', "'tenants.set'");
     const { concurrency, rate, burst, ...terms } = validate(tenantChanges, changes, 'The settings of the tenant');
     const { per } = await this.#record(validate(tenantName, name, 'The tenant'));
     if ((concurrency ?? rate ?? burst) !== undefined) {
@@ -96,7 +99,7 @@ export class Tenants {
     return this.get(name);
   }
 
-  /** Rejects with TENANT_NOT_FOUND. */
+  /** With the login of an agent or a publisher, `keys` is empty. Rejects with TENANT_NOT_FOUND. */
   async get(name: string): Promise<Tenant> {
     const { ports } = this.#instance;
     return readTenant(ports, validate(tenantName, name, 'The tenant'), ports.clock.now());

@@ -11,6 +11,7 @@ import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import { tenantBudget } from '../../../core/queue/budgets/tenant.js';
 import { toLimit } from '../../../core/queue/limits/client.js';
 import type { Limit } from '../../../core/queue/limits/contract.js';
+import { mayAccess } from '../../../core/queue/permissions/permissions.js';
 import { isErased } from './erased.js';
 import { TenantNotFound } from './errors.js';
 import type { TenantStores } from './ports.js';
@@ -19,14 +20,18 @@ import type { TenantStores } from './ports.js';
 export async function readTenant(stores: TenantStores, name: string, now: number): Promise<Tenant> {
   const record = await stores.tenants.find(name);
   if (record === undefined) throw TenantNotFound(name);
-  return describe(stores, record, await stores.apiKeys.list(name), now);
+  return describe(stores, record, await visibleKeys(stores, name), now);
 }
 
 export async function describeTenants(stores: TenantStores, records: readonly TenantRecord[], now: number) {
   const keys = new Map<string, KeyRecord[]>(records.map(({ name }) => [name, []]));
-  for (const key of await stores.apiKeys.list())
+  for (const key of await visibleKeys(stores))
     if (key.scope?.tenants?.length === 1) keys.get(key.scope.tenants[0]!)?.push(key);
   return Promise.all(records.map((record) => describe(stores, record, keys.get(record.name)!, now)));
+}
+
+async function visibleKeys(stores: TenantStores, tenant?: string): Promise<readonly KeyRecord[]> {
+  return (await mayAccess(stores, 'apiKeys')) ? stores.apiKeys.list(tenant) : [];
 }
 
 async function describe(

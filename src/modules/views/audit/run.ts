@@ -31,7 +31,7 @@ export function repair(
   const { ports } = instance;
   const act = { actor, action: 'audit.repair', object: options.run ?? 'everything' };
   return recorded(
-    ports.journal,
+    ports,
     act,
     () => audit(instance, { ...options, repair: true }),
     ({ drift, findings }) => {

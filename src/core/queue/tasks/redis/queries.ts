@@ -288,7 +288,7 @@ export function taskQueries(connection: TaskConnection) {
     },
 
     answerKeys(id: string): Promise<readonly string[]> {
-      // HRANDFIELD returns every field of a smaller hash. Unlike HSCAN and HKEYS, the Redis users of agents may run it.
+      // HRANDFIELD returns every field of a smaller hash. Unlike HKEYS, the Redis users of agents may run it.
       return query('answerKeys', async () =>
         answerKeysIn((await redis.hrandfield(keys.once(id), MAX_EFFECT_KEYS)) as string[]),
       );

@@ -103,6 +103,8 @@ export class History {
       throw lose(host);
     });
     if (opened.outcome !== 'written') throw lose(host);
+    // An HTTP agent can send its results to another API process.
+    if (instance.ports.postgres !== undefined) host.onEnd?.(instance.ports.postgres.keepOpen());
     const history = new History(host, opened.workflow, token);
     history.wasDead = wasDead;
     history.#batch = batch;

@@ -71,6 +71,8 @@ export interface Host {
   readonly log: Log;
   /** Aborts when the attempt ends, for whatever reason. */
   readonly signal: AbortSignal;
+  /** Calls `listener` once the attempt has ended. Unset if the code runs in an HTTP agent. */
+  onEnd?(listener: () => void): void;
   /** Aborts when the agent begins to stop. */
   readonly stopping: AbortSignal;
   /** Set while the agent is stopping, and the attempt may be handed over. */

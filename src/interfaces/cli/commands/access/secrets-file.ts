@@ -10,6 +10,7 @@ import { validate } from '../../../../base/validation/validate.js';
 import { list } from '../../../../base/wording.js';
 import type { Passwords } from '../../../../modules/tenancy/server-users/definitions.js';
 import { readText } from '../../input/option-values.js';
+import { withFileLock } from './file-lock.js';
 
 export interface Secrets {
   /** The file, or 'the environment'. For messages. */
@@ -25,11 +26,19 @@ type Users = readonly { readonly name: string }[];
 export const variableOf = (user: string): string => `${user.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}_PASSWORD`;
 
 /**
- * Without a file, generated passwords could not be saved, so all must be in the environment. Throws INVALID_INPUT if
- * any are missing.
+ * Without a file, generated passwords could not be saved, so all must be in the environment. Rejects with INVALID_INPUT
+ * if any are missing. Commands that generate passwords for one file take turns, or each would set its own.
  */
-export function openSecrets(file: string | undefined, users: Users): Secrets {
-  return file === undefined ? secretsFromEnvironment(users) : secretsFromFile(file, users);
+export async function withSecrets<T>(
+  file: string | undefined,
+  users: Users,
+  { isDryRun }: { readonly isDryRun: boolean },
+  work: (secrets: Secrets) => T | Promise<T>,
+): Promise<T> {
+  if (file === undefined) return work(secretsFromEnvironment(users));
+  const run = () => work(secretsFromFile(file, users));
+  const known = readSecrets(file);
+  return isDryRun || users.every(({ name }) => Object.hasOwn(known, name)) ? run() : withFileLock(file, run);
 }
 
 function secretsFromEnvironment(users: Users): Secrets {

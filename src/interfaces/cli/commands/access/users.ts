@@ -22,7 +22,7 @@ import { type Options, text } from '../../program/command.js';
 import { withRedis, withStores } from '../../runtime/connections.js';
 import { planRoles } from './postgres-roles.js';
 import { RedisUserChanges } from './redis-users.js';
-import { openSecrets, type Secrets, writePrivateFile } from './secrets-file.js';
+import { type Secrets, withSecrets, writePrivateFile } from './secrets-file.js';
 
 interface Users {
   readonly config: Config;
@@ -39,7 +39,10 @@ export async function accessRender(output: Output, _: readonly unknown[], option
   const format = text(options, 'format') ?? 'definitions';
   if (!(FORMATS as readonly string[]).includes(format))
     throw InvalidInput('--format', `use one of ${FORMATS.join(', ')}`);
-  const users = await usersOf(options);
+  return withUsers(options, (users) => render(output, users, format, options));
+}
+
+function render(output: Output, users: Users, format: string, options: Options): undefined {
   const { broker, secrets, vhost, config } = users;
   const redis = users.redis(config.REDIS_URL !== undefined && isCluster(config.REDIS_URL));
   const { passwords } = secrets;
@@ -75,7 +78,11 @@ export async function accessRender(output: Output, _: readonly unknown[], option
 }
 
 export async function accessApply(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
-  const { config, vhost, broker, redis, secrets, roster } = await usersOf(options);
+  return withUsers(options, (users) => apply(output, users, options));
+}
+
+async function apply(output: Output, users: Users, options: Options): Promise<undefined> {
+  const { config, vhost, broker, redis, secrets, roster } = users;
   const url = text(options, 'management') ?? config.MUSTER_MANAGEMENT_URL;
   if (url === undefined) throw InvalidConfig('MUSTER_MANAGEMENT_URL is not set; set it, or use --management');
   if (!URL.canParse(url)) throw InvalidInput('--management', 'it is not a URL');
@@ -179,15 +186,16 @@ function refuseOtherPasswords({ place }: Secrets, names: readonly string[]): voi
   );
 }
 
-async function usersOf(options: Options): Promise<Users> {
+async function withUsers<T>(options: Options, work: (users: Users) => T | Promise<T>): Promise<T> {
   const config = loadConfig();
   const prefix = config.MUSTER_PREFIX;
   const roster = await rosterFrom(options);
   const broker = brokerUsers(prefix, roster);
   const vhost = text(options, 'vhost') ?? vhostOf(config.AMQP_URL);
-  const secrets = openSecrets(text(options, 'secrets'), broker);
   const redis = (inCluster: boolean): RedisUser[] => redisUsers(prefix, roster, inCluster);
-  return { config, vhost, broker, redis, secrets, roster };
+  return withSecrets(text(options, 'secrets'), broker, { isDryRun: options.dryRun === true }, (secrets) =>
+    work({ config, vhost, broker, redis, secrets, roster }),
+  );
 }
 
 async function rosterFrom(options: Options): Promise<Roster> {

@@ -85,6 +85,12 @@ export function brokerFindings({ where, version }: BrokerInfo): Finding[] {
       'install RabbitMQ 3.10 or newer, preferably 4.x',
     );
   }
+  if (major === 4 && minor === 2 && patch === 6)
+    warn(
+      'RabbitMQ 4.2.6 lets only users with the configure permission look up a queue or an exchange',
+      "the logins of 'muster access apply' cannot inspect queues, and cannot publish with Muster 0.4.0 or older",
+      'install RabbitMQ 4.2.7, or 4.3.3 or newer',
+    );
   if (major === 4 && minor === 3 && patch === 0)
     warn(
       'RabbitMQ 4.3.0 routes messages with an empty key to the queues of other topic exchanges',

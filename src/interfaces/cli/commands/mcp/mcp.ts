@@ -7,6 +7,7 @@ import { agentName } from '../../../../base/names.js';
 import { loadConfig } from '../../../../base/process/config.js';
 import { systemNames } from '../../../../base/time/clock.js';
 import { validate } from '../../../../base/validation/validate.js';
+import { idWithin, rosterLoginOf } from '../../../../core/queue/access/identity.js';
 import { serveMcp } from '../../../mcp/serve.js';
 import { quote } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
@@ -22,7 +23,10 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = config;
   if (backend !== 'redis' && backend !== 'memory')
     throw InvalidConfig(`SWARM_BACKEND: ${quote(backend)} is neither redis nor memory`);
-  const agentId = AGENT_ID === undefined ? `mcp-${systemNames.name(6)}` : validate(agentName, AGENT_ID, 'AGENT_ID');
+  const agentId =
+    AGENT_ID === undefined
+      ? idWithin(rosterLoginOf(config), `mcp-${systemNames.name(6)}`)
+      : validate(agentName, AGENT_ID, 'AGENT_ID');
   const port = portOf(options);
   const spelling = text(options, 'names') ?? MUSTER_MCP_NAMES;
   const names = SPELLINGS.find((one) => one === spelling);
@@ -31,7 +35,7 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   const operations = [...new Set([...listed, ...[options.tool ?? []].flat().map(String)])].filter((id) => id !== '');
   if (backend === 'redis' && config.REDIS_URL === undefined) liveConfig();
   const interruption = listenForInterrupt();
-  const client = await openClient({ ...config, MUSTER_SIGNALS: 'off' }, { name: 'mcp', memory: backend === 'memory' });
+  const client = await openClient({ ...config, MUSTER_SIGNALS: 'off' }, { memory: backend === 'memory' }, 'mcp');
   try {
     const served = await serveMcp({ client, agentId, port, names, operations, inMemory: backend === 'memory' });
     if (served.url === undefined) output.note(`${agentId} serves MCP over stdio`);

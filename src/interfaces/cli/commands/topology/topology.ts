@@ -23,6 +23,9 @@ import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { withClient } from '../../runtime/connections.js';
 
+/** The command may inherit the settings of a process that does not declare. */
+const DECLARING = { MUSTER_TOPOLOGY: 'create' };
+
 /** Rejects if a queue or exchange exists with different settings, and leaves it unchanged. */
 export async function topologyApply(output: Output, _words: readonly unknown[], options: Options): Promise<undefined> {
   const given = Array.isArray(options.capability) ? options.capability : [];
@@ -66,7 +69,7 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
           : `${count(created.length, 'queue')} ${created.length === 1 ? 'is' : 'are'} new.`,
       ];
     });
-  });
+  }, DECLARING);
   return undefined;
 }
 

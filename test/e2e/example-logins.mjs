@@ -1,0 +1,12 @@
+// `muster` as the examples get it in tests. With EXAMPLE_LOGINS, each agent connects with its own login, instead of
+// sharing the connections of the client.
+import { agent as define } from 'muster';
+
+export * from 'muster';
+
+export function agent(id, ...rest) {
+  const definition = define(id, ...rest);
+  const settings = JSON.parse(process.env.EXAMPLE_LOGINS ?? '{}')[id];
+  if (settings === undefined) return definition;
+  return { ...definition, start: () => definition.start({ settings, defaults: '0.3' }) };
+}
