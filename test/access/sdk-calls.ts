@@ -100,7 +100,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     'autonomy.forbid': (c) => c.autonomy.forbid(name),
     'autonomy.route': (c) => c.autonomy.route(name, 'off'),
     'autonomy.routing': (c) => c.autonomy.routing(),
-    'autonomy.wrong': (c) => failsWith('APPROVAL_NOT_FOUND', c.autonomy.wrong(task, 'too risky')),
+    'autonomy.wrong': (c) => failsWith('NOT_APPROVED_BY_RULE', c.autonomy.wrong(task, 'too risky')),
     'budgets.get': (c) => c.budgets.get(task),
     'budgets.raise': (c) => c.budgets.raise(dead, { usd: 2 }, { replay: true }),
     'conversations.list': (c) => c.conversations.list(),
@@ -154,7 +154,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     'threads.list': (c) => c.threads.list(),
     'threads.unread': (c) => c.threads.unread(),
     'threads.listen': (c) => c.threads.listen(ignore).then(cancel),
-    'threads.read': (c) => c.threads.read(ids.message),
+    'threads.read': (c) => failsWith('NOT_A_RECIPIENT', c.threads.read(ids.message)),
     'threads.close': (c) => c.threads.close(ids.thread),
     'triggers.set': (c) =>
       c.triggers.set({

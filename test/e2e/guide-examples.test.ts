@@ -13,7 +13,7 @@ const root = path.resolve(__dirname, '../..');
 
 let w: DeployedWorld;
 beforeAll(async () => {
-  w = await DeployedWorld.open({ settings: await postgresSettings() });
+  w = await DeployedWorld.open({ settings: { ...(await postgresSettings()), MUSTER_BLOBS } });
 });
 afterAll(() => w.close());
 
@@ -245,8 +245,14 @@ const PAGES: Record<string, string> = {
   'inter-agent-events': 'guides/requests',
 };
 
-/** These make calls that docs/reference/access.md reserves for operators. */
-const FOR_OPERATORS = ['autonomy', 'locks', 'notifications', 'tenants', 'webhooks'];
+/** These make calls that docs/reference/access.md reserves for operators, or start a manager. */
+const CLIENT_LOGINS: Record<string, string> = {
+  autonomy: 'operator',
+  locks: 'operator',
+  notifications: 'manager',
+  tenants: 'operator',
+  webhooks: 'operator',
+};
 
 describe.each(EXAMPLES)('the example of %s', (name, owns) => {
   const file = path.join(root, `examples/${name}.mjs`);
@@ -274,8 +280,8 @@ describe.each(EXAMPLES)('the example of %s', (name, owns) => {
     }));
     await w.logins.apply({ agents });
     const EXAMPLE_LOGINS = JSON.stringify(Object.fromEntries(ids.map((id) => [id, w.logins.as(`agent.${id}`)])));
-    const client = w.logins.as(FOR_OPERATORS.includes(name) ? 'operator' : 'publisher');
-    expect(await run(file, { ...client, EXAMPLE_LOGINS, MUSTER_BLOBS, MUSTER_METRICS_PORT: '0' })).toBe(printed);
+    const client = w.logins.as(CLIENT_LOGINS[name] ?? 'publisher');
+    expect(await run(file, { ...client, EXAMPLE_LOGINS, MUSTER_METRICS_PORT: '0' })).toBe(printed);
   }, 120_000);
 });
 

@@ -13,6 +13,7 @@ import type { Handoff } from '../../core/ports/handoffs/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import type { Origin } from '../../core/queue/tasks/origin.js';
 import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { waitForAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
 import { type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 
 /**
@@ -222,6 +223,7 @@ export class McpAgent implements RunningWork {
     const { instance } = await this.#agents.register(card, this.#instance);
     this.#instance = instance;
     this.#beats.start();
+    await waitForAgentQueues(this.#client.instance, this.id, [...this.#capabilities], 'once');
   }
 
   async #beat(): Promise<void> {

@@ -241,7 +241,11 @@ const ROLES = { manager: fullAccess, operator: fullAccess, publisher: client, pr
 
 const allowed = (commands: readonly string[]): string[] => ['-@all', ...commands.map((command) => `+${command}`)];
 
-const readable = (keys: Keys): string[] => READ_ONLY.map((name) => `%R~${patternOf(keys, name)}`);
+const readable = (keys: Keys): string[] => [
+  ...READ_ONLY.map((name) => `%R~${patternOf(keys, name)}`),
+  // For the status of a tenant. Other keys of an erasure hold a copy of the journal.
+  `%R~${keys.erasure('*', 'last')}`,
+];
 
 const channels = (keys: Keys): string[] => [...new Set(CHANNELS.map((name) => `&${patternOf(keys, name)}`))];
 

@@ -1,5 +1,6 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
 
+import { isDenied } from '../../../base/redis/store-errors.js';
 import { type Tenant, type TenantRecord, tenantLimitKey } from '../../../core/ports/tenants/contract.js';
 import { viewOf } from '../../../core/queue/access/api-keys.js';
 import type { KeyRecord } from '../../../core/queue/access/store.js';
@@ -48,9 +49,11 @@ async function describe(
     exact(Math.max(0, sum - amountOf(reserved, unit))),
   ]);
   const status = isSpent(usage) ? 'spent' : usage.tenant!.hasStopped ? 'short' : 'available';
+  // Until release 0.4.0, the Redis users of agents and publishers were created without access to erasures.
+  const isErasing = await isErased(stores, name).catch((error) => (isDenied(error) ? false : Promise.reject(error)));
   return {
     name,
-    status: (await isErased(stores, name)) ? 'erasing' : status,
+    status: isErasing ? 'erasing' : status,
     budget,
     per,
     on_budget_spent,

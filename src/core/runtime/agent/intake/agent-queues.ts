@@ -56,6 +56,7 @@ export async function waitForAgentQueues(
   instance: CoreInstance,
   agentId: string,
   capabilities: readonly string[],
+  how?: 'once',
 ): Promise<void> {
   if (instance.config.MUSTER_TOPOLOGY !== 'check') return;
   const { clock } = instance.ports;
@@ -70,7 +71,7 @@ export async function waitForAgentQueues(
   };
   for (;;) {
     try {
-      return await declareQueues(queuePortsOf(instance), agentId, capabilities, undefined, onProgress);
+      return await declareQueues(queuePortsOf(instance, how), agentId, capabilities, how, onProgress);
     } catch (error) {
       const isMissing = error instanceof MusterError && error.code === 'TOPOLOGY_MISSING';
       if (!isMissing || clock.monotonic() >= deadline) throw error;

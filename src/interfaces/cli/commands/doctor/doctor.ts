@@ -53,7 +53,7 @@ import { messageSizeFindings } from './message-size.js';
 import { type Fleet, needsOf } from './needs.js';
 import { notificationFindings } from './notifications.js';
 import { postgresLoginFindings } from './postgres-login.js';
-import { exitCodeOf, notChecked, Report, reportText } from './report.js';
+import { exitCodeOf, notChecked, Report, reportText, unlessDenied } from './report.js';
 import { retentionFindings } from './retention.js';
 import { hiddenFindings, storeTrial } from './store-trial.js';
 
@@ -156,11 +156,11 @@ async function inspectInstallation(
   report.record('blobs', ...(await inspectBlobs(stores, config)));
   report.record(
     'fleet',
-    ...(await inspectPartitions(store)),
-    ...(await inspectFleet(config, store, bus)),
+    ...(await unlessDenied('partitions', inspectPartitions(store))),
+    ...(await unlessDenied('fleet', inspectFleet(config, store, bus))),
     ...defaultsFindings(await stores.agents.all(), config),
     ...(await notificationFindings(stores)),
-    ...(await retentionFindings(stores)),
+    ...(await unlessDenied('retention', retentionFindings(stores))),
     ...(await budgetFindings(stores, Date.now())),
     ...(await keyFindings(new RedisKeyStore(redis, keysFor(keyPrefix(redis, config.MUSTER_PREFIX))), Date.now())),
   );

@@ -1,5 +1,8 @@
 // The result of `muster doctor`. Every area is either checked completely, or listed as not checked: an area that was
 // never recorded counts as not checked, so a skipped step cannot pass for a clean result.
+
+import { isBrokerDenial } from '../../../../base/bus/amqp-errors.js';
+import { isDenied } from '../../../../base/redis/store-errors.js';
 import { count } from '../../../../base/wording.js';
 import { paint } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -42,6 +45,13 @@ export const notChecked = (check: string, cause: string, next: string): Finding 
 
 /** For what the Redis user of an agent or a publisher may not read. */
 export const USE_OPERATOR = 'run it with the login of an operator or a manager';
+
+/** Lists a check as not checked if a server denies it to this login. */
+export const unlessDenied = (check: string, findings: Promise<Finding[]>): Promise<Finding[]> =>
+  findings.catch((error) => {
+    if (!isDenied(error) && !isBrokerDenial(error)) throw error;
+    return [notChecked(check, 'this login may not read what the check needs', USE_OPERATOR)];
+  });
 
 export class Report {
   readonly #findings: Finding[] = [];
