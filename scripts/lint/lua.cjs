@@ -1,4 +1,4 @@
-// The format of the Lua files, by StyLua.
+// The rules for Lua files. Run directly, it formats them. test/contracts/luacheck.test.ts checks the assembled scripts.
 const { writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const stylua = require('@johnnymorganz/stylua');
@@ -28,8 +28,30 @@ function formatLua(root) {
   for (const path of unformatted(tree)) writeFileSync(join(root, path), formatted(tree, path));
 }
 
+/** Codecs, and the scripts of dispatch, which read their arguments in place. */
+const POSITIONAL =
+  /\/(calls|commands|[\w-]*codec|lua\/(accept|count-picks|pick|set-openings|settle)|redis\/lua\/claim|(registry|routes)\/[\w-]+)\.lua$/;
+const DECLARATION = /^ *local [\w, ]+ =\s+(.*)$/gm;
+const DECODERS = /\b(unpack|tonumber|cjson\.decode|string\.match)\(/g;
+const LOOP_BOUND = /#ARGV|ARGV\[\w+\] do$/gm;
+
+/** The lines that use ARGV other than to give an argument a name, or to end a loop. */
+function positionalUses(text) {
+  const callsOthers = (values) => /\w\(/.test(values.replace(DECODERS, '('));
+  return text
+    .replace(/^ *--.*$/gm, '')
+    .replace(DECLARATION, (declaration, values) => (callsOthers(values) ? declaration : ''))
+    .replace(LOOP_BOUND, '')
+    .split('\n')
+    .filter((line) => line.includes('ARGV'));
+}
+
 module.exports = (tree) => ({
   'Format Lua with `npm run lint -- --write`': unformatted(tree),
+  'Decode ARGV into named locals before using it': tree
+    .files('src', /\.lua$/)
+    .filter((path) => !POSITIONAL.test(path))
+    .flatMap((path) => positionalUses(tree.read(path)).map((line) => `${path}: ${line.trim()}`)),
 });
 module.exports.formatLua = formatLua;
 

@@ -25,7 +25,7 @@ const FILES = {
     "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
   'src/integrations/ai/a.ts':
     "import '../../core/runtime/agent/a.js';\nimport '../../core/runtime/adapter/trials.js';\nclient.callerContext.defaults;",
-  'src/core/queue/locks/a.lua': "redis.call('SCAN', 0)",
+  'src/core/queue/locks/a.lua': "redis.call('SCAN', ARGV[2])",
   'clients/python/src/muster/_a.py': 'from .sub._b import b',
   'clients/python/src/muster/sub/_b.py': 'def b():\n    from .. import _c',
   'clients/python/src/muster/_c.py': 'if TYPE_CHECKING:\n    from ._a import A',
@@ -74,6 +74,7 @@ it.each([
   ['with a comment', ['src/unknown/a.ts', 'a.lua']],
   ['scan or flush', ['a.lua']],
   ['Format Lua', ['a.lua']],
+  ['Decode ARGV', ['a.lua']],
   ['Links', ['gone.md', 'CHANGELOG.md#gone']],
   ['page names', ['src/gone.ts']],
   ['page cites', ['is gone']],

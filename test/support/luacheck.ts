@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { assemble, type SourceLine } from '../../src/base/redis/includes.js';
 
 const OPTIONS = [
-  ...['--no-config', '--formatter', 'plain', '--codes', '--no-max-line-length', '--std', 'lua51'],
+  ...['--no-config', '--formatter', 'plain', '--codes', '--std', 'lua51'],
   ...['--globals', 'ARGV', '--read-globals', 'redis', 'cjson', 'bit', 'struct', 'MAY_WRITE'],
   // Redis removes these from Lua.
   ...['--not-globals', 'io', 'os', 'debug', 'package', 'module', 'require', 'print', 'dofile', 'loadfile'],
-  // An inner scope may reuse a name.
-  ...['--ignore', '42.', '43.'],
+  // An inner scope may reuse a name, and whitespace is up to the formatter.
+  ...['--ignore', '42.', '43.', '6..'],
 ];
 const FINDING = /^(\d+)\.lua:(\d+):\d+: \(([EW]\d+)\) (.*)$/gm;
 /** A variable or value is unused or unset. In a shared file, that is a fault only if it holds for every script. */

@@ -24,7 +24,8 @@ local function is_archived(id)
   if is_marked(id) then return true end
   local run = has_archive and string.match(id, '^([^.]*)%.')
   -- Another program may publish a standalone task whose id looks like that of a task of a run.
-  return run and is_marked(run) and not redis.call('ZSCORE', ARGV[1] .. ':runs', id) or false
+  local prefix = ARGV[1]
+  return run and is_marked(run) and not redis.call('ZSCORE', prefix .. ':runs', id) or false
 end
 
 -- For a new run or task with these indexes (run-indexes.lua). -> its id or its root, if that is archived | nil

@@ -267,7 +267,8 @@ end
 local function release_due(budget, ready)
   for _, gate in ipairs(redis.call('ZRANGEBYSCORE', GATES, '-inf', now, 'LIMIT', 0, GATE_BATCH_SIZE)) do
     if budget <= 0 then break end
-    local state, next_at = closed(gate), nil
+    local state = closed(gate)
+    local next_at
     if gate == SUSPECTS then
       suspects().review()
       budget = release_suspects(budget, ready)

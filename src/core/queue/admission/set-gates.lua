@@ -12,8 +12,9 @@ local function changed(gate) redis.call('ZADD', PREFIX .. ':waiters:#gates', 'XX
 local paused, open = {}, {}
 local first_breaker = 5 + ARGV[4]
 for i = 5, first_breaker - 1 do
-  paused[ARGV[i]] = true
-  if redis.call('SADD', PAUSED, ARGV[i]) == 1 then changed('paused:' .. ARGV[i]) end
+  local capability = ARGV[i]
+  paused[capability] = true
+  if redis.call('SADD', PAUSED, capability) == 1 then changed('paused:' .. capability) end
 end
 for i = first_breaker, #ARGV, 2 do
   local name, json = ARGV[i], ARGV[i + 1]

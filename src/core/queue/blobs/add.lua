@@ -5,5 +5,6 @@
 
 -- @include common
 
-redis.call('SADD', blobs_key(ARGV[4]), ARGV[5])
-write_tree(ARGV[4], now)
+local root, blob = ARGV[4], ARGV[5]
+redis.call('SADD', blobs_key(root), blob)
+write_tree(root, now)

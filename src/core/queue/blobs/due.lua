@@ -6,8 +6,9 @@
 
 -- @include common
 
+local max_trees = ARGV[4]
 local trees = {}
-for i, root in ipairs(redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[4])) do
+for i, root in ipairs(redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, max_trees)) do
   trees[i] = { root, read_tree(root) or now }
 end
 return trees

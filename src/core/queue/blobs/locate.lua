@@ -2,8 +2,8 @@
 --
 -- ARGV: key prefix, the location as JSON
 -- Reply: the stored location as JSON
-local key = ARGV[1] .. ':blob-store'
+local key, location = ARGV[1] .. ':blob-store', ARGV[2]
 local stored = redis.call('GET', key)
-if stored and cjson.decode(stored).id ~= cjson.decode(ARGV[2]).id then return stored end
-redis.call('SET', key, ARGV[2])
-return ARGV[2]
+if stored and cjson.decode(stored).id ~= cjson.decode(location).id then return stored end
+redis.call('SET', key, location)
+return location

@@ -7,6 +7,7 @@
 
 local root = ARGV[4]
 for i = 5, #ARGV do
-  redis.call('SREM', blobs_key(root), ARGV[i])
+  local blob = ARGV[i]
+  redis.call('SREM', blobs_key(root), blob)
 end
 forget_if_empty(root)

@@ -52,5 +52,8 @@ set('asked', budget.asker)
 set('asker', nil)
 set('offers', nil)
 record_change()
-if change == 'raise' then record_decision(prefix, ARGV[7]) end
+if change == 'raise' then
+  local decision = ARGV[7]
+  record_decision(prefix, decision)
+end
 return reply('changed')

@@ -7,5 +7,6 @@
 -- @include core/ports/archive/marks
 -- @include descendants
 
-if is_archived(ARGV[2]) then return { 'archived', ARGV[2] } end
-return count_descendants(unpack(ARGV, 1, 4)) and 1 or 0
+local prefix, root, count, limit = unpack(ARGV, 1, 4)
+if is_archived(root) then return { 'archived', root } end
+return count_descendants(prefix, root, count, limit) and 1 or 0

@@ -31,6 +31,7 @@ end
 if not lacks_usage then return reply('unchanged') end
 redis.call('UNLINK', tree_cost_keys(prefix, root))
 for i = 5, #ARGV do
-  add_to_tree(prefix, root, cjson.decode(ARGV[i]))
+  local charge = ARGV[i]
+  add_to_tree(prefix, root, cjson.decode(charge))
 end
 return reply('changed')

@@ -24,16 +24,17 @@ if change == 'stop' then
 end
 
 if change == 'restore' then
+  local period, amounts, checked = ARGV[5], ARGV[6], ARGV[7]
   local outcome = 'unchanged'
-  for unit, amount in pairs(cjson.decode(ARGV[6])) do
-    local field = 'used:' .. ARGV[5] .. ':' .. unit
+  for unit, amount in pairs(cjson.decode(amounts)) do
+    local field = 'used:' .. period .. ':' .. unit
     -- The two sums may differ in their last digit.
     if amount > number(field) * (1 + 1e-12) then
       set(field, exact(amount))
       outcome = 'changed'
     end
   end
-  set('checked', ARGV[7])
+  set('checked', checked)
   return reply(outcome)
 end
 

@@ -16,7 +16,8 @@ local change = ARGV[4]
 
 if change == 'release' then
   for i = 5, #ARGV do
-    end_reservation(ARGV[i])
+    local reservation = ARGV[i]
+    end_reservation(reservation)
   end
   return reply('done')
 end
@@ -38,33 +39,36 @@ local function add_to_period(period, amounts)
   end
 end
 
+-- The arguments of "spend".
+local spent_json, charge, settled, outbox_entry = unpack(ARGV, 5, 8)
+
 local function reply_to_charge(is_new)
   if is_new ~= false then return reply('done') end
-  local mark = redis.call('GET', charge_key(prefix, cjson.decode(ARGV[6])))
+  local mark = redis.call('GET', charge_key(prefix, cjson.decode(charge)))
   return reply(mark ~= '1' and mark or 'repeated')
 end
 
 if change == 'spend' and tenant then
-  local is_new = is_new_charge(prefix, cjson.decode(ARGV[6]))
+  local is_new = is_new_charge(prefix, cjson.decode(charge))
   if is_new then
     for _, period in ipairs({ day, string.sub(day, 1, 7) }) do
-      add_to_period(period, cjson.decode(ARGV[5]))
+      add_to_period(period, cjson.decode(spent_json))
     end
   end
-  if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
+  if settled ~= '' then end_reservation(settled) end
   return reply_to_charge(is_new)
 end
 
 if change == 'spend' then
-  local is_new = record_cost(prefix, root, ARGV[6], has_postgres)
+  local is_new = record_cost(prefix, root, charge, has_postgres)
   if is_new then
-    for unit, amount in pairs(cjson.decode(ARGV[5])) do
+    for unit, amount in pairs(cjson.decode(spent_json)) do
       add('spent:' .. unit, amount)
       if has_postgres then add('recorded:' .. unit, amount) end
     end
-    record_change(ARGV[8])
+    record_change(outbox_entry)
   end
-  if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
+  if settled ~= '' then end_reservation(settled) end
   return reply_to_charge(is_new)
 end
 

@@ -5,5 +5,6 @@
 
 -- @include outbox
 
-add_to_outbox(unpack(ARGV, 1, 3))
+local prefix, topic, json = unpack(ARGV, 1, 3)
+add_to_outbox(prefix, topic, json)
 return 1

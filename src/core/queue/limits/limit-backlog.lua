@@ -28,13 +28,13 @@ local groups, by_name, needed = {}, {}, {}
 local function add(capability, class, uses, is_aside, tasks)
   local name = table.concat({ capability, class, uses, tostring(is_aside) }, ' ')
   if not by_name[name] then
-    by_name[name] = { capability, tonumber(class), uses, is_aside and 1 or 0, 0 }
+    by_name[name] = { capability = capability, class = tonumber(class), uses = uses, is_aside = is_aside, tasks = 0 }
     groups[#groups + 1] = by_name[name]
     for _, use in ipairs(limits().uses_of(uses)) do
       needed[use.key] = true
     end
   end
-  by_name[name][5] = by_name[name][5] + tasks
+  by_name[name].tasks = by_name[name].tasks + tasks
 end
 
 local reads_left
@@ -107,4 +107,8 @@ for key in pairs(needed) do
     lacks_tokens and 0 or 1,
   }
 end
-return { is_more and 1 or 0, groups, states }
+local rows = {}
+for i, group in ipairs(groups) do
+  rows[i] = { group.capability, group.class, group.uses, group.is_aside and 1 or 0, group.tasks }
+end
+return { is_more and 1 or 0, rows, states }

@@ -10,7 +10,8 @@ local id, token, what = unpack(ARGV, 4, 6)
 local task, ready, is_done = read_task(id), {}, true
 if task.state == 'running' and task.token == token and task.limit then
   if what == 'lend' then
-    limits().lend(id, task, { unpack(ARGV, 7) })
+    local awaited = { unpack(ARGV, 7) }
+    limits().lend(id, task, awaited)
   else
     is_done = limits().take_back(id, task)
   end

@@ -9,6 +9,7 @@
 
 local more = {}
 for i = 3, #ARGV do
-  if admit_waiting(ARGV[i]) then more[#more + 1] = ARGV[i] end
+  local lock = ARGV[i]
+  if admit_waiting(lock) then more[#more + 1] = lock end
 end
 return more

@@ -7,6 +7,7 @@
 -- @include common
 -- @include locks
 
+local max_locks = ARGV[3]
 local MAX_HOLDERS = 100
 local function is_kept(lock)
   for _, ticket in ipairs(redis.call('ZRANGE', holders_key(lock), 0, MAX_HOLDERS - 1)) do
@@ -17,7 +18,7 @@ end
 
 local kept = {}
 if is_recovering() then return kept end
-for _, lock in ipairs(redis.call('ZRANGEBYSCORE', LOCK_CHECKS, '-inf', whole(now), 'LIMIT', 0, ARGV[3])) do
+for _, lock in ipairs(redis.call('ZRANGEBYSCORE', LOCK_CHECKS, '-inf', whole(now), 'LIMIT', 0, max_locks)) do
   admit_waiting(lock)
   if redis.call('EXISTS', wait_queue_key(lock)) == 0 then
     redis.call('ZREM', LOCK_CHECKS, lock)

@@ -13,15 +13,17 @@
 -- @include locks
 
 local by, reason, after_ms, what = unpack(ARGV, 3, 6)
+local subject = ARGV[7]
 local tickets = {}
 if what == 'lock' then
-  tickets = redis.call('ZRANGE', holders_key(ARGV[7]), 0, -1)
+  tickets = redis.call('ZRANGE', holders_key(subject), 0, -1)
 else
   -- Task tickets are not listed under an instance's lease.
-  local tasks = what == 'task' and { ARGV[7] } or {}
+  local tasks = what == 'task' and { subject } or {}
   if what == 'instances' then
     for i = 7, #ARGV do
-      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do
+      local instance = ARGV[i]
+      for _, task in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. instance)) do
         tasks[#tasks + 1] = task
       end
     end
@@ -35,7 +37,8 @@ else
     end
   end
   for i = what == 'task' and 8 or 7, #ARGV do
-    for _, ticket in ipairs(redis.call('SMEMBERS', PREFIX .. ':locks-of:' .. ARGV[i])) do
+    local instance = ARGV[i]
+    for _, ticket in ipairs(redis.call('SMEMBERS', PREFIX .. ':locks-of:' .. instance)) do
       tickets[#tickets + 1] = ticket
     end
   end
@@ -43,7 +46,7 @@ end
 local reply = {}
 for _, ticket in ipairs(tickets) do
   local t = read_ticket(ticket)
-  if t.token and (what ~= 'task' or t.task == ARGV[7]) then
+  if t.token and (what ~= 'task' or t.task == subject) then
     redis.call('HSET', ticket_key(ticket), TICKET.forced, 1)
     if is_owned(t) then
       local why = cjson.encode({ cause = 'forced', by = by, reason = reason })

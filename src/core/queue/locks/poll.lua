@@ -14,17 +14,18 @@ local instance, lease_ms = ARGV[3], ARGV[4]
 local reply = { whole(now), renew_lease(instance, lease_ms) and 1 or 0 }
 record_lease(lease_ms)
 for i = 5, #ARGV do
-  local t = read_ticket(ARGV[i])
+  local ticket = ARGV[i]
+  local t = read_ticket(ticket)
   if t.lock and is_unconfirmed(t) then
     if t.token then
       t = {}
     else
-      redis.call('HSET', ticket_key(ARGV[i]), TICKET.recovery, recovery.number)
+      redis.call('HSET', ticket_key(ticket), TICKET.recovery, recovery.number)
     end
   end
   if t.lock and not t.token then
     admit_waiting(t.lock)
-    t = read_ticket(ARGV[i])
+    t = read_ticket(ticket)
   end
   reply[#reply + 1] = t.token or t.lock and 'waits' or 'gone'
   reply[#reply + 1] = t.ends_at or ''

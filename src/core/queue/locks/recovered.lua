@@ -11,12 +11,12 @@
 
 local what, from = ARGV[3], ARGV[4]
 local PAGE = 50
-local reply = { '' }
-if is_recovering() then return reply end
+local cursor = ''
+if is_recovering() then return { cursor } end
 local locks = {}
 if what == 'locks' then
   locks = redis.call('ZRANGE', LOCKS, from == '' and '-' or '(' .. from, '+', 'BYLEX', 'LIMIT', 0, PAGE)
-  if #locks == PAGE then reply[1] = locks[PAGE] end
+  if #locks == PAGE then cursor = locks[PAGE] end
   for _, lock in ipairs(locks) do
     for _, ticket in ipairs(redis.call('ZRANGE', holders_key(lock), 0, MAX_GRANTS - 1)) do
       local t = read_ticket(ticket)
@@ -39,11 +39,12 @@ else
     end
   end
   if left > PAGE then
-    reply[1] = whole(left - PAGE)
+    cursor = whole(left - PAGE)
   else
     redis.call('HSET', RECOVERY_KEY, RECOVERY.ends_at, 0)
   end
 end
+local reply = { cursor }
 for _, lock in ipairs(locks) do
   if admit_waiting(lock) then reply[#reply + 1] = lock end
 end

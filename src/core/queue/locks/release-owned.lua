@@ -6,4 +6,5 @@
 -- @include common
 -- @include locks
 
-release_owned(ARGV[3], { unpack(ARGV, 4) })
+local task, tickets = ARGV[3], { unpack(ARGV, 4) }
+release_owned(task, tickets)

@@ -10,11 +10,12 @@
 local instance = ARGV[3]
 local reply, more = {}, {}
 for i = 4, #ARGV do
-  local t = read_ticket(ARGV[i])
+  local ticket = ARGV[i]
+  local t = read_ticket(ticket)
   local is_own = t.lock and t.instance == instance
   reply[#reply + 1] = is_own and 1 or 0
   if is_own then
-    forget_ticket(ARGV[i], t)
+    forget_ticket(ticket, t)
     if admit_waiting(t.lock) then more[#more + 1] = t.lock end
   end
 end

@@ -8,7 +8,8 @@
 -- @include locks
 -- @include attempt
 
-if is_stale(ARGV[3], ARGV[4]) then return { whole(now) } end
+local task_key, token = ARGV[3], ARGV[4]
+if is_stale(task_key, token) then return { whole(now) } end
 read_recovery()
 local fields =
   redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.interpreter, RECOVERY.number, RECOVERY.revoked)

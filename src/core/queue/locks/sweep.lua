@@ -14,10 +14,17 @@
 local from, gone_ms = tonumber(ARGV[3]), tonumber(ARGV[4])
 local MAX_INSTANCES, MAX_TICKETS = 500, 250
 local GONE = 2
-local reply = { 0 }
+local DONE, RESTART, RECOVER = 0, -1, -2
+local released = {}
+
+local function reply(cursor)
+  table.insert(released, 1, cursor)
+  return released
+end
+
 -- An instance whose lease expired while Redis was down may be about to renew it.
-if is_recovering() then return reply end
-if recovery.ends_at > 0 then return { -2 } end
+if is_recovering() then return reply(DONE) end
+if recovery.ends_at > 0 then return reply(RECOVER) end
 
 local function free(ticket, cause)
   local t = read_ticket(ticket)
@@ -27,7 +34,7 @@ local function free(ticket, cause)
   admit_waiting(t.lock)
   if not t.token then return end
   for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do
-    reply[#reply + 1] = value
+    released[#released + 1] = value
   end
 end
 
@@ -62,11 +69,9 @@ for i = 1, #instances, 2 do
       left, moved = left - #tickets, moved + 1
       if left <= 0 then
         -- The next call restarts from the beginning, because the list has shrunk.
-        reply[1] = -1
-        return reply
+        return reply(RESTART)
       end
     end
   end
 end
-if #instances == 2 * MAX_INSTANCES then reply[1] = from + MAX_INSTANCES - moved end
-return reply
+return reply(#instances == 2 * MAX_INSTANCES and from + MAX_INSTANCES - moved or DONE)

@@ -93,6 +93,7 @@ end
 
 local replies = {}
 for at = 4, #ARGV, 6 do
-  replies[#replies + 1] = read(unpack(ARGV, at, at + 5))
+  local channel, id, root, after, floor, ignores_gap = unpack(ARGV, at, at + 5)
+  replies[#replies + 1] = read(channel, id, root, after, floor, ignores_gap)
 end
 return replies

@@ -31,14 +31,17 @@ local function measure(key, from, to, is_new)
     return sizes[segment] or not is_new and tonumber(redis.call('HGET', key, 's' .. segment)) or 0
   end
   for i = from, to, CHANGE do
-    if ARGV[i] == '!' then
-      for segment in string.gmatch(ARGV[i + 2], '%S+') do
+    local target = ARGV[i]
+    if target == '!' then
+      local discarded = ARGV[i + 2]
+      for segment in string.gmatch(discarded, '%S+') do
         freed = freed + size_of(segment)
         sizes[segment] = false
       end
-    elseif ARGV[i] ~= '-' then
-      added = added + ARGV[i + 2]
-      sizes[ARGV[i]] = size_of(ARGV[i]) + ARGV[i + 2]
+    elseif target ~= '-' then
+      local bytes = ARGV[i + 2]
+      added = added + bytes
+      sizes[target] = size_of(target) + bytes
     end
   end
   return added, freed, sizes
@@ -55,7 +58,8 @@ local function write(from, to, channel, id, token, batch, follows, max)
   local is_new = output.born ~= task.submitted_at
   if is_new then output = {} end
   local last_batch = output.token == token and tonumber(output.batch) or 0
-  if is_notice and not is_new and redis.call('HEXISTS', key, 's' .. ARGV[from]) == 1 then return 'stored' end
+  local first_segment = ARGV[from]
+  if is_notice and not is_new and redis.call('HEXISTS', key, 's' .. first_segment) == 1 then return 'stored' end
   if not is_notice and tonumber(batch) <= last_batch then return 'stored' end
   local is_chunks = channel == 'chunks'
   if is_chunks and not is_notice and task.state ~= 'running' then return 'stale' end

@@ -6,8 +6,10 @@
 -- @include core/queue/registry/common
 -- @lazy core/queue/routes/routes
 
+local instance = ARGV[3]
 local found = {}
 for i = 4, #ARGV do
-  if routes().is_superseded(ARGV[3], ARGV[i]) then found[#found + 1] = ARGV[i] end
+  local capability = ARGV[i]
+  if routes().is_superseded(instance, capability) then found[#found + 1] = capability end
 end
 return found

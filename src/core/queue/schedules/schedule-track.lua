@@ -7,6 +7,7 @@
 -- @lazy core/queue/tasks/redis/lua/debounce
 -- @include schedule-common
 
-local key = schedule_key(ARGV[4])
-if redis.call('EXISTS', key) == 1 then track_task(key, ARGV[5]) end
+local name, id = ARGV[4], ARGV[5]
+local key = schedule_key(name)
+if redis.call('EXISTS', key) == 1 then track_task(key, id) end
 return 0

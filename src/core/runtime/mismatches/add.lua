@@ -11,7 +11,8 @@ local workflows, details = workflows_key(type), details_key(type)
 redis.call('ZADD', TYPES, now, type)
 redis.call('ZADD', workflows, now, id)
 for i = 8, #ARGV, 2 do
-  redis.call('HSETNX', details, ARGV[i] .. ' ' .. id, ARGV[i + 1])
+  local detail, value = ARGV[i], ARGV[i + 1]
+  redis.call('HSETNX', details, detail .. ' ' .. id, value)
 end
 
 -- The oldest members of an index that must go.

@@ -7,7 +7,8 @@
 -- @include core/runtime/workflows/common
 -- @include common
 
-local since, reply = string.format('(%.0f', now - ARGV[3]), {}
+local recent_ms = ARGV[3]
+local since, reply = string.format('(%.0f', now - recent_ms), {}
 for _, type in ipairs(redis.call('ZRANGEBYSCORE', TYPES, since, '+inf')) do
   local count = redis.call('ZCOUNT', workflows_key(type), since, '+inf')
   if count > 0 then

@@ -5,7 +5,8 @@
 
 -- @include common
 
-local ids = redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[3])
+local max_workflows = ARGV[3]
+local ids = redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, max_workflows)
 for _, id in ipairs(ids) do
   redis.call('ZADD', CHECKS, now + CHECK_MS, id)
 end

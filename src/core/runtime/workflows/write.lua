@@ -164,8 +164,10 @@ local answers = {}
 local i = 3
 while ARGV[i] do
   local given = {}
-  for j = 1, tonumber(ARGV[i]) do
-    given[j] = ARGV[i + j]
+  local count = tonumber(ARGV[i])
+  for j = 1, count do
+    local value = ARGV[i + j]
+    given[j] = value
   end
   answers[#answers + 1] = write(given)
   i = i + #given + 1

@@ -5,7 +5,8 @@
 
 -- @include base/redis/watermark
 
-if above_watermark(ARGV[7]) then return 0 end
+local watermark = ARGV[7]
+if above_watermark(watermark) then return 0 end
 local prefix, key, answer = ARGV[1], ARGV[2], ARGV[3]
 local size, ttl_ms, capacity = tonumber(ARGV[4]), tonumber(ARGV[5]), tonumber(ARGV[6])
 local expiries, sizes = prefix .. ':answer-expiries', prefix .. ':answer-sizes'

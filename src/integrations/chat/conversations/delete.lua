@@ -6,5 +6,6 @@
 
 -- @include common
 
-if ARGV[4] ~= '' and redis.call('HGET', STATE, 'revision') ~= ARGV[4] then return 0 end
+local revision = ARGV[4]
+if revision ~= '' and redis.call('HGET', STATE, 'revision') ~= revision then return 0 end
 return delete(id)

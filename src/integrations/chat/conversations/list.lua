@@ -5,9 +5,10 @@
 
 -- @include common
 
-local after = ARGV[5] == '' and '+' or '(' .. ARGV[5]
+local list, cursor, limit = unpack(ARGV, 4, 6)
+local after = cursor == '' and '+' or '(' .. cursor
 local found = {}
-for i, member in ipairs(redis.call('ZRANGE', list_key(ARGV[4]), after, '-', 'BYLEX', 'REV', 'LIMIT', 0, ARGV[6])) do
+for i, member in ipairs(redis.call('ZRANGE', list_key(list), after, '-', 'BYLEX', 'REV', 'LIMIT', 0, limit)) do
   found[i] = read_conversation(string.sub(member, 15))
 end
 return found

@@ -5,7 +5,8 @@
 
 -- @include common
 
-local expired = redis.call('ZRANGEBYSCORE', TIMES, '-inf', whole(now), 'LIMIT', 0, ARGV[4])
+local limit = ARGV[4]
+local expired = redis.call('ZRANGEBYSCORE', TIMES, '-inf', whole(now), 'LIMIT', 0, limit)
 for _, name in ipairs(expired) do
   delete(name)
 end

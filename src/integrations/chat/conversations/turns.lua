@@ -5,19 +5,23 @@
 
 -- @include common
 
-local which, numbers = ARGV[4], {}
+local which, limit = ARGV[4], ARGV[6]
+local numbers = {}
 if which == 'open' then
   numbers = redis.call('ZRANGE', OPEN, 0, -1)
 elseif which == 'task' then
-  numbers = { redis.call('HGET', STATE, '#' .. ARGV[5]) or nil }
+  local task = ARGV[5]
+  numbers = { redis.call('HGET', STATE, '#' .. task) or nil }
 elseif which == 'current' then
-  local latest = redis.call('ZREVRANGEBYSCORE', CURRENT, '(' .. ARGV[5], '-inf', 'LIMIT', 0, ARGV[6])
+  local before = ARGV[5]
+  local latest = redis.call('ZREVRANGEBYSCORE', CURRENT, '(' .. before, '-inf', 'LIMIT', 0, limit)
   for i = #latest, 1, -1 do
     numbers[#numbers + 1] = latest[i]
   end
 else
-  local last = math.min(tonumber(redis.call('HGET', STATE, 'turns') or 0), ARGV[5] - 1)
-  for number = math.max(1, last - ARGV[6] + 1), last do
+  local before = ARGV[5]
+  local last = math.min(tonumber(redis.call('HGET', STATE, 'turns') or 0), before - 1)
+  for number = math.max(1, last - limit + 1), last do
     numbers[#numbers + 1] = number
   end
 end

@@ -5,9 +5,10 @@
 
 -- @include common
 
-if ARGV[5] == '' then
+local keep_ms = ARGV[5]
+if keep_ms == '' then
   delete(thread)
 elseif redis.call('ZSCORE', THREADS, thread) then
-  keep(thread, tonumber(ARGV[5]))
+  keep(thread, tonumber(keep_ms))
 end
 return 1

@@ -19,7 +19,8 @@ if id ~= '' then
   redis.call('ZADD', NAMES, 0, 'c' .. name)
 end
 for i = 10, #ARGV, 2 do
-  redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1])
+  local value_name, value = ARGV[i], ARGV[i + 1]
+  redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. value_name, value)
 end
 keep(thread, retention_ms)
 return 1

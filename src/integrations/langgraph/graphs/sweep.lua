@@ -7,6 +7,7 @@
 
 -- @include common
 
+local max_threads, dry_run, reviewed = ARGV[5], ARGV[6], { unpack(ARGV, 7) }
 local function apply_policy(name)
   local due_at = redis.call('ZSCORE', THREADS, name)
   if not due_at then return end
@@ -20,11 +21,11 @@ local function apply_policy(name)
 end
 
 local of_tasks = {}
-local due = ARGV[6] and { unpack(ARGV, 7) } or redis.call('ZRANGEBYSCORE', THREADS, '-inf', now, 'LIMIT', 0, ARGV[5])
+local due = dry_run and reviewed or redis.call('ZRANGEBYSCORE', THREADS, '-inf', now, 'LIMIT', 0, max_threads)
 for _, name in ipairs(due) do
   if redis.call('HEXISTS', state_key(name), '#graph') == 1 then
     of_tasks[#of_tasks + 1] = name
-  elseif ARGV[6] ~= '1' then
+  elseif dry_run ~= '1' then
     apply_policy(name)
   end
 end

@@ -12,8 +12,9 @@
 local token, namespace, id = unpack(ARGV, 5, 7)
 if is_stale(token) then return 0 end
 for i = 8, #ARGV, 3 do
-  local name = 'w' .. namespace .. '\0' .. id .. '\0' .. ARGV[i] .. '\0' .. ARGV[i + 1]
-  redis.call(tonumber(ARGV[i + 1]) < 0 and 'HSET' or 'HSETNX', STATE, name, ARGV[i + 2])
+  local task, number, text = ARGV[i], ARGV[i + 1], ARGV[i + 2]
+  local name = 'w' .. namespace .. '\0' .. id .. '\0' .. task .. '\0' .. number
+  redis.call(tonumber(number) < 0 and 'HSET' or 'HSETNX', STATE, name, text)
   redis.call('ZADD', NAMES, 0, name)
 end
 keep(thread, retention_ms)

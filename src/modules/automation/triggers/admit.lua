@@ -4,7 +4,8 @@
 -- Reply: 'admitted' | 'duplicate', task | 'limited', ms until the next minute
 local prefix, name, max = ARGV[1], ARGV[2], tonumber(ARGV[3])
 for i = 4, #ARGV do
-  local task = redis.call('GET', prefix .. ':trigger-receipt:' .. name .. ':' .. ARGV[i])
+  local receipt = ARGV[i]
+  local task = redis.call('GET', prefix .. ':trigger-receipt:' .. name .. ':' .. receipt)
   if task then return { 'duplicate', task } end
 end
 local seconds, micros = unpack(redis.call('TIME'))

@@ -4,7 +4,10 @@
 --       task | '', lifetime of the receipts in ms, the receipts...
 -- Reply: 1 | 0: another call has stored a receipt, and nothing was recorded
 local prefix, name, delivery, kind, length, task, lifetime = unpack(ARGV, 1, 7)
-local function receipt(i) return prefix .. ':trigger-receipt:' .. name .. ':' .. ARGV[i] end
+local function receipt(i)
+  local id = ARGV[i]
+  return prefix .. ':trigger-receipt:' .. name .. ':' .. id
+end
 for i = 8, #ARGV do
   if redis.call('EXISTS', receipt(i)) == 1 then return 0 end
 end

@@ -5,9 +5,10 @@
 
 -- @include common
 
-local round = read_round(ARGV[4])
-if round.closes_at ~= tonumber(ARGV[5]) then return { 'expired' } end
+local number, closes_at = ARGV[4], ARGV[5]
+local round = read_round(number)
+if round.closes_at ~= tonumber(closes_at) then return { 'expired' } end
 if round.passed then
-  return { 'passed', round.arrived, redis.call('HGET', key_of('sync-round', ARGV[4]), ROUND.untrusted) }
+  return { 'passed', round.arrived, redis.call('HGET', key_of('sync-round', number), ROUND.untrusted) }
 end
 return now < round.closes_at and { 'waiting', round.closes_at - now } or { 'expired' }

@@ -5,15 +5,17 @@
 
 -- @include common
 
-local retention_ms = retention_or(ARGV[4])
+local given_retention = ARGV[4]
+local retention_ms = retention_or(given_retention)
 for i = 5, #ARGV do
-  local closes_at = redis.call('ZSCORE', KEPT, ARGV[i])
+  local entry = ARGV[i]
+  local closes_at = redis.call('ZSCORE', KEPT, entry)
   -- Agents can write to the index, so an entry may name any key.
-  if closes_at and string.find(ARGV[i], '^sync[:-]') then
-    local key, left_ms = PREFIX .. ':' .. ARGV[i], closes_at + retention_ms - now
+  if closes_at and string.find(entry, '^sync[:-]') then
+    local key, left_ms = PREFIX .. ':' .. entry, closes_at + retention_ms - now
     -- A period that is over deletes the key.
     local exists = redis.call('PEXPIRE', key, string.format('%.0f', left_ms)) == 1
-    if not exists or left_ms <= 0 then redis.call('ZREM', KEPT, ARGV[i]) end
+    if not exists or left_ms <= 0 then redis.call('ZREM', KEPT, entry) end
   end
 end
 return 0

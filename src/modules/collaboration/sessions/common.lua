@@ -8,8 +8,10 @@
 --   who: the calling agent or client
 -- Script-specific arguments start at ARGV[6]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, id, who = ARGV[1], ARGV[4], ARGV[5]
+local given_retention = ARGV[3]
 -- Redis itself expires a session, so the period must be right when it is set.
-local retention_ms = tonumber(redis.pcall('HGET', PREFIX .. ':epoch', EPOCH.retention_ms) or '') or tonumber(ARGV[3])
+local retention_ms = tonumber(redis.pcall('HGET', PREFIX .. ':epoch', EPOCH.retention_ms) or '')
+  or tonumber(given_retention)
 local now = tonumber(ARGV[2])
 if not now then
   local seconds, micros = unpack(redis.call('TIME'))

@@ -12,6 +12,7 @@
 -- @include common
 
 local outcome, digest, is_judged = unpack(ARGV, 6, 8)
+local correct_numbers = ARGV[9]
 local EXPERTISE_MS = 90 * 86400000
 local session = HMGET(SESSION_KEY, SESSION.started_at, SESSION.completed_at, SESSION.completion, SESSION.findings)
 if not session.started_at then return { 'unknown' } end
@@ -22,7 +23,7 @@ end
 
 -- '<category>:<name>' -> how many of its findings were right
 local right = {}
-for number in string.gmatch(ARGV[9], '%d+') do
+for number in string.gmatch(correct_numbers, '%d+') do
   local of = redis.call('HGET', FINDINGS, 'o' .. number)
   if not of then
     -- The finding does not exist, or an earlier version stored it without this field.

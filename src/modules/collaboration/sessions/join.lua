@@ -5,9 +5,10 @@
 
 -- @include common
 
+local focus = ARGV[6]
 local refused = refusal()
 if refused then return refused end
 if is_full() then return { 'full', 'participants' } end
-local is_new = add_participant(ARGV[6])
+local is_new = add_participant(focus)
 keep()
 return { 'done', is_new }

@@ -5,6 +5,7 @@
 
 -- @include common
 
+local mark = ARGV[6]
 if redis.call('EXISTS', SESSION_KEY) == 0 then return 0 end
-redis.call('HSETNX', SESSION_KEY, SESSION.untrusted, ARGV[6])
+redis.call('HSETNX', SESSION_KEY, SESSION.untrusted, mark)
 return 1

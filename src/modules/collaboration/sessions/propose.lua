@@ -20,7 +20,8 @@ if refused then return refused end
 
 local function remember(number)
   for i = 12, #ARGV do
-    redis.call('HSET', ACTIONS, 'd' .. ARGV[i], number)
+    local digest = ARGV[i]
+    redis.call('HSET', ACTIONS, 'd' .. digest, number)
   end
 end
 
@@ -31,7 +32,8 @@ local needs_approval = asks == '1'
   or redis.call('HEXISTS', ACTIONS, 'r' .. target) == 1
 
 for i = 12, #ARGV do
-  local known = redis.call('HGET', ACTIONS, 'd' .. ARGV[i])
+  local digest = ARGV[i]
+  local known = redis.call('HGET', ACTIONS, 'd' .. digest)
   local status = known and redis.call('HGET', ACTIONS, 's' .. known)
   local is_usable = status == 'approved'
     and (redis.call('HGET', ACTIONS, 'x' .. known) or user) == user

@@ -8,8 +8,9 @@
 -- @include common
 
 local before, is_dry = tonumber(ARGV[6] or ''), ARGV[7] == '1'
+local max_threads, reviewed = ARGV[5], { unpack(ARGV, 8) }
 local is_review = ARGV[8]
-local ids = is_review and { unpack(ARGV, 8) } or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, ARGV[5])
+local ids = is_review and reviewed or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, max_threads)
 local cutoff = before and before - 1 or now - RETENTION
 
 local function delete(id, thread)

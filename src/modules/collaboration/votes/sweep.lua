@@ -7,10 +7,11 @@
 
 -- @include common
 
+local max_votes, reviewed = ARGV[4], { unpack(ARGV, 7) }
 local KEPT_MS = 90 * 86400000
 local before, is_dry = tonumber(ARGV[5] or ''), ARGV[6] == '1'
 local is_review = ARGV[7]
-local ids = is_review and { unpack(ARGV, 7) } or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, ARGV[4])
+local ids = is_review and reviewed or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, max_votes)
 local cutoff = before and before - 1 or now - RETENTION
 local expired, deleted, open, needed = {}, 0, 0, 0
 for _, id in ipairs(ids) do

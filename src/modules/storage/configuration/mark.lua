@@ -12,16 +12,20 @@ local now_us = seconds * 1000000 + micros
 if command == 'begin change' then
   redis.call('SET', key, 1, 'PX', 60000)
 elseif command == 'end change' then
+  local bases, name = ARGV[4], ARGV[5]
   if redis.call('DEL', key) == 0 then return 0 end
-  redis.call('HSET', ARGV[4], '!' .. ARGV[5], string.format('%.0f', now_us))
+  redis.call('HSET', bases, '!' .. name, string.format('%.0f', now_us))
 elseif command == 'begin turn' then
-  redis.call('HSET', key, '#turn', ARGV[4])
+  local turn = ARGV[4]
+  redis.call('HSET', key, '#turn', turn)
 else
-  if redis.call('HGET', key, '#turn') ~= ARGV[4] then return 0 end
+  local turn = ARGV[4]
+  if redis.call('HGET', key, '#turn') ~= turn then return 0 end
   redis.call('HDEL', key, '#turn')
   local now = string.format('%.0f ', math.floor(now_us / 1000))
   for i = 5, #ARGV, 2 do
-    redis.call('HSET', key, ARGV[i], now .. ARGV[i + 1])
+    local kind, version = ARGV[i], ARGV[i + 1]
+    redis.call('HSET', key, kind, now .. version)
   end
 end
 return now_us

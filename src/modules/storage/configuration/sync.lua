@@ -26,14 +26,16 @@ end
 if command == 'read' then
   local items = {}
   for i = 7, #ARGV do
-    local value = kind.read(ARGV[i])
-    local base, changed_at = unpack(redis.call('HMGET', bases, '=' .. ARGV[i], '!' .. ARGV[i]))
+    local name = ARGV[i]
+    local value = kind.read(name)
+    local base, changed_at = unpack(redis.call('HMGET', bases, '=' .. name, '!' .. name))
     items[#items + 1] = { value or '', digest_of(value), base or '', changed_at or '' }
   end
   return items
 end
 
-if redis.call('HGET', ARGV[7], '#turn') ~= ARGV[8] then return 0 end
+local checks, turn = ARGV[7], ARGV[8]
+if redis.call('HGET', checks, '#turn') ~= turn then return 0 end
 local is_complete = 1
 for i = 9, #ARGV, 6 do
   local name, digest, changed_at, revision, how, value = unpack(ARGV, i, i + 5)

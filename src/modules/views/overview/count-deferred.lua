@@ -7,9 +7,10 @@
 -- @include core/queue/tasks/redis/lua/common
 
 local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
-local codes, groups, reply = {}, {}, { 0 }
+local codes, groups, in_order = {}, {}, {}
 for i = 6, #ARGV do
-  codes[ARGV[i]] = true
+  local deferral_code = ARGV[i]
+  codes[deferral_code] = true
 end
 
 local function count(ids, state)
@@ -20,10 +21,10 @@ local function count(ids, state)
     if codes[code] and (state == 'retrying' or tonumber(task.due_at or 0) > tonumber(task.suspended_at or 0)) then
       local name = task.capability .. ' ' .. code .. ' ' .. (string.match(task.error, "by version '([^']*)'") or '')
       if not groups[name] then
-        groups[name] = { task.capability, 0, id, task.error }
-        reply[#reply + 1] = groups[name]
+        groups[name] = { capability = task.capability, tasks = 0, example = id, error = task.error }
+        in_order[#in_order + 1] = groups[name]
       end
-      groups[name][2] = groups[name][2] + 1
+      groups[name].tasks = groups[name].tasks + 1
     end
   end
 end
@@ -36,5 +37,9 @@ for class = 0, 3 do
   count(ids, 'ready')
   left = left - #ids
 end
-if #timed == limit or left == 0 then reply[1] = 1 end
+local is_more = #timed == limit or left == 0
+local reply = { is_more and 1 or 0 }
+for _, group in ipairs(in_order) do
+  reply[#reply + 1] = { group.capability, group.tasks, group.example, group.error }
+end
 return reply

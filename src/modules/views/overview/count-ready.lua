@@ -8,7 +8,7 @@
 -- @include core/queue/tasks/redis/lua/common
 
 local skip, left = tonumber(ARGV[4]), tonumber(ARGV[5])
-local scanned, counts, oldest, withheld, reply = 0, {}, {}, {}, {}
+local scanned, counts, oldest, withheld = 0, {}, {}, {}
 for class = 0, 3 do
   if left <= 0 then break end
   local ids = redis.call('ZRANGE', ready_key(class), skip, skip + left - 1)
@@ -38,7 +38,7 @@ for class = 0, 3 do
   end
   scanned, left = scanned + #ids, left - #ids
 end
-reply[1] = scanned
+local reply = { scanned }
 for capability, count in pairs(counts) do
   reply[#reply + 1] = capability
   reply[#reply + 1] = count

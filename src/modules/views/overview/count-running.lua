@@ -8,7 +8,8 @@
 
 local counts, reply = {}, {}
 for i = 4, #ARGV do
-  for _, id in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. ARGV[i])) do
+  local instance = ARGV[i]
+  for _, id in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. instance)) do
     local capability = redis.call('HGET', key_of('task', id), TASK.capability)
     if capability then counts[capability] = (counts[capability] or 0) + 1 end
   end

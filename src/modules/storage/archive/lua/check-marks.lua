@@ -10,10 +10,12 @@
 -- @include core/ports/archive/marks
 -- @include common
 
+local seen_loss, seen_progress, next_progress = ARGV[2], ARGV[3], ARGV[4]
 local loss, progress = mark_check()
-if ARGV[2] ~= loss or ARGV[3] ~= progress then return { loss, progress } end
+if seen_loss ~= loss or seen_progress ~= progress then return { loss, progress } end
 for i = 5, #ARGV, 2 do
-  if is_marked(ARGV[i + 1]) or not is_in_redis(ARGV[i + 1]) then mark(ARGV[i]) end
+  local run, root = ARGV[i], ARGV[i + 1]
+  if is_marked(root) or not is_in_redis(root) then mark(run) end
 end
-redis.call('HSET', ARCHIVED, '#checked', loss .. ' ' .. ARGV[4])
-return { loss, ARGV[4] }
+redis.call('HSET', ARCHIVED, '#checked', loss .. ' ' .. next_progress)
+return { loss, next_progress }

@@ -8,7 +8,7 @@
 -- @include core/ports/archive/marks
 -- @include common
 
-local state = redis.call('HMGET', ARCHIVED, '#restores', '#deletions', '#used')
+local restores, deletions, used = unpack(redis.call('HMGET', ARCHIVED, '#restores', '#deletions', '#used'))
 local is_complete = select(2, mark_check()) == '*'
 local places = {}
 for i = 2, #ARGV do
@@ -18,4 +18,4 @@ for i = 2, #ARGV do
     and not redis.call('ZSCORE', RUNS, string.match(id, '^[^.]*'))
   places[i - 1] = is_archived(id) and 1 or is_doubtful and 2 or 0
 end
-return { now, tonumber(state[1]) or 0, tonumber(state[2]) or 0, state[3] and 1 or 0, places }
+return { now, tonumber(restores) or 0, tonumber(deletions) or 0, used and 1 or 0, places }

@@ -11,6 +11,7 @@
 -- @include common
 -- @include survey
 
+local steps_json = ARGV[2]
 local function run(step)
   local root = step.root
   if tonumber(redis.call('ZSCORE', DUE, root)) ~= tonumber(step.token) then return 0 end
@@ -41,7 +42,7 @@ local function run(step)
 end
 
 local answers = {}
-for i, step in ipairs(cjson.decode(ARGV[2])) do
+for i, step in ipairs(cjson.decode(steps_json)) do
   answers[i] = run(step)
 end
 return answers

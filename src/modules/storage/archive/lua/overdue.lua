@@ -6,5 +6,6 @@
 -- @include core/ports/archive/marks
 -- @include common
 
+local overdue_ms = ARGV[2]
 local after_ms = redis.call('HGET', ARCHIVED, '#after')
-return after_ms and redis.call('ZCOUNT', DUE, '-inf', now - after_ms - ARGV[2]) or 0
+return after_ms and redis.call('ZCOUNT', DUE, '-inf', now - after_ms - overdue_ms) or 0

@@ -8,6 +8,7 @@
 -- ARGV[6]: the bytes above which a group is replaced by false
 -- Reply: JSON, for each of the first groups the values of its keys; false or nothing for a key that does not exist
 local max, types, usual = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4])
+local groups_json, max_group_bytes = ARGV[5], ARGV[6]
 local READ = {
   string = function(key) return redis.call('GET', key) end,
   hash = function(key) return redis.call('HGETALL', key) end,
@@ -16,7 +17,7 @@ local READ = {
   zset = function(key) return redis.call('ZRANGE', key, 0, -1, 'WITHSCORES') end,
 }
 local groups, bytes = {}, 0
-for _, keys in ipairs(cjson.decode(ARGV[5])) do
+for _, keys in ipairs(cjson.decode(groups_json)) do
   local values = {}
   local has_others = usual < #keys and redis.call('EXISTS', unpack(keys, usual + 1)) > 0
   for i = 1, has_others and #keys or usual do
@@ -24,7 +25,7 @@ for _, keys in ipairs(cjson.decode(ARGV[5])) do
     values[i] = value and (type(value) == 'string' or #value > 0) and value
   end
   local group = #values == 0 and '[]' or cjson.encode(values)
-  groups[#groups + 1] = #group > tonumber(ARGV[6]) and 'false' or group
+  groups[#groups + 1] = #group > tonumber(max_group_bytes) and 'false' or group
   bytes = bytes + #group
   if bytes >= max then break end
 end

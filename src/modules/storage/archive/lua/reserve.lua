@@ -7,10 +7,10 @@
 -- @include core/ports/archive/marks
 -- @include common
 
-local root, id = ARGV[2], ARGV[3]
+local root, id, outdated = ARGV[2], ARGV[3], ARGV[4]
 -- A manager completes an interrupted restore after this time. Any process that needs the tree does so earlier.
 local RESTORE_MS = 60000
-if ARGV[4] == '0' and not is_marked(root) and is_in_redis(root) then
+if outdated == '0' and not is_marked(root) and is_in_redis(root) then
   -- Redis has gone back to a time before this run was submitted.
   unmark(id)
   return ''

@@ -7,6 +7,7 @@
 -- @include common
 
 for i = 2, #ARGV do
-  unmark(ARGV[i])
+  local run = ARGV[i]
+  unmark(run)
 end
 return redis.call('HINCRBY', ARCHIVED, '#deletions', 1)

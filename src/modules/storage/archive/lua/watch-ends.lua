@@ -8,14 +8,14 @@
 -- @include core/ports/archive/marks
 -- @include common
 
-local ms = tonumber(ARGV[2])
+local ms, after_ms = tonumber(ARGV[2]), ARGV[3]
 if ms == 0 then
   redis.call('HDEL', ARCHIVED, '#until', '#after', '#scan')
   return 0
 end
 local expires, cursor = unpack(redis.call('HMGET', ARCHIVED, '#until', '#scan'))
 if (tonumber(expires) or 0) < now then cursor = '0' end
-redis.call('HSET', ARCHIVED, '#until', string.format('%.0f', now + ms), '#after', ARGV[3])
+redis.call('HSET', ARCHIVED, '#until', string.format('%.0f', now + ms), '#after', after_ms)
 if not cursor then return 0 end
 local following, found = unpack(redis.call('ZSCAN', PREFIX .. ':retention', cursor, 'COUNT', 2000))
 for i = 1, #found, 2 do

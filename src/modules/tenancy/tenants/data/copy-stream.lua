@@ -19,7 +19,8 @@ if redis.call('GET', lock) ~= token then return 0 end
 
 local replaced = {}
 for i = 9, #ARGV, 2 do
-  replaced[ARGV[i]] = ARGV[i + 1]
+  local entry_id, new_value = ARGV[i], ARGV[i + 1]
+  replaced[entry_id] = new_value
 end
 for _, entry in ipairs(redis.call('XRANGE', stream, '(' .. after, last or '+')) do
   local id, fields = unpack(entry)

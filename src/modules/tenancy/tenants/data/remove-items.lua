@@ -4,7 +4,8 @@
 -- ARGV[2..]: the key of the list, then the items
 local key, removed = ARGV[2], {}
 for i = 3, #ARGV do
-  removed[ARGV[i]] = true
+  local unwanted = ARGV[i]
+  removed[unwanted] = true
 end
 local items = redis.call('LRANGE', key, 0, -1)
 -- Appending and then trimming keeps the key's expiry.

@@ -1,6 +1,7 @@
 -- Stores a standalone task. The including script must call `write_accepted` at its end.
 
 -- @include common
+-- @include core/queue/admission/start
 -- @lazy debounce
 -- @include base/redis/watermark
 -- @include run-indexes

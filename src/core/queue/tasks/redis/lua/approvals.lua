@@ -10,7 +10,8 @@
 
 local answers = {}
 for i = 4, #ARGV do
-  local since, id = string.match(ARGV[i], '^(%d+) (.+)$')
+  local entry = ARGV[i]
+  local since, id = string.match(entry, '^(%d+) (.+)$')
   local task =
     HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels, TASK.tenant)
   local open, keys = key_of('open', id), {}
@@ -28,7 +29,7 @@ for i = 4, #ARGV do
   end
   if not asks and MAY_WRITE then
     if tonumber(task.approval or '') == tonumber(since) then stop_asking(id, since) end
-    redis.call('ZREM', PREFIX .. ':approvals', ARGV[i])
+    redis.call('ZREM', PREFIX .. ':approvals', entry)
   end
   if asks and not is_open(id) then
     local run = split(id)

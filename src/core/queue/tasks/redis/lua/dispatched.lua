@@ -25,13 +25,12 @@ local function waits_for(task, attempt, deaths)
   return (tonumber(task.attempt) or 0) + 1 == tonumber(attempt) and (tonumber(task.deaths) or 0) == tonumber(deaths)
 end
 
-for i = 5, #ARGV, 6 do
-  local class, id, attempt, deaths, kind, checks = unpack(ARGV, i, i + 5)
+local function confirm(class, id, attempt, deaths, kind, checks)
   local key = key_of('task', id)
   local task = (attempt ~= '' or kind ~= '') and read_to_confirm(key)
-  if attempt ~= '' and not waits_for(task, attempt, deaths) then
-    -- The message that the task expects is not confirmed yet.
-  elseif kind == 'gone' then
+  -- The message that the task expects is not confirmed yet.
+  if attempt ~= '' and not waits_for(task, attempt, deaths) then return end
+  if kind == 'gone' then
     redis.call('HDEL', key, TASK.queued_for)
     redis.call('ZADD', ready_key(class), 'XX', NOW, id)
   elseif kind == 'waits' then
@@ -46,6 +45,11 @@ for i = 5, #ARGV, 6 do
     list[#list + 1] = next_check + tonumber(checks) / 2048
     list[#list + 1] = id
   end
+end
+
+for i = 5, #ARGV, 6 do
+  local class, id, attempt, deaths, kind, checks = unpack(ARGV, i, i + 5)
+  confirm(class, id, attempt, deaths, kind, checks)
 end
 for class, list in pairs(lists) do
   redis.call('ZADD', ready_key(class), 'XX', unpack(list))

@@ -104,7 +104,8 @@ end
 local erase = how == 'blank' and blank or delete_run_of
 local done = 0
 for i = 8, #ARGV do
-  if is_exhausted() or not erase(ARGV[i]) then break end
+  local task_id = ARGV[i]
+  if is_exhausted() or not erase(task_id) then break end
   done = done + 1
 end
 return done

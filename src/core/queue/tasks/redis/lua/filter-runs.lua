@@ -8,6 +8,7 @@
 
 local found = {}
 for i = 4, #ARGV do
-  if redis.call('EXISTS', key_of('run', ARGV[i])) == 1 then found[#found + 1] = ARGV[i] end
+  local run = ARGV[i]
+  if redis.call('EXISTS', key_of('run', run)) == 1 then found[#found + 1] = run end
 end
 return found

@@ -6,6 +6,7 @@
 
 -- @include prelude
 
+local id = ARGV[4]
 local ready = {}
-order().give_up(ARGV[4], ready)
+order().give_up(id, ready)
 return ready

@@ -11,8 +11,9 @@
 
 -- @include prelude
 
+local field_names = ARGV[4]
 local fields, tasks = {}, {}
-for field in string.gmatch(ARGV[4], '%S+') do
+for field in string.gmatch(field_names, '%S+') do
   fields[#fields + 1] = field
 end
 for i = 5, #ARGV do

@@ -6,11 +6,13 @@
 
 -- @include prelude
 
+local field_names = ARGV[4]
 local fields, tasks = {}, {}
-for field in string.gmatch(ARGV[4], '%S+') do
+for field in string.gmatch(field_names, '%S+') do
   fields[#fields + 1] = field
 end
 for i = 5, #ARGV do
-  tasks[i - 4] = redis.call('HMGET', key_of('task', ARGV[i]), unpack(fields))
+  local id = ARGV[i]
+  tasks[i - 4] = redis.call('HMGET', key_of('task', id), unpack(fields))
 end
 return cjson.encode(tasks)

@@ -14,9 +14,10 @@
 -- @lazy free-agents
 -- @include assign-ready
 
+local assigns = ARGV[5]
 local LIMIT_BATCH_SIZE, EARLY_MS = 50, 50
 local max = tonumber(ARGV[4])
-if ARGV[5] == '1' then assign_directly = assign_task end
+if assigns == '1' then assign_directly = assign_task end
 -- A manager calls this script only while one of these indexes exists: see core/queue/pending-work/indexes.ts.
 local REFILLS, SUSPENDED = PREFIX .. ':refills', PREFIX .. ':suspended'
 local STOPPING, GATES = PREFIX .. ':waiters:#stopping', PREFIX .. ':waiters:#gates'

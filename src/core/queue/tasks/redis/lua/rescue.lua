@@ -26,7 +26,8 @@ local held = PREFIX .. ':held:' .. holder
 local function pop_unlisted()
   local listed, lost = {}, {}
   for i = 9, #ARGV do
-    listed[ARGV[i]] = true
+    local listed_id = ARGV[i]
+    listed[listed_id] = true
   end
   for _, id in ipairs(redis.call('SMEMBERS', held)) do
     local task = HMGET(key_of('task', id), TASK.started_at, TASK.renewed_at)

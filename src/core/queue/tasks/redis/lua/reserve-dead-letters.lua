@@ -12,7 +12,8 @@ local max = tonumber(ARGV[4])
 local burying = PREFIX .. ':burying'
 local found = {}
 for i = 5, #ARGV do
-  redis.call('ZADD', burying, 'XX', now + DISPATCH_MS, ARGV[i])
+  local publishing = ARGV[i]
+  redis.call('ZADD', burying, 'XX', now + DISPATCH_MS, publishing)
 end
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', burying, '-inf', now, 'LIMIT', 0, max)) do
   local task = HMGET(key_of('task', id), TASK.state, TASK.deaths, TASK.retired_by)

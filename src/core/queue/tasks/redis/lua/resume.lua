@@ -6,7 +6,8 @@
 -- @include prelude
 -- @lazy suspended
 
-awaited_ends[1] = ARGV[4]
+local target = ARGV[4]
+awaited_ends[1] = target
 local ready = {}
 resume_waiters(ready)
 flush_notices()

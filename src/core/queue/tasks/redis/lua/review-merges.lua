@@ -8,6 +8,7 @@
 -- @lazy merges
 
 for i = 4, #ARGV do
-  module(load_merges).check(ARGV[i])
+  local alias = ARGV[i]
+  module(load_merges).check(alias)
 end
 return 0

@@ -82,15 +82,17 @@ end
 local function layout(i)
   local fields = i + 7
   local dependencies = fields + ARGV[i + 6] + 1
-  return fields, dependencies, dependencies + ARGV[dependencies - 1]
+  local following = dependencies + ARGV[dependencies - 1]
+  return fields, dependencies, following
 end
 
 -- A published task may have the id of one of these tasks.
 local at = has_archive and FIRST_RECORD
 while at and ARGV[at] do
-  local id = join(run, ARGV[at + 1])
+  local kind, key, size = unpack(ARGV, at, at + 2)
+  local id = join(run, key)
   if is_marked(id) then return { 'archived', id } end
-  at = ARGV[at] == 'T' and select(3, layout(at)) or at + 3 + ARGV[at + 2]
+  at = kind == 'T' and select(3, layout(at)) or at + 3 + size
 end
 
 if mode == 'new' then
@@ -119,7 +121,8 @@ else
     local _, key = unpack(ARGV, i, i + 1)
     local _, first, following = layout(i)
     for j = first, following - 1 do
-      local dependency = string.sub(ARGV[j], 3)
+      local entry = ARGV[j]
+      local dependency = string.sub(entry, 3)
       if not new[dependency] and not states[dependency] then
         local task = HMGET(key_in_run('task', dependency), TASK.state, TASK.digest, TASK.untrusted)
         -- A task restored from its message is not part of the run.
@@ -300,13 +303,15 @@ local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1'
 local SHARED_SIZE = #record
 local i = FIRST_RECORD
 while ARGV[i] do
-  if ARGV[i] == 'T' then
+  local kind = ARGV[i]
+  if kind == 'T' then
     local _, key, body, deadline, approval, order_key = unpack(ARGV, i, i + 5)
     local id = join(run, key)
     local fields, dependencies, following = layout(i)
     local size = SHARED_SIZE + dependencies - 1 - fields
     for j = SHARED_SIZE + 1, size do
-      record[j] = ARGV[fields + j - SHARED_SIZE - 1]
+      local field_or_value = ARGV[fields + j - SHARED_SIZE - 1]
+      record[j] = field_or_value
     end
     if mode ~= 'append' and redis.call('EXISTS', key_in_run('task', key)) == 1 then discard(id) end
     redis.call('HSET', key_in_run('task', key), unpack(record, 1, size))

@@ -24,14 +24,14 @@ write_after(function()
   while ARGV[i] do
     local watermark = ARGV[i]
     local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
-    local lineage = ARGV[i + 2]
+    local lineage, id = ARGV[i + 2], ARGV[i + 3]
     local top = cancelled_above(lineage)
     i = i + 2
-    local archived = archived_among(ARGV[i + 1], indexes_at(i + 1))
+    local archived = archived_among(id, indexes_at(i + 1))
     if archived then
       answers[#answers + 1], i = { 'archived', archived }, skip(i + 1)
     -- A task that is already stored is a duplicate, even if its parent was cancelled since.
-    elseif top and redis.call('EXISTS', key_of('task', ARGV[i + 1])) == 0 then
+    elseif top and redis.call('EXISTS', key_of('task', id)) == 0 then
       answers[#answers + 1], i = { 'tree_cancelled', top }, skip(i + 1)
     elseif max and not count_descendants(PREFIX, root, 1, max) then
       answers[#answers + 1], i = { 'too_many' }, skip(i + 1)

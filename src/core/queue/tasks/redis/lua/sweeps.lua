@@ -16,23 +16,27 @@ local marks = module(load_cancel_marks)
 local action, root = ARGV[4], ARGV[5]
 if action == 'copy' then
   for i = 6, #ARGV do
-    local top = marks.top(ARGV[i])
+    local mark = ARGV[i]
+    local top = marks.top(mark)
     local known = redis.call('HGET', marks.key(root), top)
-    if not known or marks.time_of(ARGV[i]) > marks.time_of(known) then
+    if not known or marks.time_of(mark) > marks.time_of(known) then
       marks.request_sweep(root)
-      redis.call('HSET', marks.key(root), top, ARGV[i])
+      redis.call('HSET', marks.key(root), top, mark)
     end
   end
 elseif action == 'postpone' then
   if marks_of(root) then marks.request_sweep(root) end
 elseif action == 'due' then
-  local roots = redis.call('ZRANGEBYSCORE', SWEEPS, '-inf', now, 'LIMIT', 0, ARGV[5])
+  local max_roots = ARGV[5]
+  local roots = redis.call('ZRANGEBYSCORE', SWEEPS, '-inf', now, 'LIMIT', 0, max_roots)
   for _, due in ipairs(roots) do
     redis.call('ZADD', SWEEPS, now + LEASE_MS, due)
   end
   return { now + LEASE_MS, roots }
-elseif tonumber(redis.call('ZSCORE', SWEEPS, root) or '') == tonumber(ARGV[6]) then
-  if ARGV[7] == '1' then
+else
+  local reserved_until, keeps_marks = tonumber(ARGV[6]), ARGV[7]
+  if tonumber(redis.call('ZSCORE', SWEEPS, root) or '') ~= reserved_until then return 0 end
+  if keeps_marks == '1' then
     redis.call('ZADD', SWEEPS, now + RETENTION + LEASE_MS, root)
   else
     redis.call('ZREM', SWEEPS, root)

@@ -6,11 +6,13 @@
 
 -- @include prelude
 
+local tenant = ARGV[4]
 local entries = {}
 for i = 5, #ARGV do
-  local task = HMGET(key_of('task', ARGV[i]), TASK.tenant, TASK.approval)
-  if task.tenant == ARGV[4] and (tonumber(task.approval) or 0) > 0 then
-    entries[#entries + 1] = approval_entry(ARGV[i], task.approval)
+  local id = ARGV[i]
+  local task = HMGET(key_of('task', id), TASK.tenant, TASK.approval)
+  if task.tenant == tenant and (tonumber(task.approval) or 0) > 0 then
+    entries[#entries + 1] = approval_entry(id, task.approval)
   end
 end
 return entries
