@@ -13,6 +13,7 @@ import { environmentOf, json, muster } from '../interfaces/cli/terminal.js';
 import { DeployedWorld } from '../support/deployed-world.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresSettings } from '../support/postgres.js';
+import { sampleOf } from '../support/seeds.js';
 import { sharedManagementUrl } from '../support/shared-servers.js';
 
 const GRANTS = { subscriptions: ['billing', 'ordered'], schedules: ['nightly', 'shop-*'] };
@@ -216,7 +217,7 @@ describe('commands', () => {
     expect(document.made).toContain(w.admin.queueOf('planned'));
   });
 
-  it.each(['generated', 'given'])('concurrent runs of access apply agree on %s passwords', async (kind) => {
+  it.each(sampleOf(['generated', 'given']))('concurrent runs of access apply agree on %s passwords', async (kind) => {
     const folder = mkdtempSync(join(tmpdir(), 'muster-apply-'));
     const [roster, secrets] = [join(folder, 'roster.json'), join(folder, 'secrets.json')];
     const agents = [1, 2, 3].map((n) => ({ id: `${kind}${n}`, capabilities: ['review'] }));

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { dump } from 'js-yaml';
 import { readYaml } from '../../src/base/json/yaml.js';
 import { postgresUsers } from '../../src/modules/tenancy/server-users/postgres-users.js';
-import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';
+import { connectionNames, readRoster } from '../../src/modules/tenancy/server-users/roster.js';
 
 const agents = [
   { id: 'ann', capabilities: ['work'] },
@@ -60,4 +60,28 @@ it('gives a publisher a role in PostgreSQL only if it asks for one', () => {
 
 it('refuses a manager without Redis', () => {
   expect(() => readRoster({ users: [{ name: 'boss', role: 'manager', redis: false }] })).toThrow(/only for publishers/);
+});
+
+it.each([
+  ['shop', ['front', 'shop']],
+  ['ann', ['front']],
+  ['web-x', ['front']],
+  ['api', ['front']],
+  ['desk', ['front']],
+])('lets the user %s connect under its own name only if no other login has it', (name, names) => {
+  const users = [
+    { name, role: 'publisher', instances: ['front'] },
+    { name: 'other', role: 'publisher', instances: ['desk'] },
+  ];
+  const roster = readRoster({ agents, users });
+  expect(connectionNames(roster.users[0]!, roster)).toEqual(names);
+});
+
+it.each([
+  [{ agents: [{ ...agents[0], kind: 'bus', subscriptions: ['billing'] }] }, /remove them from 'ann'/],
+  [{ users: [{ name: 'hooks', role: 'publisher', redis: false, schedules: ['nightly'] }] }, /remove them from 'hooks'/],
+  [{ agents: [{ ...agents[0], subscriptions: ['.*'] }] }, /subscriptions/],
+  [{ agents: [{ ...agents[0], schedules: ['a*b'] }] }, /may end with \*/],
+])('rejects the grants in %j', (roster, problem) => {
+  expect(() => readRoster(roster)).toThrow(problem);
 });

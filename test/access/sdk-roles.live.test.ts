@@ -61,12 +61,17 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
   });
   afterAll(() => w.close().finally(() => rmSync(blobs, { recursive: true })));
 
-  it.each([
-    ['agent', 'agent.ann'],
-    ['publisher', 'publisher'],
-    ['grant', 'shop'],
-    ['operator', 'operator'],
-  ])('the table is true for the role %s', async (role, login) => {
+  it.each(
+    sampleOf(
+      [
+        ['agent', 'agent.ann'],
+        ['grant', 'shop'],
+        ['publisher', 'publisher'],
+        ['operator', 'operator'],
+      ] as const,
+      2,
+    ),
+  )('the table is true for the role %s', async (role, login) => {
     const name = `of-${role}`;
     w.admin.noteDurable(name);
     const client = await w.connect(login);

@@ -55,8 +55,7 @@ it('the chat tells its model about a failed tool and a failed sub-agent', async 
     { name: 'shipping', input: { parcel: 'PX-77' } },
   ];
   const model = scriptedModel((request) => {
-    if (JSON.stringify(request).includes('You are a shipping specialist'))
-      throw new NonRetryableError('the carrier is closed');
+    if (!JSON.stringify(request).includes('Where is my lamp?')) throw new NonRetryableError('the carrier is closed');
     return request.toolResults.length === 0 ? { toolCalls } : JSON.stringify(request.toolResults);
   });
   await w.join('helpdesk', createHelpdesk(model).offers);

@@ -427,6 +427,20 @@ describe('the chart', () => {
     expect([reaches(''), reaches('keys')]).toEqual([true, false]);
   });
 
+  withHelm('passes subscriptions and schedules to the roster, for logins that can use them', () => {
+    const grants = { subscriptions: ['billing'], schedules: ['shop-*'] };
+    const pool = { name: 'shop', image: 'shop:1', capabilities: ['fulfil'], ...grants };
+    const site = new Rendering({ pools: [pool], publishers: [{ name: 'web', sdk: true, ...grants }] });
+    expect(readRoster(JSON.parse(site.access().SETUP_ROSTER!))).toMatchObject({
+      agents: [grants],
+      users: [{}, grants],
+    });
+    expect(() => render({ publishers: [{ name: 'web', ...grants }] })).toThrow(/Set sdk: true/);
+    expect(() => render({ pools: [{ ...pool, kind: 'http', apiKey: { existingSecret: 'key' } }] })).toThrow(
+      /has no login/,
+    );
+  });
+
   withHelm('labels the monitors and rules', () => {
     const monitored = render(production()).filter(({ apiVersion }) => apiVersion.startsWith('monitoring'));
     expect(monitored.map(({ metadata }) => metadata.labels!.release)).toEqual(Array(3).fill('kube-prometheus-stack'));

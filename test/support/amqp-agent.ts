@@ -45,7 +45,10 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     tags: options.tags,
     defaults: options.defaults,
   };
-  const replyTo = `reply.${randomUUID()}`;
+  // The names that the login of a bus-only agent may use.
+  const instance = `${id}-${randomUUID().slice(0, 6)}`;
+  const replyTo = `reply.${instance}`;
+  const mailbox = `${prefix}.instance.${instance}`;
   const waiting = new Map<string | undefined, (response: ReportResponse) => void>();
   const holding = new Set<string>();
   const unacknowledged = new Set<Delivery>();
@@ -101,9 +104,9 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     acknowledge();
   }
 
-  const bindings = [{ exchange: `${prefix}.reply`, queue: replyTo, routingKey: replyTo }];
-  await bus.declare({ exchanges: [], queues: [{ name: replyTo, kind: 'instance' }], bindings });
-  await bus.consume(replyTo, { prefetch: 1, noAck: true }, ({ message }) =>
+  const bindings = [{ exchange: `${prefix}.reply`, queue: mailbox, routingKey: replyTo }];
+  await bus.declare({ exchanges: [], queues: [{ name: mailbox, kind: 'instance' }], bindings });
+  await bus.consume(mailbox, { prefetch: 1, noAck: true }, ({ message }) =>
     waiting.get(message.correlationId)?.(JSON.parse(String(message.body))),
   );
   const { heartbeat_seconds: seconds = 30 } = await ask('agent.register', { agent: card });

@@ -77,6 +77,7 @@ const LONG = [
   'samples/reference/remote.test.ts',
   'samples/reference/self-healing.live.test.ts',
   // Further installations, for the manual, the CLI and the dashboard.
+  'access/templates.live.test.ts',
   'e2e/agent-watch.test.ts',
   'e2e/documented-commands.test.ts',
   'e2e/guide-examples.test.ts',

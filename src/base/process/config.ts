@@ -493,7 +493,7 @@ export const settings = z.object({
     .optional()
     .meta({ description: 'Name recorded in the journal for manual actions. Default: user@host.' }),
   AGENT_ID: z.string().optional().meta({
-    description: 'Agent id of the language model in `muster mcp`. Default: a random name.',
+    description: 'Agent id of the language model in `muster mcp`. Default: the agent of its login, or a random name.',
   }),
   SWARM_BACKEND: z.string().optional().meta({
     description: 'Backend of `muster mcp`. redis (default): RabbitMQ and Redis. memory: no servers, for trying it out.',

@@ -11,6 +11,7 @@ import { openAccess } from '../../core/queue/access/open.js';
 import { RedisKeyStore } from '../../core/queue/access/redis-store.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../../core/queue/access/rules.js';
 import type { Credentials, KeyStore } from '../../core/queue/access/store.js';
+import { requireAccess } from '../../core/queue/permissions/permissions.js';
 import { durableKeys } from '../../modules/storage/recovery/configured.js';
 
 export interface McpAccess {
@@ -25,11 +26,13 @@ const NO_KEYS: KeyStore = { find: async () => undefined, list: async () => [], r
 export async function openMcpAccess({ instance }: Client, agentId: string, inMemory: boolean): Promise<McpAccess> {
   const { config, ports } = instance;
   const { MUSTER_PREFIX: prefix, REDIS_URL: url } = config;
+  const needsKeys = config.MUSTER_AUTH === 'required' && config.MUSTER_OIDC_ISSUER === undefined;
+  if (needsKeys) await requireAccess(ports, 'apiKeys', "'muster mcp --port' with MUSTER_AUTH=required");
   const redis =
     inMemory || url === undefined
       ? undefined
       : await openRedis({ url, tls: clientTls(config, 'redis'), prefix, name: 'muster-mcp-keys' });
-  if (redis === undefined && config.MUSTER_AUTH === 'required' && config.MUSTER_OIDC_ISSUER === undefined)
+  if (redis === undefined && needsKeys)
     throw InvalidConfig(
       'MUSTER_AUTH is required, but API keys are stored in Redis; use SWARM_BACKEND=redis, or set MUSTER_OIDC_ISSUER',
     );

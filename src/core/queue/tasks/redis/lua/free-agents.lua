@@ -125,11 +125,12 @@ local function assign(id, capability, class, collected, may_buffer)
     if not agent then return nil end
     if is_listed(agent.instance) then
       local held = PREFIX .. ':held:' .. agent.instance
-      -- The first task is added immediately, to check that the caller has write access.
+      -- Write access is checked once per agent, in a way that leaves no denial in the ACL log.
       if collected and agent.is_writable then
         collect(collected, held, id)
       else
-        agent.is_writable = type(redis.pcall('SADD', held, id)) == 'number'
+        agent.is_writable = redis.acl_check_cmd('SADD', held, id)
+        if agent.is_writable then redis.call('SADD', held, id) end
       end
       if agent.is_writable then
         running_on[agent.instance] = running_on[agent.instance] + 1
