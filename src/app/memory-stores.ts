@@ -181,13 +181,10 @@ export class MemoryWorld {
       isAgent: (instance) => this.agents.owners.has(instance),
       wasAgent: (instance) => this.agents.wasAgent(instance),
       offers: (capability) => this.agents.offers(capability),
-      isDraining: (instance) => this.agents.draining.has(this.agents.owners.get(instance) ?? ''),
-      isEligible: (instance) => this.agents.isEligible(instance),
-      takesTasks: (instance) => this.agents.takesTasks(instance),
+      conditionOf: (instance) => this.agents.conditionOf(instance),
       processOf: (instance) => this.agents.processOf(instance),
       isBlocking: (breaker) => this.agents.isBlocking(breaker),
-      unplaced: (capability) => this.agents.unplacedOf(capability),
-      reservedAt: (id) => [...this.agents.reserved].find(([, tasks]) => tasks.has(id))?.[0],
+      reservedAt: (id) => this.agents.reservedAt(id),
     });
     this.letters = new MemoryLetterWorld(this.tasks, this.clock);
     this.answers = new MemoryAnswerCache(this.clock);

@@ -16,6 +16,8 @@ export interface AmqpAgentOptions {
   readonly asks: boolean;
   readonly tags?: readonly string[];
   readonly prefetch?: number;
+  /** It consumes nothing while it runs a task, so that no message waits for its slot. */
+  readonly pausesWhileBusy?: boolean;
   readonly defaults?: string;
   /** Resolves to the fields of the final report, or to their JSON text without braces. */
   work(task: { readonly id: string; readonly attempt: number; readonly parameters: unknown }): Promise<object | string>;
@@ -85,12 +87,15 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
   }
 
   async function take(delivery: Delivery): Promise<void> {
-    if (state !== 'running') return;
+    if (state !== 'running' || !unacknowledged.has(delivery)) return;
     const { body, headers, redelivered, routingKey, messageId } = delivery.message;
     const acknowledge = () => unacknowledged.delete(delivery) && delivery.ack();
     if (asks) {
       const response = await ask('task.started', { delivery: forwarded(delivery.message) });
-      if (acknowledge() && response.status === 'accepted') await run(response.task!);
+      if (!acknowledge() || response.status !== 'accepted') return;
+      if (options.pausesWhileBusy) await unsubscribe();
+      await run(response.task!);
+      if (options.pausesWhileBusy && state === 'running') subscribed = subscribe();
       return;
     }
     const task = JSON.parse(String(body));
@@ -120,14 +125,20 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     unacknowledged.add(delivery);
     served = served.then(() => take(delivery));
   };
-  const subscriptions = await Promise.all(queues.map((queue) => bus.consume(queue, { prefetch }, receive)));
+  const subscribe = () => Promise.all(queues.map((queue) => bus.consume(queue, { prefetch }, receive)));
+  let subscribed = subscribe();
+  await subscribed;
 
-  async function kill(): Promise<void> {
-    state = 'stopped';
-    cancelHeartbeat();
-    await Promise.all(subscriptions.map((subscription) => subscription.cancel()));
+  async function unsubscribe(): Promise<void> {
+    await Promise.all((await subscribed).map((subscription) => subscription.cancel()));
     for (const delivery of unacknowledged) delivery.requeue();
     unacknowledged.clear();
+  }
+
+  function kill(): Promise<void> {
+    state = 'stopped';
+    cancelHeartbeat();
+    return unsubscribe();
   }
 
   async function stop(): Promise<void> {

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../src/app/catalog.js';
+import { agentOf } from '../../src/base/instances.js';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
 import type { Reviewed } from '../../src/core/ports/retention/contract.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/core/queue/locks/memory-store.js';
@@ -66,6 +67,10 @@ export async function play(source: Source, offers: Offers = []): Promise<{ about
     useAgents(model, {
       ...NO_AGENTS,
       wasAgent: () => true,
+      conditionOf: (instance) => ({
+        name: INSTANCES.includes(instance) ? agentOf(instance) : undefined,
+        isOnline: true,
+      }),
       offers: (capability) => (capability === 'build' ? offers : []),
     });
     for (const { name, instance, capacity } of offers)

@@ -140,7 +140,9 @@ export class RunningAgent {
       instance: instance.id,
       agentId: id,
       leaseMs: config.MUSTER_LEASE_MS,
+      maxStallMs: config.MUSTER_MAX_STALL_MS,
       redis: ports.redis,
+      onDoubt: () => this.#intake.doubtClaims(),
       onLost: (why) => void this.#rejoin(why),
     });
     this.#broadcasts = new KeptBroadcasts(instance);

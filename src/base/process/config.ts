@@ -201,6 +201,10 @@ export const settings = z.object({
   MUSTER_LEASE_MS: number(15_000, 500, 600_000).meta({
     description: 'Lease duration, renewed every third of it. An agent whose lease expires loses its tasks.',
   }),
+  MUSTER_MAX_STALL_MS: number(0, 0, 86_400_000).meta({
+    description:
+      'An agent whose event loop has been blocked for this long, and for at least 3 s, gives up its lease, so that other agents repeat its tasks. 0: it keeps them.',
+  }),
   MUSTER_HEARTBEAT_MS: number(30_000, 100, 3_600_000).meta({
     description:
       'Heartbeat interval of bus-only agents, or a third of it for those that ask to start. An agent is stale after three intervals.',
@@ -268,7 +272,7 @@ export const settings = z.object({
   }),
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:
-      'on: a new task is assigned directly to an agent with a free slot, bypassing the queue. off: this agent, and all others that offer the same capabilities, take tasks only from queues.',
+      'on: a new task, or the successor of a finished one, may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
   }),
   MUSTER_PACK: capabilities.meta({
     description:

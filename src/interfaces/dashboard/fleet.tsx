@@ -1,10 +1,12 @@
 // The fleet screen: agents, pauses, subscriptions, breakers, limits, locks, schedules and the journal of manual changes.
+
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Breaker } from '../../core/queue/breakers/contract.js';
 import type { Limit } from '../../core/queue/limits/contract.js';
 import type { Lock } from '../../core/queue/locks/contract.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
+import { type ShownStatus, shownStatus } from '../../core/queue/registry/stalls.js';
 import type { Schedule } from '../../core/queue/schedules/contract.js';
 import type { SubscriptionState } from '../../core/queue/subscriptions/contract.js';
 import type { Autonomy } from '../../modules/automation/autonomy/contract.js';
@@ -115,7 +117,17 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
       none={all.length === 0 ? 'No agent has registered yet.' : 'No agent is online.'}
       wide={[4, 5]}
       head={['Agent', 'State', ['Slots busy', 'right'], 'Capabilities', 'Heartbeat', '']}
-      row={({ agent_id: id, instance, status, draining, capacity, in_flight, capabilities, last_heartbeat }) => (
+      row={({
+        agent_id: id,
+        instance,
+        status,
+        draining,
+        stalled_since,
+        capacity,
+        in_flight,
+        capabilities,
+        last_heartbeat,
+      }) => (
         <tr key={instance}>
           <th scope="row">
             <a href={at(['work'], { agent: id })} data-row>
@@ -123,8 +135,7 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
             </a>
           </th>
           <td>
-            <Mark kind={draining ? 'hold' : status === 'offline' ? 'off' : status === 'busy' ? 'run' : 'done'} />{' '}
-            {draining ? 'draining' : status}
+            <AgentState state={shownStatus({ status, draining, stalled_since })} />
           </td>
           <td class="right">
             {Math.min(in_flight, capacity)} of {capacity}
@@ -403,5 +414,15 @@ function Journal() {
         </tr>
       )}
     />
+  );
+}
+
+const AGENT_MARKS = { active: 'done', busy: 'run', draining: 'hold', stalled: 'alert', offline: 'off' } as const;
+
+function AgentState({ state }: { readonly state: ShownStatus }) {
+  return (
+    <>
+      <Mark kind={AGENT_MARKS[state]} /> {state}
+    </>
   );
 }

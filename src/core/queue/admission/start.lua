@@ -7,28 +7,25 @@
 
 local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
 
--- A manager checks this for a bus-only agent that asks. An eager one has already started.
-local has_draining
-local function is_draining(instance)
-  if has_draining == nil then has_draining = redis.call('EXISTS', PREFIX .. ':draining') == 1 end
-  local agent = has_draining and not is_bus_only(instance) and redis.call('HGET', PREFIX .. ':owners', instance)
-  return agent and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1
-end
-
 -- By record: the tasks that an eager agent is already running, which no gate or limit can refuse.
 local has_started = {}
+-- By record: the tasks that are claimed with their message.
+local is_delivered = {}
 -- By record: the cached workflows that continue under their token (resume-cached.lua).
 local keeps_token = {}
 
 -- What keeps a task from starting now.
--- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'unfit' | 'limit' | 'locks' | nil
+-- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks'
+--   | 'refused', and the reason from agents.lua | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   local may_refuse = not has_started[task]
   if may_refuse and is_late(task.start_by) and can_expire(task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
-  if instance and may_refuse and not is_fit(id, task, instance) then return 'unfit' end
+  local via = is_delivered[task] and 'message' or 'request'
+  local refusal = instance and may_refuse and agents().refusal(instance, id, task, via)
+  if refusal then return 'refused', refusal end
   if task.lost_alone and instance and may_refuse and not suspects().may_start(id, task, instance) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
@@ -100,17 +97,15 @@ end
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
 local function try_start(id, task, instance, level, batch, unsaved)
-  if instance and is_draining(instance) then return nil, 'agents' end
-  local obstacle = obstacle_of(id, task, instance)
-  if obstacle then return nil, obstacle end
+  local obstacle, refusal = obstacle_of(id, task, instance)
+  if obstacle then return nil, obstacle, refusal end
   if not instance then
     -- Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
-    if task.declared or is_suspect(task) or route_for(id, task) then return nil, 'agents' end
+    if task.declared or is_suspect(task) then return nil, 'agents' end
     -- In the buffer of an agent, a task would hold a slot of its limit without running, could be lost a second time, or
     -- could start after its message has expired.
     local may_buffer = not task.limit and not task.lost_attempts and not task.start_by
-    instance, level =
-      free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
+    instance, level = free_agents().assign(id, task, batch and batch.held, may_buffer)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, PREFIX .. ':held:' .. instance, id)
@@ -133,20 +128,22 @@ local function try_start(id, task, instance, level, batch, unsaved)
   return begin_attempt(id, task, instance, level, unsaved), instance
 end
 
--- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent does not fit is added to
+-- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent may not take is added to
 -- `ready`. -> the grant | nil and the obstacle
 local function start_or_wait(id, task, holder, level, ready, batch)
-  local grant, obstacle = try_start(id, task, holder, level, batch)
+  local grant, obstacle, refusal = try_start(id, task, holder, level, batch)
   if obstacle == 'outdated' then
     if task.limit then limits().give_back(id, task) end
     limits().apply_declared(id, task)
-    grant, obstacle = try_start(id, task, holder, level)
+    grant, obstacle, refusal = try_start(id, task, holder, level)
   end
   if grant or obstacle == 'ended' then return grant end
   if obstacle == 'gate' then
     return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by or SUSPECTS)
   end
-  if obstacle == 'unfit' then
+  if obstacle == 'refused' then
+    -- Its queue would deliver it to the same agent again.
+    task.is_diverted = refusal == 'failed'
     release_reservation(id, task)
     place_ready(id, task, ready)
     return nil, obstacle

@@ -102,52 +102,26 @@ local function take_seat(id, task, process, instance)
   return others
 end
 
-local function takes_tasks(instance)
-  local agent = redis.call('HGET', PREFIX .. ':owners', instance)
-  return agent
-    and (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance)) or 0) > now
-    and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0
-end
-
--- The agents that could run a task, by name. Read once per call. -> { { name, instance, process, load }, ... }
-local agents_by_route = {}
-local function agents_for(id, task)
-  local only = task.assigned_to
-  local route = route_for(id, task) or task.capability .. '@' .. (only or '')
-  if agents_by_route[route] then return agents_by_route[route] end
-  local agents = {}
-  local offers =
-    redis.call('HRANDFIELD', PREFIX .. ':offers:' .. task.capability, only and MAX_OFFERS or MAX_COMPARED, 'WITHVALUES')
-  for i = 1, #offers, 2 do
-    local name, capacity, instance = offers[i], string.match(offers[i + 1], '^(%S+) (%S+)')
-    local is_meant = not only or name == only or string.match(instance, '^http:(.*)%-%w+$') == only
-    if
-      is_meant
-      and takes_tasks(instance)
-      and is_fit(id, task, instance)
-      and not gates().is_blocking(task.capability .. '@' .. name)
-    then
-      local load = redis.call('SCARD', PREFIX .. ':held:' .. instance) / capacity
-      if redis.call('HGET', PREFIX .. ':health', name) == 'unhealthy' then load = load + 1 end
-      agents[#agents + 1] = { name = name, instance = instance, process = process_of(instance), load = load }
-    end
+-- The agents of a task's capability, by name. Read once per call. -> { { name, instance, process, load }, ... }
+local agents_by_query = {}
+local function agents_for(task)
+  local count = task.assigned_to and MAX_OFFERS or MAX_COMPARED
+  local query = task.capability .. ' ' .. count
+  if not agents_by_query[query] then
+    agents_by_query[query] = agents().offering(task.capability, count)
+    table.sort(agents_by_query[query], function(a, b) return a.name < b.name end)
   end
-  table.sort(agents, function(a, b) return a.name < b.name end)
-  agents_by_route[route] = agents
-  return agents
+  return agents_by_query[query]
 end
 
--- The least loaded agent whose process has room. The process of the previous seat counts as full.
--- -> the agent and its load | nil
+-- The best agent whose process has room. The process of the previous seat counts as full.
+-- -> the agent and its rank | nil
 local function choose(id, task)
-  local best, best_load
-  for _, agent in ipairs(agents_for(id, task)) do
-    local load = agent.load + (agent.process == seat_of(task) and 1 or 0)
-    if (not best or load < best_load) and has_room(agent.process, id, task) then
-      best, best_load = agent, load
-    end
-  end
-  return best, best_load
+  return agents().choose(agents_for(task), id, task, function(agent)
+    agent.process = agent.process or process_of(agent.instance)
+    agent.load = agent.load or redis.call('SCARD', PREFIX .. ':held:' .. agent.instance) / agent.capacity
+    return has_room(agent.process, id, task) and agent.load + (agent.process == seat_of(task) and 1 or 0) or nil
+  end)
 end
 
 local function may_publish(id, task) return not runs_apart(task) or choose(id, task) ~= nil end
@@ -262,8 +236,10 @@ local function review()
       local _, instance, since = seat_of(seated)
       if seated.state == 'ready' and now >= since + MOVE_MS then
         local task = read_task(seated.id)
-        local _, load = choose(seated.id, task)
-        if not takes_tasks(instance) or load and load < 1 then gates().withhold(seated.id, task, SUSPECTS) end
+        local _, rank = choose(seated.id, task)
+        if agents().unavailability(instance, 'choice') or rank and rank < 1 then
+          gates().withhold(seated.id, task, SUSPECTS)
+        end
       end
     end
   end

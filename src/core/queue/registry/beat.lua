@@ -2,12 +2,12 @@
 -- Renews the lease of an instance, even if it expired unnoticed while Redis was down. An instance that was declared
 -- dead stays dead: its tasks are being rescued, although it may believe that it still runs them.
 --
--- ARGV[3..]: instance, lease in ms
+-- ARGV[3..]: instance, lease in ms, for how many ms its event loop has been blocked | ''
 -- Reply: "renewed" | "lost"
 
 -- @include common
 
-local instance, lease_ms = ARGV[3], tonumber(ARGV[4])
+local instance, lease_ms, stalled_ms = ARGV[3], tonumber(ARGV[4]), tonumber(ARGV[5])
 local agent = redis.call('HGET', OWNERS, instance)
 if agent then
   if lease_of(instance) <= GONE then return 'lost' end
@@ -17,4 +17,9 @@ elseif not (string.find(instance, '^manager%-%w+$') or string.find(instance, '^c
 end
 -- Managers and clients run no tasks that could have been rescued, so their leases are always renewed.
 redis.call('ZADD', INSTANCES, now + lease_ms, instance)
+if agent then
+  local changes = stalled_ms and redis.pcall('HSETNX', STALLED, instance, ms(now - stalled_ms))
+    or redis.pcall('HDEL', STALLED, instance)
+  if changes == 1 then announce_changed(agent, redis.call('HGET', AGENTS, agent)) end
+end
 return 'renewed'

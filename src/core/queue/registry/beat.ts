@@ -5,13 +5,24 @@ import type { InstanceBeat } from './store.js';
 
 const script = loadScript('core/queue/registry', 'beat');
 
+interface Renewal {
+  readonly instance: string;
+  readonly leaseMs: number;
+  readonly stalledMs: number | undefined;
+}
+
 /** `nowMs` (tests only) replaces the Redis clock. Rejects with STORE_UNAVAILABLE. */
 export async function beat(
   redis: Redis,
   prefix: string,
-  instance: string,
-  leaseMs: number,
+  { instance, leaseMs, stalledMs }: Renewal,
   nowMs?: number,
 ): Promise<InstanceBeat['outcome']> {
-  return (await runScript(redis, script, [prefix, nowMs ?? '', instance, leaseMs])) as InstanceBeat['outcome'];
+  return (await runScript(redis, script, [
+    prefix,
+    nowMs ?? '',
+    instance,
+    leaseMs,
+    stalledMs ?? '',
+  ])) as InstanceBeat['outcome'];
 }

@@ -12,6 +12,7 @@ const SET_BY_REGISTRY = [
   'status',
   'health_status',
   'draining',
+  'stalled_since',
   'in_flight',
   'last_heartbeat',
   'created_at',

@@ -10,19 +10,16 @@ if not now then
   local seconds, micros = unpack(redis.call('TIME'))
   now = seconds * 1000 + math.floor(micros / 1000)
 end
--- Instance -> ms when its lease expires. 1 or 2: the instance was declared dead, and its tasks are being rescued. A
--- heartbeat cannot renew it then; only `forget` removes it.
-local INSTANCES = PREFIX .. ':instances'
--- 1: its lease expired. 2: its process is gone or was replaced.
+
+-- @include presence
+
+-- The lease of an instance that was declared dead. 1: it expired. 2: its process is gone or was replaced.
 local EXPIRED, GONE = 1, 2
 -- Agent -> JSON of its record. Instance -> agent.
 local AGENTS, OWNERS = PREFIX .. ':agents', PREFIX .. ':owners'
 -- Capability or 'inbox:<agent>' -> ms when its queues were last needed. A negative score means that a manager is
 -- deleting them, until the time given by its absolute value.
 local QUEUES = PREFIX .. ':queues'
--- Instance -> the number of its tasks that are waiting for other tasks and have lent out their slots. If
--- negative, the number of its slots that are occupied without a task.
-local LENT = PREFIX .. ':lent'
 -- The last heartbeat is kept for a day, longer than the record of a dead agent.
 local BEAT_MS = 86400000
 
@@ -62,19 +59,6 @@ local function iso(at)
   )
 end
 
-local function lease_of(instance) return tonumber(redis.call('ZSCORE', INSTANCES, instance) or '') or 0 end
-
--- Whether an agent is shown as online. An agent without the SDK has no connection to monitor. It sends a heartbeat
--- every third of its lease, and is offline after 5/9 of the lease without one. Its tasks are rescued when the lease
--- expires. Equivalent to `isAlive` in base/instances.ts.
-local function is_online(agent, instance)
-  local ends = lease_of(instance)
-  if ends <= now then return false end
-  if string.sub(instance, 1, 4) ~= 'bus:' and string.sub(instance, 1, 5) ~= 'http:' then return true end
-  local beat = tonumber(redis.call('GET', PREFIX .. ':beat:' .. agent) or '')
-  return not beat or (now - beat) * 9 < (ends - beat) * 5
-end
-
 -- Whether an agent consumes from these queues. `name`: a member of QUEUES.
 local function is_in_use(name)
   local agent = string.match(name, '^inbox:(.*)')
@@ -85,21 +69,6 @@ end
 
 -- Redis users created by an earlier version lack permission for newer keys. Where such a key is optional, this and
 -- other scripts access it with redis.pcall.
-
--- Checked once per script: usually no slot is lent.
-local any_lent
-local function lent_by(instance)
-  if any_lent == nil then any_lent = redis.pcall('EXISTS', LENT) == 1 end
-  return any_lent and tonumber(redis.call('HGET', LENT, instance) or '') or 0
-end
-
--- An agent's occupied slots: its running tasks plus its reservations.
-local function load_of(agent, instance)
-  local held = redis.call('SCARD', PREFIX .. ':held:' .. instance)
-  -- Clamped, because a task that has just finished may still be counted as lent.
-  if held > 0 or string.sub(instance, 1, 5) == 'http:' then held = math.max(0, held - lent_by(instance)) end
-  return held + redis.call('SCARD', PREFIX .. ':reserved:' .. agent)
-end
 
 -- An agent's JSON fragment ',"open_breakers":["deploy"]', or ''. Reads all names, because few breakers are open at a
 -- time.
@@ -113,20 +82,13 @@ local function open_breakers(agent)
   return ',"open_breakers":[' .. table.concat(names, ',') .. ']'
 end
 
--- Whether a breaker blocks tasks: it is open, and no probe is due.
-local function is_blocking(name)
-  if redis.call('SISMEMBER', PREFIX .. ':open-breakers', name) == 0 then return false end
-  local state = cjson.decode(redis.call('HGET', PREFIX .. ':breakers', name))
-  local free_at = state.state == 'open' and state.tryAt or state.probe and state.probe['until']
-  return not free_at or free_at > now
-end
-
 -- An agent's full record: the live fields, then the stored ones. `stored`: the stored JSON without its opening '{'.
 local function full_record(agent, instance, capacity, stored)
   local in_flight = load_of(agent, instance)
   local status = in_flight >= capacity and 'busy' or 'active'
   if not is_online(agent, instance) then status = 'offline' end
   local beat = tonumber(redis.call('GET', PREFIX .. ':beat:' .. agent) or '')
+  local stalled = status ~= 'offline' and redis.pcall('HGET', STALLED, instance)
   return '{"status":"'
     .. status
     .. '","health_status":"'
@@ -136,6 +98,7 @@ local function full_record(agent, instance, capacity, stored)
     .. ',"in_flight":'
     .. in_flight
     .. open_breakers(agent)
+    .. (type(stalled) == 'string' and ',"stalled_since":"' .. iso(tonumber(stalled)) .. '"' or '')
     .. ',"last_heartbeat":"'
     .. (beat and iso(beat) or string.match(stored, '"updated_at":"([^"]*)"'))
     .. '",'
@@ -143,6 +106,12 @@ local function full_record(agent, instance, capacity, stored)
 end
 
 local function announce(json) redis.call('PUBLISH', PREFIX .. ':registry', json) end
+
+local function announce_changed(agent, json)
+  local record = cjson.decode(json)
+  local full = full_record(agent, record.instance, record.capacity, string.sub(json, 2))
+  announce('{"kind":"changed","agent":' .. full .. '}')
+end
 
 local function announce_left(agent, instance, reason)
   announce('{"kind":"left","agent_id":"' .. agent .. '","instance":"' .. instance .. '","reason":"' .. reason .. '"}')

@@ -131,6 +131,9 @@ export const agentRecord = z.looseObject({
   health_status: healthStatus,
   /** Whether it has stopped taking tasks. */
   draining: z.boolean(),
+  stalled_since: z.string().optional().meta({
+    description: 'Since when its event loop has been blocked. It keeps its tasks, and gets no new ones.',
+  }),
   open_breakers: z
     .array(z.string())
     .optional()

@@ -58,7 +58,7 @@ export const registryEvents = {
     level: 'info',
     message: (e) => `agent ${e.agent} is draining`,
   }),
-  /** A handler blocked the agent's event loop. The agent keeps its tasks. */
+  /** A handler blocked the agent's event loop. Emitted when the loop resumes; until then, its record has `stalled_since`. */
   'agent.stalled': event<{ readonly agent: string; readonly blocked_ms: number }>({
     level: 'warn',
     message: (e) => `agent ${e.agent} blocked its event loop for ${e.blocked_ms} ms`,

@@ -13,5 +13,6 @@ if lease_of(instance) > now then return 0 end
 if redis.call('EXISTS', PREFIX .. ':held:' .. instance) == 1 then return 0 end
 redis.call('HDEL', OWNERS, instance)
 redis.pcall('HDEL', LENT, instance)
+redis.pcall('HDEL', STALLED, instance)
 forget_traits(instance)
 return redis.call('ZREM', INSTANCES, instance)

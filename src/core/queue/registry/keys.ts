@@ -5,6 +5,18 @@ import { key } from '../../../base/redis/keys.js';
 /** The name under which the task store withholds the tasks of a paused capability. */
 export const pauseGate = (capability: string): string => `paused:${capability}`;
 
+/** Only processes of release 0.4 and earlier write these keys, and their logins must still allow them. */
+const mixedFleetKeys = {
+  unplaced: key(
+    (priority: PriorityClass, capability: string) => `unplaced:p${priority}:${capability}`,
+    'zset per priority and capability, only up to release 0.4; least-connections tasks for which no agent has a free slot; TTL 1 min',
+  ),
+  unplacedOrder: key(
+    (capabilities: string) => `unplaced:order:${capabilities}`,
+    "string per list of an agent's capabilities, only up to release 0.4; which class of those tasks is owed a turn; TTL 1 h",
+  ),
+};
+
 export const registryKeys = {
   held: key((instance: string) => `held:${instance}`, 'set per instance; ids of its running tasks'),
   lent: key(
@@ -12,14 +24,7 @@ export const registryKeys = {
     'hash; instance -> number of its tasks that occupy no slot because they are waiting for one, or for other tasks; if negative, its stuck slots',
   ),
   reserved: key((agent: string) => `reserved:${agent}`, 'set per agent; tasks sent to its inbox and not yet claimed'),
-  unplaced: key(
-    (priority: PriorityClass, capability: string) => `unplaced:p${priority}:${capability}`,
-    'zset per priority and capability; task id -> ms when it became ready; least-connections tasks for which no agent has a free slot; TTL 1 min',
-  ),
-  unplacedOrder: key(
-    (capabilities: string) => `unplaced:order:${capabilities}`,
-    "string per list of an agent's capabilities; which class of least-connections tasks is owed a turn, while several wait; TTL 1 h",
-  ),
+  ...mixedFleetKeys,
   learned: key(
     (capability: string) => `learned:${capability}`,
     'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; a second line has the same for each value of a label; TTL 1 min',
@@ -68,6 +73,7 @@ export const registryKeys = {
     'waiters:#gates',
     'zset; paused:<capability>, suspects, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
   ),
+  stalled: key('waiters:#stalled', 'hash; instance -> ms since when its event loop has been blocked'),
   pauses: key('pauses', 'hash; capability -> JSON of the reason, actor and start of its pause; until it is resumed'),
   instanceChannel: key(
     (instance: string) => `instance:${instance}`,

@@ -50,6 +50,7 @@ if was_online and reason == 'stopped' then
 end
 if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, 'inbox:' .. agent) end
 redis.pcall('HDEL', LENT, instance)
+redis.pcall('HDEL', STALLED, instance)
 -- When the agent returns, tasks waiting in its inbox must not fill its slots.
 redis.call('DEL', PREFIX .. ':reserved:' .. agent)
 redis.call('SREM', PREFIX .. ':draining', agent)

@@ -26,7 +26,10 @@ export function openBreakers(names: readonly string[]): ReadonlyMap<string, stri
   return found;
 }
 
-type LiveFields = Pick<AgentRecord, 'status' | 'health_status' | 'draining' | 'in_flight' | 'last_heartbeat'> & {
+type LiveFields = Pick<
+  AgentRecord,
+  'status' | 'health_status' | 'draining' | 'in_flight' | 'last_heartbeat' | 'stalled_since'
+> & {
   readonly open_breakers: string[] | undefined;
 };
 
@@ -35,6 +38,7 @@ export function upToDate({ stored, record }: CachedRecord, fields: LiveFields): 
     record !== undefined &&
     record.in_flight === fields.in_flight &&
     record.last_heartbeat === fields.last_heartbeat &&
+    record.stalled_since === fields.stalled_since &&
     record.status === fields.status &&
     record.health_status === fields.health_status &&
     record.draining === fields.draining &&

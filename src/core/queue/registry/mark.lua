@@ -13,8 +13,6 @@ if what == 'draining' then
   announce('{"kind":"draining","agent_id":"' .. agent .. '","draining":' .. (value == '1' and 'true' or 'false') .. '}')
 else
   redis.call('HSET', PREFIX .. ':health', agent, value)
-  local record = cjson.decode(json)
-  local full = full_record(agent, record.instance, record.capacity, string.sub(json, 2))
-  announce('{"kind":"changed","agent":' .. full .. '}')
+  announce_changed(agent, json)
 end
 return 1

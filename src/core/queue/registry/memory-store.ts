@@ -5,7 +5,8 @@ import { BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
-import type { Choice, MemoryRegistryWorld, Placing, SilentCause } from './memory-world.js';
+import { reserve } from './memory-reserve.js';
+import type { MemoryRegistryWorld, SilentCause } from './memory-world.js';
 import { ProcessWatch } from './process-watch.js';
 import {
   type AgentStore,
@@ -15,9 +16,6 @@ import {
   type Pause,
   type RegistryChange,
 } from './store.js';
-
-/** Per capability. */
-const MAX_CHOICES = 100;
 
 export class MemoryAgentStore implements AgentStore {
   readonly #world: MemoryRegistryWorld;
@@ -108,6 +106,7 @@ export class MemoryAgentStore implements AgentStore {
       else world.leftGuards.set(`${capability} ${agent}`, { capability, agent, guard, at: world.clock.now() });
     }
     world.lent.delete(instance);
+    world.stalled.delete(instance);
     world.forgetOpenings(agent);
     world.updateDeclared(capabilities);
     world.reserved.delete(agent);
@@ -123,7 +122,7 @@ export class MemoryAgentStore implements AgentStore {
     return owned || reason === 'stopped';
   }
 
-  async beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']> {
+  async beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']> {
     const world = this.#world;
     const agent = world.owners.get(instance);
     if (agent !== undefined) {
@@ -134,6 +133,11 @@ export class MemoryAgentStore implements AgentStore {
       return 'lost';
     }
     world.leases.set(instance, { endsAt: world.clock.now() + leaseMs });
+    if (agent !== undefined && world.stalled.has(instance) !== (stalledMs !== undefined)) {
+      if (stalledMs === undefined) world.stalled.delete(instance);
+      else world.stalled.set(instance, world.clock.now() - stalledMs);
+      world.announce({ kind: 'changed', agent: world.record(agent, world.entries.get(agent)!) });
+    }
     return 'renewed';
   }
 
@@ -202,82 +206,8 @@ export class MemoryAgentStore implements AgentStore {
     else lent.delete(instance);
   }
 
-  async reserve(capability: string, taskId: string, isLost = false): ReturnType<AgentStore['reserve']> {
-    const world = this.#world;
-    if (!isLost && world.isReservedAtEagerAgent(taskId)) return { none: 'reserved' };
-    world.releaseReserved(taskId);
-    if (world.isPastReserving(taskId)) return { none: 'all_full' };
-    const placing = world.placing(taskId);
-    const chosen = placing?.isBehind ? ({ none: 'all_full' } as const) : this.#choose(capability, taskId, placing);
-    if ('none' in chosen && placing?.hasRoute) {
-      placing.wait();
-      return { none: 'listed' };
-    }
-    if ('none' in chosen) {
-      world.waitForSlot(capability, taskId);
-      return chosen;
-    }
-    world.unplaced.get(capability)?.delete(taskId);
-    placing?.take();
-    const tasks = world.reserved.get(chosen.agent) ?? new Set();
-    world.reserved.set(chosen.agent, tasks.add(taskId));
-    return chosen;
-  }
-
-  #choose(
-    capability: string,
-    taskId: string,
-    placing: Placing | undefined,
-  ): Awaited<ReturnType<AgentStore['reserve']>> {
-    const world = this.#world;
-    const fit = [...world.entries].filter(
-      ([agent, entry]) =>
-        entry.card.capabilities.some(({ name }) => name === capability) &&
-        world.owners.has(entry.instance) &&
-        placing?.fits(entry.instance) !== false &&
-        world.isOnline(agent, entry.instance) &&
-        !world.draining.has(agent) &&
-        world.health.get(agent) !== 'unhealthy',
-    );
-    if (fit.length === 0) return { none: 'no_agent' };
-    if (world.paused.has(capability) || world.isBlocking(`capability:${capability}`)) return { none: 'all_full' };
-    const ranked = fit
-      .filter(([agent]) => !world.isBlocking(`${capability}@${agent}`))
-      .filter(
-        ([agent, { instance, card }]) =>
-          world.isUrgent(taskId) || world.load(agent, instance) < Math.max(1, card.capacity - (card.reserve_p0 ?? 0)),
-      )
-      .map(([agent, entry]) => ({
-        agent,
-        ratio: world.load(agent, entry.instance) / entry.card.capacity,
-        tie: this.#random(),
-      }))
-      .filter(({ ratio }) => ratio < 1)
-      .sort((a, b) => a.ratio - b.ratio || a.tie - b.tie);
-    const best = ranked[0];
-    if (best === undefined || (!placing?.hasRoute && world.yieldsSlot(capability, taskId))) return { none: 'all_full' };
-    return { agent: this.#compare(capability, taskId, ranked, best.agent) };
-  }
-
-  /** As in reserve.lua. */
-  #compare(
-    capability: string,
-    task: string,
-    free: readonly { readonly agent: string; readonly ratio: number }[],
-    best: string,
-  ): string {
-    const world = this.#world;
-    const attempt = world.attemptsOf(task);
-    const { share, costs } = world.learnedFor(capability, task) ?? { share: 0, costs: new Map<string, number>() };
-    if (share === 'off' || attempt === undefined) return best;
-    const costOf = ({ agent, ratio }: { agent: string; ratio: number }): number => costs.get(agent)! * (1 + ratio);
-    const [other] = free.filter(({ agent }) => costs.has(agent)).sort((a, b) => costOf(a) - costOf(b));
-    const agent = other !== undefined && this.#random() * 100 < share ? other.agent : best;
-    const chosen = world.chosen.get(capability) ?? new Map<string, Choice>();
-    world.chosen.set(capability, chosen);
-    const choice = { task, attempt: attempt + 1, agent, ...(other && { cheapest: other.agent }) };
-    if (chosen.size < MAX_CHOICES) chosen.set(`${task} ${choice.attempt}`, choice);
-    return agent;
+  async reserve(capability: string, id: string, isLost = false): ReturnType<AgentStore['reserve']> {
+    return reserve(this.#world, this.#random, { capability, id, isLost });
   }
 
   async silent(): ReturnType<AgentStore['silent']> {
@@ -309,6 +239,7 @@ export class MemoryAgentStore implements AgentStore {
     if (this.#world.alive(instance) || this.#world.heldBy(instance) > 0) return;
     this.#world.owners.delete(instance);
     this.#world.lent.delete(instance);
+    this.#world.stalled.delete(instance);
     this.#world.leases.delete(instance);
     this.#world.fleet.traits.delete(instance);
   }

@@ -2,17 +2,14 @@
 // it, and memory-store.ts operates on it as the Lua scripts do on Redis.
 
 import { notifyLater } from '../../../base/async/notify-later.js';
-import { BUS_ONLY, isAlive, isEager } from '../../../base/instances.js';
-import type { PriorityClass } from '../../../base/priority.js';
+import { BUS_ONLY, isAlive } from '../../../base/instances.js';
 import type { Clock } from '../../../base/time/clock.js';
+import type { Condition, Demand, Offering } from '../admission/agent-rules.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import { MemoryFleet } from './memory-fleet.js';
 import type { LeftGuard, Pause, RegistryChange } from './store.js';
 
 export type SilentCause = 'lease_expired' | 'agent_gone';
-
-/** A task yields a free slot to another task that has waited this much longer. */
-const YIELD_AFTER_MS = 1000;
 
 type Contents = Map<unknown, unknown> | Set<unknown>;
 
@@ -41,12 +38,8 @@ export interface TaskView {
   attemptsOf?(task: string): number | undefined;
   labelOf?(task: string, label: string): string | undefined;
   priorityOf?(task: string): number | undefined;
-  /** Defined only for a ready least-connections task. */
-  waiting?(task: string): Waiting | undefined;
   /** Defined for a stored task. */
   placing?(task: string): Placing | undefined;
-  /** Makes a task due for dispatch immediately. */
-  sendNow?(task: string): void;
   /** By capability: the number of tasks that ended while their messages were queued. */
   readonly leftovers: Map<string, number>;
   /** Called when the agent leaves or rejoins. It receives tasks only from queues until it advertises openings again. */
@@ -55,21 +48,15 @@ export interface TaskView {
   declareLimits?(capability: string, limits: readonly string[]): void;
 }
 
-/** What reserve() does with a task that not every agent may fit. */
+/** What reserve() does with a stored task. */
 export interface Placing {
-  fits(instance: string): boolean;
+  readonly demand: Demand;
   readonly hasRoute: boolean;
   /** Other tasks of its route have waited longer. */
   readonly isBehind: boolean;
   /** Call one of these, once the task has got a slot or not. */
-  take(): void;
+  take(agent: string): void;
   wait(): void;
-}
-
-export interface Waiting {
-  readonly capability: string;
-  readonly priority: PriorityClass;
-  readonly readyAt: number;
 }
 
 /** The percentage of tasks to route by cost, and the cost of a task at each agent. */
@@ -111,8 +98,8 @@ export class MemoryRegistryWorld {
   /** By capability: the learned agent costs, and the choices made since; see reserve.lua. */
   readonly learned = new Map<string, Learned>();
   readonly chosen = new Map<string, Map<string, Choice>>();
-  /** By capability: tasks that found no agent with a free slot. */
-  readonly unplaced = new Map<string, Map<string, Waiting>>();
+  /** By instance: since when its event loop has been blocked. */
+  readonly stalled = new Map<string, number>();
   /** By instance: the number of its tasks that occupy no slot. */
   readonly lent = new Map<string, number>();
   readonly listeners = new Set<(change: RegistryChange) => void>();
@@ -188,21 +175,17 @@ export class MemoryRegistryWorld {
     if (this.leases.has(instance) || instance.startsWith(BUS_ONLY)) return;
     this.leases.set(instance, { endsAt: 0, condemned: 'lease_expired' });
   }
-  /** Frees the reserved slot after the task was claimed or has ended. */
-  isReservedAtEagerAgent(taskId: string): boolean {
-    return [...this.entries].some(
-      ([agent, { instance, card }]) => isEager(instance, card.asks_to_start) && this.reserved.get(agent)?.has(taskId),
-    );
+
+  reservedAt(taskId: string): string | undefined {
+    return [...this.reserved].find(([, tasks]) => tasks.has(taskId))?.[0];
   }
 
+  /** Frees the reserved slot after the task was claimed or has ended. */
   releaseReserved(taskId: string): void {
     for (const tasks of this.reserved.values()) tasks.delete(taskId);
   }
 
-  /** The number of agents that offer a capability. */
-  offers(
-    capability: string,
-  ): { readonly name: string; readonly instance: string; readonly capacity: number; readonly asks?: boolean }[] {
+  offers(capability: string): Offering[] {
     return [...this.entries.values()]
       .filter(
         ({ instance, card }) => this.owners.has(instance) && card.capabilities.some(({ name }) => name === capability),
@@ -264,16 +247,16 @@ export class MemoryRegistryWorld {
     return state !== undefined && state !== 'ready';
   }
 
-  /** Records that no agent has a free slot for a task. */
-  waitForSlot(capability: string, taskId: string): void {
-    const task = this.#tasks.waiting?.(taskId);
-    if (task === undefined) return;
-    this.unplaced.set(capability, (this.unplaced.get(capability) ?? new Map<string, Waiting>()).set(taskId, task));
-  }
-
-  isEligible(instance: string): boolean {
-    const agent = this.owners.get(instance);
-    return agent !== undefined && !this.draining.has(agent) && this.health.get(agent) !== 'unhealthy';
+  conditionOf(instance: string): Condition {
+    const name = this.owners.get(instance);
+    if (name === undefined) return { isOnline: this.alive(instance) };
+    return {
+      name,
+      isOnline: this.isOnline(name, instance),
+      isDraining: this.draining.has(name),
+      isStalled: this.stalled.has(instance),
+      isUnhealthy: this.health.get(name) === 'unhealthy',
+    };
   }
 
   wasAgent(instance: string): boolean {
@@ -288,29 +271,6 @@ export class MemoryRegistryWorld {
 
   processOf(instance: string): string {
     return this.entries.get(this.owners.get(instance) ?? '')?.card.process_id ?? instance;
-  }
-
-  /** Ordered by priority, then age. Excludes tasks that now have a slot or are no longer waiting. */
-  unplacedOf(capability: string): readonly string[] {
-    const line = this.unplaced.get(capability) ?? new Map<string, Waiting>();
-    const reserved = new Set([...this.reserved.values()].flatMap((tasks) => [...tasks]));
-    for (const id of line.keys())
-      if (this.#tasks.waiting?.(id)?.capability !== capability || reserved.has(id)) line.delete(id);
-    return [...line].sort(([, a], [, b]) => a.priority - b.priority || a.readyAt - b.readyAt).map(([id]) => id);
-  }
-
-  /** As in reserve.lua. */
-  yieldsSlot(capability: string, taskId: string): boolean {
-    const own = this.#tasks.waiting?.(taskId);
-    const first = this.unplacedOf(capability).find((id) => id !== taskId);
-    if (own === undefined || first === undefined) return false;
-    const { priority, readyAt } = this.unplaced.get(capability)!.get(first)!;
-    if (priority > own.priority || (priority === own.priority && readyAt + YIELD_AFTER_MS >= own.readyAt)) return false;
-    // Removed from the wait queue until it is refused again, so that other tasks get the slot if no manager dispatches
-    // it.
-    this.unplaced.get(capability)!.delete(first);
-    this.#tasks.sendNow?.(first);
-    return true;
   }
 
   placing(taskId: string): Placing | undefined {
@@ -359,12 +319,14 @@ export class MemoryRegistryWorld {
   record(agent: string, entry: Entry): AgentRecord {
     const open = this.#breakers.openOf(agent);
     const inFlight = this.load(agent, entry.instance);
+    const stalledAt = this.alive(entry.instance) ? this.stalled.get(entry.instance) : undefined;
     return {
       status: !this.isOnline(agent, entry.instance) ? 'offline' : inFlight >= entry.card.capacity ? 'busy' : 'active',
       health_status: this.health.get(agent) ?? 'unknown',
       draining: this.draining.has(agent),
       in_flight: inFlight,
       ...(open.length === 0 ? {} : { open_breakers: open }),
+      ...(stalledAt !== undefined && { stalled_since: new Date(stalledAt).toISOString() }),
       last_heartbeat: new Date(this.beats.get(agent) ?? entry.updatedAt).toISOString(),
       instance: entry.instance,
       kind: entry.kind,

@@ -151,8 +151,8 @@ export class RedisAgentStore implements AgentStore {
     });
   }
 
-  beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']> {
-    return beat(this.#redis, this.#keys.prefix, instance, leaseMs, this.#now?.());
+  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']> {
+    return beat(this.#redis, this.#keys.prefix, { instance, leaseMs, stalledMs }, this.#now?.());
   }
 
   async find(agentId: string, instance = ''): Promise<AgentRecord | undefined> {
@@ -169,13 +169,14 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async #reserveBatch(items: readonly Parameters<AgentStore['reserve']>[]): Promise<Choice[]> {
-    const args: Argument[] = [Math.floor(this.#random() * 2 ** 31)];
-    for (const [capability, taskId, isLost] of items)
-      args.push(capability, taskId, this.#keys.task(taskId), isLost ? 1 : 0);
+    // The first argument is the retention period of a task script, which this one does not use.
+    const args: Argument[] = ['', Math.floor(this.#random() * 2 ** 31)];
+    for (const [capability, taskId, isLost] of items) args.push(capability, taskId, isLost ? 1 : 0);
     const replies = (await this.#run('reserve', args)) as [string, string][];
-    return replies.map(([outcome, what]) =>
-      outcome === 'agent' ? { agent: what } : { none: what as 'no_agent' | 'all_full' | 'reserved' | 'listed' },
-    );
+    return replies.map(([outcome, what]) => {
+      if (outcome === 'none') return { none: what } as Choice;
+      return outcome === 'eager' ? { agent: what, isEager: true } : { agent: what };
+    });
   }
 
   async silent(afterLossMs = 0): ReturnType<AgentStore['silent']> {
@@ -253,7 +254,7 @@ export class RedisAgentStore implements AgentStore {
 
   async all(): Promise<readonly AgentRecord[]> {
     const keys = this.#keys;
-    const [now, json, leases, health, draining, open] = await this.#call(() =>
+    const [now, json, leases, health, draining, open, stalled] = await this.#call(() =>
       Promise.all([
         this.#time(),
         this.#redis.hgetall(keys.agents),
@@ -261,6 +262,7 @@ export class RedisAgentStore implements AgentStore {
         this.#redis.hgetall(keys.health),
         this.#redis.smembers(keys.draining),
         this.#redis.smembers(keys.openBreakers),
+        this.#redis.hgetall(keys.stalled),
       ]),
     );
     const ends = new Map<string, number>();
@@ -284,6 +286,7 @@ export class RedisAgentStore implements AgentStore {
           health_status: (health[agent_id] ?? 'unknown') as AgentRecord['health_status'],
           draining: drained.has(agent_id),
           in_flight: inFlight,
+          stalled_since: here && stalled[instance] ? new Date(Number(stalled[instance])).toISOString() : undefined,
           open_breakers: broken.get(agent_id),
           // If the heartbeat key has expired, the last known time is when the agent joined.
           last_heartbeat: beatAt === undefined ? updated_at : new Date(beatAt).toISOString(),

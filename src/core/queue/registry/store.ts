@@ -44,6 +44,10 @@ export interface Pause {
   readonly since?: number;
 }
 
+export type Reservation =
+  | { readonly agent: string; readonly isEager?: true }
+  | { readonly none: 'no_agent' | 'all_full' | 'reserved' | 'listed' };
+
 export interface LeftGuard {
   readonly agent: string;
   readonly guard: UntrustedGuard;
@@ -66,8 +70,11 @@ export interface AgentStore {
     state: 'new' | 'running',
   ): Promise<AgentRecord | undefined>;
   leave(agentId: string, instance: string, reason: 'stopped' | 'lease_expired'): Promise<boolean>;
-  /** Renews the lease of an instance. Managers and clients have leases too, so that dead ones are found. */
-  beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']>;
+  /**
+   * Renews the lease of an instance. Managers and clients have leases too, so that dead ones are found. With `stalledMs`,
+   * the time for which its event loop has been blocked, an agent is stalled until a renewal without it.
+   */
+  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']>;
   all(): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. If `instance` is registered, its record instead. */
   find(agentId: string, instance?: string): Promise<AgentRecord | undefined>;
@@ -90,17 +97,12 @@ export interface AgentStore {
    */
   setLent(instance: string, count: number): Promise<void>;
   /**
-   * Atomically reserves a slot for a task at the agent with the lowest load relative to its capacity, excluding full,
-   * draining, unhealthy and offline agents. Also returns all_full if the slot is yielded to an older or higher-priority
-   * task, which becomes due for dispatch. An eager agent would run a second message too, so a reservation there
-   * stands, with the result 'reserved', unless its message `isLost`. Only agents that fit the task count. A task with a
-   * route that gets no slot is 'listed': it waits in the route's pick list, and needs no further call.
+   * Atomically reserves a slot for a task at the best agent that may take it (admission/agent-rules.ts), in place of an
+   * earlier reservation. An eager agent would run a second message too, so a reservation there stands, with the result
+   * 'reserved', unless its message `isLost`. A task with a route that gets no slot is 'listed': it waits in the route's
+   * pick list, and needs no further call.
    */
-  reserve(
-    capability: string,
-    taskId: string,
-    isLost?: boolean,
-  ): Promise<{ readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'reserved' | 'listed' }>;
+  reserve(capability: string, taskId: string, isLost?: boolean): Promise<Reservation>;
   /**
    * Instances whose lease has expired or whose process has closed its connections. Also returns, once each, instances
    * whose record disappeared several seconds ago, because nothing else would rescue their tasks.

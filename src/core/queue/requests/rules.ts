@@ -18,7 +18,7 @@ export type Strategy = (typeof STRATEGIES)[number];
 /** The fields of an agent's record that are needed here. */
 export type Candidate = Pick<
   AgentRecord,
-  'agent_id' | 'status' | 'health_status' | 'draining' | 'in_flight' | 'capacity' | 'open_breakers'
+  'agent_id' | 'status' | 'health_status' | 'draining' | 'in_flight' | 'capacity' | 'open_breakers' | 'stalled_since'
 >;
 
 export interface Routing {
@@ -50,7 +50,10 @@ export function route<C extends Candidate>(candidates: readonly C[], routing: Ro
     if (why !== undefined) skipped[why] = (skipped[why] ?? 0) + 1;
     return why === undefined;
   });
-  return { order: ordered(fit, routing), skipped };
+  // A stalled agent may respond in time, but only after all others have been tried.
+  const stalledLast = (a: C, b: C): number =>
+    Number(a.stalled_since !== undefined) - Number(b.stalled_since !== undefined);
+  return { order: ordered(fit, routing).sort(stalledLast), skipped };
 }
 
 /** Such as '2 full, 1 draining', or 'no agent offers it'. */

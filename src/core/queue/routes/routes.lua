@@ -2,7 +2,8 @@
 -- routes(). rules.ts has the same rules, and explains them.
 --
 -- traits: { release | false, versions: ',ship=2,ship=1,', tags: ',eu,gpu,' }
--- needs: { capability, tags, release, is_drawn, version, rejected_by, agent }; unset ones are false or nil
+-- needs: { capability, tags, release, version, rejected_by, agent }; unset ones are false or nil. In the name of a
+-- route, '~' marks a release that was drawn as the canary.
 local TRAITS, RELEASES = PREFIX .. ':waiters:#traits', PREFIX .. ':waiters:#releases'
 
 local function parse_traits(text)
@@ -119,29 +120,50 @@ local function standing_of(needs)
   return needs.standing
 end
 
+local function draw(canary, key) return tonumber(string.sub(redis.sha1hex(canary .. ' ' .. key), 1, 6), 16) % 100 end
+
+-- Tasks with equal needs share one table, which caches what follows from them.
+local known_needs = {}
+local function needs_like(capability, tags, release, version, rejected_by, agent)
+  local route = capability
+    .. '?'
+    .. table.concat({ tags or '', release or '', version or '', rejected_by or '', agent or '' }, ';')
+  known_needs[route] = known_needs[route]
+    or {
+      capability = capability,
+      tags = tags,
+      release = release and string.match(release, '[^~].*'),
+      version = version,
+      rejected_by = rejected_by,
+      agent = agent,
+      route = route,
+      fit = {},
+    }
+  return known_needs[route]
+end
+
 local new_work = {}
 local function needs_of_new_work(capability)
-  new_work[capability] = new_work[capability] or { capability = capability }
+  new_work[capability] = new_work[capability] or needs_like(capability)
   return new_work[capability]
 end
 
-local function draw(canary, key) return tonumber(string.sub(redis.sha1hex(canary .. ' ' .. key), 1, 6), 16) % 100 end
+local may_have_canary
+local function canary_for(needs)
+  if may_have_canary == nil then may_have_canary = redis.call('EXISTS', RELEASES) == 1 end
+  return may_have_canary and not needs.version and standing_of(needs).canary
+end
 
 local function needs_of(id, task)
-  local capability = task.capability
-  local needs = (task.requires or task.release or task.version or task.rejected_by or task.assigned_to)
-      and { capability = capability, tags = task.requires, agent = task.assigned_to }
+  local capability, tags, agent = task.capability, task.requires, task.assigned_to
+  local release = task.release and has_offered(task.release, capability) and task.release
+  if release or agent then return needs_like(capability, tags, release, nil, nil, agent) end
+  local needs = (tags or task.version or task.rejected_by)
+      and needs_like(capability, tags, nil, task.version, task.rejected_by)
     or needs_of_new_work(capability)
-  if task.release and has_offered(task.release, capability) then
-    needs.release = task.release
-  elseif not needs.agent then
-    if task.version or task.rejected_by then
-      needs.version, needs.rejected_by = task.version, task.rejected_by
-    end
-    local canary = not needs.version and standing_of(needs).canary
-    if canary and draw(canary.name, task.order_key or task.root or string.match(id, '^[^.]*')) < canary.percent then
-      return { capability = capability, tags = needs.tags, release = canary.name, is_drawn = true }
-    end
+  local canary = canary_for(needs)
+  if canary and draw(canary.name, task.order_key or task.root or string.match(id, '^[^.]*')) < canary.percent then
+    return needs_like(capability, tags, '~' .. canary.name)
   end
   return needs
 end
@@ -162,8 +184,11 @@ end
 local function has_own_route(needs) return needs.tags or needs.release end
 
 local function fits(instance, needs)
-  return traits_fit(traits_of(instance), needs)
-    and not (needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent))
+  if needs.fit[instance] == nil then
+    local is_for_other = needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent)
+    needs.fit[instance] = not is_for_other and traits_fit(traits_of(instance), needs) or false
+  end
+  return needs.fit[instance]
 end
 
 local function is_shared(needs)
@@ -182,30 +207,14 @@ end
 -- -> the name of the task's route | false: it takes its usual queue
 local function route_of(id, task)
   local needs = needs_of(id, task)
-  return not is_shared(needs)
-    and needs.capability
-      .. '?'
-      .. table.concat({
-        needs.tags or '',
-        (needs.is_drawn and '~' or '') .. (needs.release or ''),
-        needs.version or '',
-        needs.rejected_by or '',
-        needs.agent or '',
-      }, ';')
+  return (task.least_connections and not needs.agent or not is_shared(needs)) and needs.route
 end
 
 local function needs_of_route(route)
   local function given(text) return text ~= '' and text end
   local capability, tags, release, version, rejected_by, agent =
-    string.match(route, '^([^?]*)%?([^;]*);~?([^;]*);([^;]*);([^;]*);(.*)$')
-  return {
-    capability = capability,
-    tags = given(tags),
-    release = given(release),
-    version = given(version),
-    rejected_by = given(rejected_by),
-    agent = given(agent),
-  }
+    string.match(route, '^([^?]*)%?([^;]*);([^;]*);([^;]*);([^;]*);(.*)$')
+  return needs_like(capability, given(tags), given(release), given(version), given(rejected_by), given(agent))
 end
 
 -- The routes with waiting tasks that an agent may take. `capabilities`: a set.

@@ -123,8 +123,8 @@ function isShared(fleet: Fleet, needs: Needs): boolean {
 }
 
 /** undefined: the task takes its usual queue. */
-export const routeFor = (fleet: Fleet, needs: Needs): string | undefined =>
-  isShared(fleet, needs) ? undefined : writeRoute(needs);
+export const routeFor = (fleet: Fleet, needs: Needs, leastConnections = false): string | undefined =>
+  (leastConnections && needs.agent === undefined) || !isShared(fleet, needs) ? writeRoute(needs) : undefined;
 
 /** The newest release that could run a task when it was accepted, unless it has rejected the task or was rolled back. */
 export function acceptingRelease(fleet: Fleet, task: RoutedTask, submittedAt: number): string | undefined {

@@ -1,71 +1,98 @@
--- The list of a route has its ready tasks for which no fitting agent had a free slot. Included by reserve.lua.
+-- The list of a route has its ready tasks for which no agent had a free slot.
 --
 -- A listed task has no message. Agents pick it when a slot becomes free (pick.lua). For agents that do not, a manager
 -- dispatches the first task of each list regularly (due.lua), and each success makes two more tasks due.
 
--- @include core/queue/registry/common
--- @lazy routes
+-- @include core/queue/tasks/redis/lua/common
 
-local ROUTES = PREFIX .. ':waiters:#routes'
--- As ROUTE_CHECK_MS in due.lua.
-local ROUTE_CHECK_MS = 500
+local ROUTES, ROUTE_CHECK_MS, ROUTES_PER_CALL = PREFIX .. ':waiters:#routes', 500, 50
 -- The ready index is only a fallback for a listed task.
 local PARKED_MS = 600000
 local MAX_NOTIFIED = 1000
 
-local function list_of(route) return PREFIX .. ':waiters:#pick:' .. route end
+local function band_of(task) return pick_band(task.priority, (tonumber(task.attempt) or 0) > 0) end
+local function score_of(task) return band_of(task) + task.ready_at end
 
--- As pick_band in the task scripts.
-local function score_of(task)
-  return (2 * task.priority + ((tonumber(task.attempt) or 0) > 0 and 0 or 1)) * 1e13 + task.ready_at
-end
-
--- A task that arrives must not overtake the listed ones. Those are dispatched in order.
-local function is_behind(route, task)
-  local first = task.listed_in ~= route and redis.call('ZRANGE', list_of(route), 0, 0, 'WITHSCORES')[2]
-  return first and tonumber(first) <= score_of(task)
-end
-
-local function leave_list(id, key, task)
-  redis.call('ZREM', list_of(task.listed_in), id)
-  redis.call('HDEL', key, TASK.listed_in)
-end
-
-local notified = {}
-local function notify_agents(route, needs)
-  if notified[route] then return end
-  notified[route] = true
-  local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. needs.capability, MAX_NOTIFIED, 'WITHVALUES')
-  for i = 2, #offers, 2 do
-    local instance = string.match(offers[i], ' (.*)')
-    if routes().fits(instance, needs) then
-      redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[{"kind":"picks"}]')
-    end
+-- By route: the score of its first task, or infinity.
+local first_scores = {}
+local function first_score(route)
+  if not first_scores[route] then
+    local _, score = unpack(redis.call('ZRANGE', pick_list(route), 0, 0, 'WITHSCORES'))
+    first_scores[route] = tonumber(score) or math.huge
   end
+  return first_scores[route]
 end
 
-local function wait_in_list(id, key, task, route, needs)
-  if task.listed_in and task.listed_in ~= route then leave_list(id, key, task) end
-  redis.call('ZADD', list_of(route), ms(score_of(task)), id)
-  redis.call('HSET', key, TASK.listed_in, route)
+-- A task that arrives must not overtake the listed ones. A listed task is dispatched in its turn, but a more urgent one
+-- may have arrived since.
+local function is_behind(route, task)
+  if task.listed_in == route then return first_score(route) < pick_band(task.priority, true) end
+  return first_score(route) <= score_of(task)
+end
+
+local function move_to_list(id, task, name)
+  if task.listed_in and task.listed_in ~= name then
+    first_scores[task.listed_in] = nil
+    redis.call('ZREM', pick_list(task.listed_in), id)
+  end
+  redis.call('ZADD', pick_list(name), digits(score_of(task)), id)
+  redis.call('HSET', key_of('task', id), TASK.listed_in, name)
+end
+
+local is_recorded, is_announced = {}, {}
+local function wait_in_list(id, task, route)
+  local is_first = score_of(task) <= first_score(route)
+  move_to_list(id, task, route)
+  redis.call('ZADD', ready_key(task.priority), 'XX', digits(now + PARKED_MS), id)
+  is_recorded[route] = is_recorded[route] or redis.call('ZADD', ROUTES, 'NX', digits(now + ROUTE_CHECK_MS), route)
+  if is_first then first_scores[route] = score_of(task) end
   -- Agents that know the first task of a list follow the list until it is empty. The regular dispatch repeats the notice.
-  if redis.call('ZRANK', list_of(route), id) == 0 then notify_agents(route, needs) end
-  redis.call('ZADD', ROUTES, 'NX', ms(now + ROUTE_CHECK_MS), route)
-  redis.call('ZADD', PREFIX .. ':ready:p' .. task.priority, 'XX', ms(now + PARKED_MS), id)
+  if not is_first or is_announced[route] then return end
+  is_announced[route] = true
+  local needs = routes().needs_of(id, task)
+  for _, agent in ipairs(agents().offering(task.capability, MAX_NOTIFIED)) do
+    if routes().fits(agent.instance, needs) then notify(agent.instance, '{"kind":"picks"}') end
+  end
 end
 
 -- By route: how many of its listed tasks have got a slot in this call.
 local placed = {}
-local function take_from_list(id, key, task)
-  leave_list(id, key, task)
+
+-- The agent may be about to pick for that slot. It finds the task in its own list, and so takes no less urgent one.
+local function take_from_list(id, task, agent)
   placed[task.listed_in] = (placed[task.listed_in] or 0) + 1
+  move_to_list(id, task, '@' .. agent)
 end
 
 local function wake_successors()
   for route, count in pairs(placed) do
-    local entries = redis.call('ZRANGE', list_of(route), 0, 2 * count - 1, 'WITHSCORES')
+    local entries = redis.call('ZRANGE', pick_list(route), 0, 2 * count - 1, 'WITHSCORES')
     for i = 1, #entries, 2 do
-      redis.call('ZADD', PREFIX .. ':ready:p' .. math.floor(entries[i + 1] / 2e13), 'XX', ms(now), entries[i])
+      redis.call('ZADD', ready_key(math.floor(entries[i + 1] / pick_band(1, true))), 'XX', NOW, entries[i])
+    end
+  end
+end
+
+-- Makes the first task of each list due, and those before it that have another route by now.
+local function check_routes()
+  for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT', 0, ROUTES_PER_CALL)) do
+    local is_found = false
+    for _, id in ipairs(redis.call('ZRANGE', pick_list(route), 0, BUDGET - 1)) do
+      local task = read_task(id)
+      local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
+      if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
+      is_found = is_waiting and route_for(id, task) == route
+      if is_found then break end
+      if task.listed_in == route then
+        unlist(id, task)
+      else
+        redis.call('ZREM', pick_list(route), id)
+      end
+    end
+    if redis.call('EXISTS', pick_list(route)) == 0 then
+      redis.call('ZREM', ROUTES, route)
+    else
+      redis.call('ZADD', ROUTES, digits(now + (is_found and ROUTE_CHECK_MS or 0)), route)
     end
   end
 end

@@ -272,6 +272,7 @@ export const TASK = defineHash('TASK', {
   lost_beside: text('lab', 'suspects that were lost with it before it became one, once for each loss'),
   alone_in: number('lai', 'attempt in which it has been the only suspect of its process'),
   seat: text('las', 'for a suspect: the process and instance where it runs or is expected, and ms since when'),
+  failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),

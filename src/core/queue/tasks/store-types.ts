@@ -130,6 +130,8 @@ export interface ReadyTask {
   readonly assignedTo?: string;
   /** Its message goes to the least loaded agent that fits. Also set for a task with a route (routes/rules.ts). */
   readonly leastConnections?: boolean;
+  /** Its queue has delivered it to an agent that has failed it. Its message goes to a free agent, if there is one. */
+  readonly isDiverted?: boolean;
   /**
    * The number of earlier deaths. The message carries it, so that a message from before the last redrive is not run.
    */
@@ -417,15 +419,6 @@ export interface TaskWait {
   readonly any: boolean;
 }
 
-export interface WaitingTaskFilter {
-  /** Never empty. */
-  readonly capabilities: readonly string[];
-  /** The least urgent class to accept. */
-  readonly least: PriorityClass;
-  /** If true, take no task while other tasks of the same class are ready. */
-  readonly yields: boolean;
-}
-
 export interface Settlement {
   readonly id: string;
   readonly token: number;
@@ -437,8 +430,6 @@ export interface Settlement {
   readonly isUnstarted?: true | undefined;
   /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: readonly string[];
-  /** Which task the holder could run next, among those waiting because all agents were full. */
-  readonly takeWaiting?: WaitingTaskFilter | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
   readonly assigns?: boolean;
 }
@@ -446,7 +437,7 @@ export interface SettleAnswer {
   readonly outcome: 'settled' | 'stale' | 'unknown';
   /** The dependents that became ready. The caller must dispatch them. */
   readonly ready: readonly ReadyTask[];
-  /** A task granted directly to the holder: a dependent (`takeNext`) or a waiting task (`takeWaiting`). */
+  /** A dependent that was granted directly to the holder (`takeNext`). */
   readonly next?: { readonly task: ReadyTask; readonly grant: Grant };
   /** The task itself, if it will be retried. The caller must pass it to Dispatcher.delay(). */
   readonly delayed?: { readonly task: ReadyTask; readonly afterMs: number };

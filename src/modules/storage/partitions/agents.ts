@@ -37,8 +37,8 @@ export function joinAgentStores(
       return joined;
     },
     leave: (...args) => everywhere((store) => store.leave(...args)),
-    async beat(instance, leaseMs) {
-      const outcomes = await router.all((store) => store.beat(instance, leaseMs));
+    async beat(...args) {
+      const outcomes = await router.all((store) => store.beat(...args));
       return outcomes.includes('lost') ? 'lost' : 'renewed';
     },
     async all() {

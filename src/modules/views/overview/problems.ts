@@ -4,8 +4,10 @@
 import type { Config } from '../../../base/process/config.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
+import { count, list } from '../../../base/wording.js';
 import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/recovery/contract.js';
 import { formatProblems } from '../../../core/queue/formats/rules.js';
+import { STALL_ADVICE } from '../../../core/queue/registry/stalls.js';
 import { latestWait } from '../../../core/runtime/outages/waits.js';
 import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
@@ -15,6 +17,8 @@ import { postgresProblems } from './postgres.js';
 import type { ServerProblem } from './server-rules.js';
 import { serverProblems } from './servers.js';
 
+/** A shorter stall is ordinary for a handler with synchronous work. */
+const LONG_STALL_MS = 10_000;
 /** How long a loss of data is listed. */
 const RECENT_MS = 3_600_000;
 /** Longer than a usual failover. */
@@ -45,7 +49,7 @@ export async function readProblems(
   const hasPostgres = config.MUSTER_POSTGRES_URL !== undefined;
   const formats = stores.formats.readers().then((readers) => formatProblems(readers, hasPostgres));
   const problems: ServerProblem[] = (
-    await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats])
+    await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats, stallProblems(stores)])
   ).flat();
   // An unavailable server already explains why tasks wait.
   return problems.some(({ isUnavailable }) => isUnavailable)
@@ -64,6 +68,25 @@ async function waitProblems({ outageWaits }: OverviewStores): Promise<ServerProb
       effect: 'every task with this error repeats its call, and makes no progress',
       next: 'fix the cause, and the tasks continue automatically',
       command: `muster task why ${wait.task}`,
+    },
+  ];
+}
+
+async function stallProblems({ agents }: OverviewStores): Promise<ServerProblem[]> {
+  const stalled = (await agents.all()).filter(
+    ({ stalled_since: since, last_heartbeat }) =>
+      since !== undefined && Date.parse(last_heartbeat) - Date.parse(since) >= LONG_STALL_MS,
+  );
+  if (stalled.length === 0) return [];
+  const names = list(stalled.map(({ agent_id }) => agent_id));
+  const held = stalled.reduce((sum, { in_flight }) => sum + in_flight, 0);
+  return [
+    {
+      check: 'stalled agent',
+      cause: stalled.length === 1 ? `Agent ${names} is stalled` : `Agents ${names} are stalled`,
+      effect: `a blocked event loop holds up ${count(held, 'task')}; new tasks go to other agents, or wait`,
+      next: STALL_ADVICE,
+      command: 'muster agent list',
     },
   ];
 }

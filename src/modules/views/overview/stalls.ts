@@ -60,6 +60,7 @@ function isFreeFor(agent: AgentRecord, capability: string, reserved: Fleet['rese
   return (
     agent.status !== 'offline' &&
     !agent.draining &&
+    agent.stalled_since === undefined &&
     agent.in_flight < agent.capacity - (reserved.get(agent.agent_id) ?? 0) &&
     agent.open_breakers?.includes(capability) !== true &&
     agent.capabilities.some(({ name }) => name === capability)

@@ -44,7 +44,7 @@ export async function positionOf(
   );
   // The classes are read in order, so those up to the task's own are complete if a later one was reached.
   const isLowerBound = found.length >= MAX_READY && found.at(-1)!.priority <= own.priority;
-  const accepting = agents.filter((agent) => agent.status !== 'offline' && !agent.draining);
+  const accepting = agents.filter((agent) => agent.status !== 'offline' && !agent.draining && !agent.stalled_since);
   const able = accepting.filter((agent) => canRun(agent, own) && !agent.open_breakers?.includes(own.capability));
   const ahead = tasksAhead(ready, own, accepting);
 

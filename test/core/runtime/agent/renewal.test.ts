@@ -16,7 +16,7 @@ function aLease({ takenOver = false, hasFailover = false } = {}) {
   clock.advance(10 * 3_600_000);
   const world = { answer: undefined as Error | 'lost' | undefined, beats: 0 };
   const lost: string[] = [];
-  const end = renew({
+  const { stop: end } = renew({
     beat: async () => {
       world.beats += 1;
       if (world.answer instanceof Error) throw world.answer;

@@ -35,7 +35,7 @@ const REDIS = {
   ),
   expiringWithinAMinute: words('outageWait'),
   ofTheInstallation: words(
-    'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
+    'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',

@@ -1,16 +1,18 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { levelField } from '../../../../base/defaults.js';
-import { BUS_ONLY, isEager } from '../../../../base/instances.js';
+import { isEager } from '../../../../base/instances.js';
 import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { canExpire, forgetTargets, isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
 import { unlist } from '../../tasks/memory/pick-lists.js';
-import { fitsTask, fleetOf, routeOfTask } from '../../tasks/memory/routes.js';
+import { fleetOf } from '../../tasks/memory/routes.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
 import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
+import { type Refusal, refusal } from '../agent-rules.js';
+import { demandOf } from './agents.js';
 import { hasOutdatedLimits } from './declared.js';
 import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
@@ -19,6 +21,8 @@ import { isApart, isSuspect, suspectStarted } from './suspects.js';
 export type Starter = Pick<ClaimRequest, 'holder' | 'defaults' | 'nonce'> & {
   /** The attempt continues cached code. */
   readonly keepsToken?: true;
+  /** The agent has received the task's message. */
+  readonly isDelivered?: true;
 };
 
 /** An eager agent reports a task after starting it, so no gate or limit can refuse it. */
@@ -26,30 +30,31 @@ export const hasStarted = (agent?: Starter): boolean =>
   agent !== undefined && isEager(agent.holder, agent.nonce !== undefined);
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
-export type Obstacle = 'ended' | 'outdated' | 'gate' | 'unfit' | 'limit' | 'locks' | 'agents';
+export type Obstacle = 'ended' | 'outdated' | 'gate' | 'refused' | 'limit' | 'locks' | 'agents';
 
-/** A manager checks this for a bus-only agent that asks. An eager one has already started. */
-export const isDraining = (model: TaskModel, holder: string): boolean =>
-  !holder.startsWith(BUS_ONLY) && agentsOf(model).isDraining(holder);
+export const refusalOf = (
+  model: TaskModel,
+  record: TaskRecord,
+  { holder, isDelivered }: Starter,
+): Refusal | undefined =>
+  refusal(agentsOf(model), holder, demandOf(model, record), isDelivered ? 'message' : 'request');
 
 /**
  * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `agent`,
  * an agent with a free slot gets the task.
  */
 export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
-  if (agent !== undefined && isDraining(model, agent.holder)) return 'agents';
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
   const mayRefuse = !hasStarted(agent);
   if (mayRefuse && canExpire(record) && record.task.startBy! <= model.now) return 'ended';
   if (hasOutdatedLimits(model, record)) return 'outdated';
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
-  if (mayRefuse && agent !== undefined && !fitsTask(model, record, agent.holder)) return 'unfit';
+  if (mayRefuse && agent !== undefined && refusalOf(model, record, agent) !== undefined) return 'refused';
   if (mayRefuse && agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   // Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
   if (agent === undefined && (record.declared !== undefined || isSuspect(record))) return 'agents';
-  if (agent === undefined && routeOfTask(model, record) !== undefined) return 'agents';
   const free = agent === undefined ? findFree(model, record) : undefined;
   const holder = agent?.holder ?? free?.instance;
   if (holder === undefined) return 'agents';

@@ -1,11 +1,12 @@
 // Runs suspects apart. The model of suspects.lua, which explains the rules.
 
-import { agentOf, BUS_ONLY, OVER_HTTP } from '../../../../base/instances.js';
+import { BUS_ONLY } from '../../../../base/instances.js';
 import { pathOf } from '../../tasks/lineage.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
-import { fitsTask } from '../../tasks/memory/routes.js';
 import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
+import { choose } from '../agent-rules.js';
+import { demandOf, isUnavailable } from './agents.js';
 import { checkLater, withhold } from './gates.js';
 import { hasBusOnlyAgent } from './invitations.js';
 import { freeSlots } from './slots.js';
@@ -18,7 +19,7 @@ interface Candidate {
   readonly name: string;
   readonly instance: string;
   readonly process: string;
-  readonly load: number;
+  readonly rank: number;
 }
 
 export const isSuspect = ({ lostAlone, lost }: TaskRecord): boolean =>
@@ -64,29 +65,20 @@ function takeSeat(model: TaskModel, record: TaskRecord, process: string, instanc
   return others;
 }
 
-/** The least loaded agent whose process has room. The process of the previous seat counts as full. */
-function choose(model: TaskModel, record: TaskRecord): Candidate | undefined {
-  const { capability, assignedTo: only } = record.task;
+/** The best agent whose process has room. The process of the previous seat counts as full. */
+function chooseSeat(model: TaskModel, record: TaskRecord): Candidate | undefined {
   const view = agentsOf(model);
-  let best: Candidate | undefined;
-  for (const { name, instance, capacity } of view.offers(capability).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-    const isMeant =
-      only === undefined || name === only || (instance.startsWith(OVER_HTTP) && agentOf(instance) === only);
-    if (!isMeant || !view.takesTasks(instance) || view.isBlocking(`${capability}@${name}`)) continue;
-    if (!fitsTask(model, record, instance)) continue;
+  const offers = view.offers(record.task.capability).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const best = choose(view, offers, demandOf(model, record), ({ instance, capacity }) => {
     const process = view.processOf(instance);
-    const load =
-      (model.held.get(instance)?.size ?? 0) / capacity +
-      (view.isEligible(instance) ? 0 : 1) +
-      (process === record.seat?.processId ? 1 : 0);
-    if ((best === undefined || load < best.load) && hasRoom(model, process, record))
-      best = { name, instance, process, load };
-  }
-  return best;
+    if (!hasRoom(model, process, record)) return undefined;
+    return (model.held.get(instance)?.size ?? 0) / capacity + (process === record.seat?.processId ? 1 : 0);
+  });
+  return best && { ...best.agent, process: view.processOf(best.agent.instance), rank: best.rank };
 }
 
 export const findsSeat = (model: TaskModel, record: TaskRecord): boolean =>
-  !runsApart(model, record) || choose(model, record) !== undefined;
+  !runsApart(model, record) || chooseSeat(model, record) !== undefined;
 
 /**
  * Seats a suspect that is about to be published. Returns the fields that address its message, or undefined if it is
@@ -94,7 +86,7 @@ export const findsSeat = (model: TaskModel, record: TaskRecord): boolean =>
  */
 export function inviteSuspect(model: TaskModel, record: TaskRecord): { readonly assignedTo?: string } | undefined {
   if (!runsApart(model, record)) return {};
-  const agent = choose(model, record);
+  const agent = chooseSeat(model, record);
   if (agent === undefined) return void withhold(model, record, SUSPECTS);
   takeSeat(model, record, agent.process, agent.instance);
   return record.task.assignedTo !== undefined || agent.instance.startsWith(BUS_ONLY) ? {} : { assignedTo: agent.name };
@@ -161,8 +153,8 @@ export function reviewSeats(model: TaskModel): void {
     for (const record of seatedIn(model, process)) {
       const { instance, since } = record.seat!;
       if (record.state !== 'ready' || model.now < since + MOVE_MS) continue;
-      const isAnotherFree = (choose(model, record)?.load ?? 1) < 1;
-      if (isAnotherFree || !agentsOf(model).takesTasks(instance)) withhold(model, record, SUSPECTS);
+      const isAnotherFree = (chooseSeat(model, record)?.rank ?? 1) < 1;
+      if (isAnotherFree || isUnavailable(model, instance, 'choice')) withhold(model, record, SUSPECTS);
     }
   }
 }

@@ -25,7 +25,7 @@ import type { TaskBackup } from '../recovery/backup.js';
 import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
-import type { SettleAnswer, Settlement, Verdict, WaitingTaskFilter } from '../store-types.js';
+import type { SettleAnswer, Settlement, Verdict } from '../store-types.js';
 import { pauseLimit } from './pause-limit.js';
 
 export interface SettleDeps {
@@ -63,8 +63,6 @@ export interface EndedAttempt {
   readonly defaults?: DefaultsLevel | undefined;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: () => readonly string[] | undefined;
-  /** Which least-connections task the agent could run next. */
-  readonly takeWaiting?: () => WaitingTaskFilter | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
   readonly assigns?: boolean;
   /** A manager is ending the attempt after its timeout. Losing the race to another manager does not emit task.stale. */
@@ -119,7 +117,6 @@ export async function settleAttempt(
     assigns,
     defaults: attempt.defaults,
     takeNext: isCompleted ? attempt.takeNext?.() : undefined,
-    takeWaiting: isCompleted ? attempt.takeWaiting?.() : undefined,
   };
   for (let tries = 1; ; tries++) {
     try {

@@ -27,10 +27,10 @@ import type { Emitter } from '../../../emitter.js';
 import { dispatchSpan } from '../../../spans.js';
 import type { PendingWork } from '../../pending-work/indexes.js';
 import type { Registry } from '../../registry/registry.js';
-import type { AgentStore } from '../../registry/store.js';
+import type { AgentStore, Reservation } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
-import { SECOND_CHECK_MS } from '../rules/outbox.js';
+import { reservationMs, SECOND_CHECK_MS } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
@@ -231,12 +231,15 @@ export class Dispatcher {
     let exchange = exchangeName(prefix, 'task');
     let routingKey = taskKey(task.capability, task.priority);
     const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
-    if (isAddressed || task.elsewhere === true) {
+    let recheckMs: number | undefined;
+    if (isAddressed || task.elsewhere === true || task.isDiverted === true) {
       const { assignedTo: agent } = task;
-      const choice = agent === undefined ? await this.#reserve(task) : { agent };
+      const choice: Reservation = agent === undefined ? await this.#reserve(task) : { agent };
       if ('agent' in choice) {
         exchange = exchangeName(prefix, 'agent');
         routingKey = choice.agent;
+        // The agent may stop, stall or fill the slot before the message arrives.
+        if (agent === undefined && !choice.isEager) recheckMs = reservationMs(task.checks);
       } else if (choice.none === 'listed') {
         return;
       } else if (choice.none === 'reserved') {
@@ -268,7 +271,7 @@ export class Dispatcher {
       );
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true });
+    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true }, recheckMs);
   }
 
   #reserve({ capability, id, isLost }: Sending): ReturnType<AgentStore['reserve']> {

@@ -2,7 +2,8 @@
 // store gives each task to only one relay.
 //
 // Invariant: waiting is no evidence of a loss. A queue delivers in order, so a task gets another message only if its
-// queue is empty or missing, if the queue has delivered a later message, or if its sender never reports a confirm.
+// queue is empty or missing, if the queue has delivered a later message, if its sender never reports a confirm, or if
+// the agent at which it has a slot does not claim it.
 
 import { Memoized } from '../../../../base/async/memoized.js';
 import { repeat, type Service } from '../../../../base/async/service.js';
@@ -61,7 +62,7 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boo
       continue;
     const { checks, nextInMs } = recheck(one.checks);
     if (action === 'send') send.push(task);
-    else if (action === 'send to missing queue') send.push({ ...task, checks });
+    else if (action === 'send with backoff') send.push({ ...task, checks });
     else if (action === 'recheck') outlet.confirmations.add(messageOf(task, checks), nextInMs);
     else watch.push(one);
   }
@@ -75,18 +76,19 @@ async function relayAction(
   { task, confirmed, checks, overtakenByMs = 0, isRecent }: DueTask,
   { kind }: Takers,
   readQueue: () => Promise<QueueState | undefined>,
-): Promise<'send' | 'send to missing queue' | 'await confirm' | 'recheck' | 'watch'> {
+): Promise<'send' | 'send with backoff' | 'await confirm' | 'recheck' | 'watch'> {
   const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
   // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
   const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
   if (kind === 'eager' && isSent) return 'watch';
   if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
+  if (needsAgent && confirmed) return 'send with backoff';
   if (needsAgent || task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
   const hasBacklog = queue !== undefined && queue.messages > 0;
   // The sender of a burst is late with its confirms. Waiting for them costs nothing while older tasks are queued.
   if (!isSent) return isRecent && task.attempt === 1 && hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
-  if (queue === undefined) return recheck(checks).copy ? 'send to missing queue' : 'recheck';
+  if (queue === undefined) return recheck(checks).copy ? 'send with backoff' : 'recheck';
   if (kind === 'claiming') return hasBacklog && overtakenByMs <= REORDER_MS ? 'recheck' : 'send';
   return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
 }

@@ -1,35 +1,21 @@
 // Assigns ready tasks to agents with free slots. The model of free-agents.lua and assign-ready.lua.
 
+import { type AgentFacts, choose } from '../../admission/agent-rules.js';
+import { demandOf } from '../../admission/memory/agents.js';
 import { tryStart } from '../../admission/memory/start.js';
-import { type Fleet, isSuperseded, NO_FLEET } from '../../routes/rules.js';
+import { isSuperseded, NO_FLEET } from '../../routes/rules.js';
 import { isAssignable } from '../rules/assignable.js';
 import type { Assignment, Openings, ReadyTask } from '../store-types.js';
 import type { Opening, TaskModel, TaskRecord } from './model.js';
+import { routeOfTask } from './routes.js';
 
 /** The part of the registry that assignment needs. */
-export interface AgentView {
-  readonly fleet: Fleet;
+export interface AgentView extends AgentFacts {
   isAgent(instance: string): boolean;
   /** Also true if the instance was lost or replaced, while its agent has a record. See was_registered. */
   wasAgent(instance: string): boolean;
-  /** The agents that offer a capability. */
-  offers(capability: string): readonly {
-    readonly name: string;
-    readonly instance: string;
-    readonly capacity: number;
-    readonly asks?: boolean;
-  }[];
-  /** Whether the agent is eligible for least-connections tasks. */
-  isEligible(instance: string): boolean;
-  isDraining(instance: string): boolean;
-  /** Whether the agent has its lease, and is not draining. */
-  takesTasks(instance: string): boolean;
   /** The agent's `process_id`, or else its instance. */
   processOf(instance: string): string;
-  /** Whether a breaker is open, and no probe is due. */
-  isBlocking(breaker: string): boolean;
-  /** The tasks that found no agent with capacity, in service order. */
-  unplaced(capability: string): readonly string[];
   /** The agent at which a slot is reserved for the task. */
   reservedAt(id: string): string | undefined;
 }
@@ -39,12 +25,9 @@ export const NO_AGENTS: AgentView = {
   isAgent: () => true,
   wasAgent: () => false,
   offers: () => [],
-  isEligible: () => true,
-  isDraining: () => false,
-  takesTasks: () => true,
+  conditionOf: () => ({ isOnline: true }),
   processOf: (instance) => instance,
   isBlocking: () => false,
-  unplaced: () => [],
   reservedAt: () => undefined,
 };
 const views = new WeakMap<TaskModel, AgentView>();
@@ -98,8 +81,9 @@ function loadOf(running: number, slots: number, prefetch: number): number | unde
   return running < slots + prefetch ? 1 + (running - slots) / prefetch : undefined;
 }
 
-/** The least loaded agent that accepts another task. */
-export function findFree(model: TaskModel, { task, lost }: TaskRecord): Opening | undefined {
+/** The best agent that accepts another task. */
+export function findFree(model: TaskModel, record: TaskRecord): Opening | undefined {
+  const { task, lost } = record;
   const { capability, priority, limit } = task;
   const all = [...(model.openings.get(capability)?.values() ?? [])];
   const view = agentsOf(model);
@@ -108,24 +92,20 @@ export function findFree(model: TaskModel, { task, lost }: TaskRecord): Opening 
   if (openings.length === 0 || view.offers(capability).length > all.length) return undefined;
   const queuedUntil = model.queued.get(capability) ?? 0;
   if (queuedUntil >= model.now + CROWDED_MS / 2) return undefined;
-  // Rotate the starting point, so that idle agents are chosen round-robin.
-  const turn = Math.floor(model.now * 1000) % 1_000_000;
+  const route = routeOfTask(model, record);
+  if (route !== undefined && (model.pickLists.has(route) || (model.queued.get(route) ?? 0) > model.now))
+    return undefined;
+  // The time rotates the order, so that idle agents are chosen round-robin.
+  const turn = (Math.floor(model.now * 1000) % 1_000_000) % openings.length;
+  const rotated = [...openings.slice(turn), ...openings.slice(0, turn)];
   // An agent with no slots may have an open breaker, and needs a queued task for its probe.
   const isAnyClosed = openings.some(({ urgent }) => urgent === 0);
-  let best: Opening | undefined;
-  let smallest = 0;
-  for (let i = 0; i < openings.length; i++) {
-    const agent = openings[(turn + i) % openings.length]!;
-    const slots = priority === 0 ? agent.urgent : agent.slots;
-    const running = model.held.get(agent.instance)?.size ?? 0;
-    const mayBuffer = !isAnyClosed && limit === undefined && lost === 0 && task.startBy === undefined;
-    const load = loadOf(running, slots, mayBuffer ? agent.prefetch : 0);
-    if (load === undefined || (best !== undefined && load >= smallest)) continue;
-    best = agent;
-    smallest = load;
-  }
-  if (best === undefined) useQueues(model, capability);
-  return queuedUntil <= model.now ? best : undefined;
+  const mayBuffer = !isAnyClosed && limit === undefined && lost === 0 && task.startBy === undefined;
+  const best = choose(view, rotated, demandOf(model, record), ({ instance, urgent, slots, prefetch }) =>
+    loadOf(model.held.get(instance)?.size ?? 0, priority === 0 ? urgent : slots, mayBuffer ? prefetch : 0),
+  );
+  if (best === undefined) useQueues(model, route ?? capability);
+  return queuedUntil <= model.now ? best?.agent : undefined;
 }
 
 export function useQueues(model: TaskModel, capability: string): void {

@@ -36,6 +36,7 @@ export function resetFailureCount(model: TaskModel, id: string, token: number): 
   record.failed = 0;
   record.lost = 0;
   record.rateLimited = undefined;
+  record.failedOn = undefined;
   return true;
 }
 

@@ -2,14 +2,15 @@
 
 import { LADDER_TOP_MS, ladderMs } from '../../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
+import { withFailure } from '../../admission/agent-rules.js';
+import { isUnavailable } from '../../admission/memory/agents.js';
 import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, checkNow, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
-import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
+import { hasStarted, refusalOf, type Starter, tryStart } from '../../admission/memory/start.js';
 import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
 import { RESTORED_DIGEST } from '../recovery/backup.js';
-import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import { MAX_INGEST_LAG_MS } from '../rules/outbox.js';
 import { lostTooOften, SUSPECTS } from '../rules/suspects.js';
 import type { TaskStore } from '../store.js';
@@ -23,9 +24,8 @@ import type {
   ReadyTask,
   SettleAnswer,
   Settlement,
-  WaitingTaskFilter,
 } from '../store-types.js';
-import { agentsOf, assignReady, useQueues } from './assign.js';
+import { assignReady, useQueues } from './assign.js';
 import { isStopped } from './cancel-marks.js';
 import { releaseDependents } from './dependents.js';
 import { leaveAttemptLocks, takeLocksOrWait } from './locks.js';
@@ -73,14 +73,15 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
   if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
-  const isOwn = record.state === 'running' && record.holder === holder;
-  if (record.finishedAt === undefined && !isOwn && isDraining(model, holder)) return { outcome: 'draining' };
+  const isOwn = hasStarted(request) || (record.state === 'running' && record.holder === holder);
+  if (record.finishedAt === undefined && !isOwn && isUnavailable(model, holder, 'message'))
+    return { outcome: 'draining' };
   // The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
   if (!hasStarted(request)) record.queuedFor = undefined;
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
-  const grant = isReady ? startOrWait(model, record, request, changes) : undefined;
+  const grant = isReady ? startOrWait(model, record, { ...request, isDelivered: true }, changes) : undefined;
   if (grant === 'unfit') return { outcome: 'obsolete', state: grant };
   // An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
   const source = nonce === undefined ? { attempt, copy } : { attempt: grant?.attempt, copy: nonce };
@@ -145,7 +146,7 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
   return true;
 }
 
-/** Starts a ready task, or makes it wait for what it lacks. A task that this agent does not fit is ready again. */
+/** Starts a ready task, or makes it wait for what it lacks. A task that this agent may not take is ready again. */
 export function startOrWait(
   model: TaskModel,
   record: TaskRecord,
@@ -158,10 +159,11 @@ export function startOrWait(
     applyDeclared(model, record);
     started = tryStart(model, record, agent);
   }
-  if (started === 'unfit') {
+  if (started === 'refused') {
     model.slotsFreed.push(record.task.id);
-    placeReady(model, record, changes);
-    return started;
+    // Its queue would deliver a retry to the same agent again.
+    placeReady(model, record, changes, refusalOf(model, record, agent) === 'failed');
+    return 'unfit';
   }
   if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy ?? SUSPECTS);
   if (started === 'limit' || started === 'locks') {
@@ -232,9 +234,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     const rest = releaseDependents(model, changes, budget);
     budget = admitFreed(model, changes, rest.budget);
     resumeWaiters(model, changes);
-    const next =
-      takeNext(model, changes.ready, settlement.takeNext ?? [], { holder, defaults: settlement.defaults }) ??
-      (settlement.takeWaiting && takeWaiting(model, { holder, defaults: settlement.defaults }, settlement.takeWaiting));
+    const next = takeNext(model, changes.ready, settlement.takeNext ?? [], { holder, defaults: settlement.defaults });
     return {
       outcome: 'settled',
       ready: changes.ready,
@@ -278,6 +278,7 @@ function carryOut(
     case 'put_off':
       if (verdict.do === 'retry') {
         record.failed += 1;
+        record.failedOn = withFailure(record.failedOn, record.holder!);
         addToHistory(model, record, verdict.error);
       } else if (verdict.isRateLimited) record.rateLimited = (record.rateLimited ?? 0) + 1;
       endAttempt(model, record);
@@ -288,6 +289,7 @@ function carryOut(
     case 'suspend':
       record.suspensions = (record.suspensions ?? 0) + 1;
       record.suspendedAt = model.now;
+      record.failedOn = undefined;
       endAttempt(model, record);
       leaveAttemptLocks(model, record, verdict.keepsLocks, verdict.cached);
       if (suspend(model, record, verdict)) freeSlots(model, record);
@@ -320,9 +322,8 @@ function carryOut(
 function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAnswer['delayed'] {
   moveTo(record, 'retrying');
   const dueAt = model.now + afterMs;
-  const { leastConnections, limit, locks } = record.task;
-  const needsCheck =
-    leastConnections === true || limit !== undefined || locks !== undefined || routeOfTask(model, record) !== undefined;
+  const { limit, locks } = record.task;
+  const needsCheck = limit !== undefined || locks !== undefined || routeOfTask(model, record) !== undefined;
   // A bus-only agent would take a returning message even behind a closed gate.
   if (afterMs > LADDER_TOP_MS || needsCheck || record.holder!.startsWith(BUS_ONLY)) {
     delete record.dueAt;
@@ -356,35 +357,6 @@ function takeNext(
   if (typeof started === 'string') return undefined;
   released.splice(at, 1);
   return { task, grant: started.grant };
-}
-
-/** The class whose turn it is among all ready tasks, and the most urgent one. Each call counts as a turn. */
-function takeClassTurn(model: TaskModel, capabilities: string): number[] {
-  const waits = model.ready.map((index) => index.size > 0);
-  const choice = nextClass(model.unplacedOrder.get(capabilities) ?? NEW_CLASS_ORDER, waits);
-  model.unplacedOrder.set(capabilities, choice?.state ?? NEW_CLASS_ORDER);
-  return choice === undefined ? [] : [choice.class, waits.indexOf(true)];
-}
-
-/** The model of take_waiting in settle.lua, for the agent that has just finished a task. */
-function takeWaiting(
-  model: TaskModel,
-  agent: Starter,
-  { capabilities, least, yields }: WaitingTaskFilter,
-): SettleAnswer['next'] {
-  const agents = agentsOf(model);
-  const line = agents.isEligible(agent.holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
-  if (line.length === 0) return undefined;
-  const classes = takeClassTurn(model, capabilities.join()).filter((priority) => priority <= least);
-  const records = line.map((id) => model.tasks.get(id)!).sort((a, b) => a.readyAt! - b.readyAt!);
-  for (const record of classes.flatMap((priority) => records.filter(({ task }) => task.priority === priority))) {
-    const index = model.ready[record.task.priority];
-    if (yields && index.size > line.filter((id) => index.has(id)).length) return undefined;
-    const task = describe(model, record);
-    const started = tryStart(model, record, agent);
-    if (typeof started === 'object') return { task, grant: started.grant };
-  }
-  return undefined;
 }
 
 /**

@@ -77,6 +77,8 @@ export interface TaskRecord {
   /** The suspects that were lost with it before it became one, once for each loss. */
   lostBeside?: readonly string[] | undefined;
   rateLimited?: number | undefined;
+  /** The instances on which it has failed, the latest first. */
+  failedOn?: readonly string[] | undefined;
   /** The number of attempts that ended in a suspension, and the time of the last one. */
   suspensions?: number;
   suspendedAt?: number;
@@ -394,8 +396,6 @@ export interface TaskModel {
    * By capability: until when its tasks go through queues, because no slot was free or a bus-only agent consumes them.
    */
   readonly queued: Map<string, number>;
-  /** By list of an agent's capabilities: the order of classes among least-connections tasks. */
-  readonly unplacedOrder: Map<string, ClassOrder>;
   readonly epoch: Epoch;
   /** Notices to send. The model's owner drains them after each command. */
   readonly notices: { readonly instance: string; readonly notice: StoreNotice }[];
@@ -460,7 +460,6 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     held: new Map(),
     openings: new Map(),
     queued: new Map(),
-    unplacedOrder: new Map(),
     epoch: { number: 0, pulses: new Map(), seenAt: 0, heldUntil: 0 },
     notices: [],
     slotsFreed: [],

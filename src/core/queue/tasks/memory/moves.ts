@@ -59,7 +59,7 @@ export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes):
   else if (task.state !== 'limited') moveTo(task, 'limited');
 }
 
-export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
+export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes, isDiverted = false): void {
   if (task.state !== 'ready') task.readyAt = model.now;
   const address = mayPublish(model, task) && inviteSuspect(model, task);
   if (!address) return;
@@ -67,6 +67,7 @@ export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes)
   if (task.state !== 'ready') moveTo(task, 'ready');
   enterOutbox(model, task, isStarted);
   const ready = Object.assign(describe(model, task), address);
+  if (isDiverted && !ready.leastConnections) Object.assign(ready, { isDiverted });
   const assigned = changes.assign?.(task);
   changes.ready.push(assigned === undefined ? ready : { ...ready, assigned });
 }

@@ -2,9 +2,10 @@
 
 import { CLASSES } from '../../../../base/bus/names.js';
 import type { PriorityClass } from '../../../../base/priority.js';
+import { isUnavailable } from '../../admission/memory/agents.js';
 import { hasBusOnlyAgent } from '../../admission/memory/invitations.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
-import { isDraining, tryStart } from '../../admission/memory/start.js';
+import { refusalOf, tryStart } from '../../admission/memory/start.js';
 import { isRoute, readRoute } from '../../routes/names.js';
 import { isSuperseded } from '../../routes/rules.js';
 import { bandOf, listOfAgent, type PickCounts, SPARE_MS } from '../rules/pick-lists.js';
@@ -46,6 +47,14 @@ export function countPicks(model: TaskModel, scope: PickScope): PickCounts {
   };
 }
 
+/** Whether the task stays in its list for another agent, or for later. */
+function isSkipped(model: TaskModel, request: PickRequest, id: string, list: string): boolean {
+  const record = model.tasks.get(id);
+  if (record?.listedIn !== list) return false;
+  if (list === listOfAgent(request.agent) && request.failing?.includes(record.task.capability)) return true;
+  return (refusalOf(model, record, request) ?? 'unfit') !== 'unfit';
+}
+
 /** The task that has been due for longest. */
 function firstListed(model: TaskModel, request: PickRequest, isStarted: boolean) {
   const { agent, holder, kind, capabilities, priority, failing } = request;
@@ -53,9 +62,9 @@ function firstListed(model: TaskModel, request: PickRequest, isStarted: boolean)
   let first: { readonly id: string; readonly list: string; readonly score: number } | undefined;
   for (const list of [listOfAgent(agent), ...shared, ...routesFor(model, holder, capabilities)]) {
     for (const [id, score] of dueIn(model, list, priority, isStarted)) {
-      if (list.startsWith('@') && failing?.includes(model.tasks.get(id)?.task.capability ?? '')) continue;
       const winsTie = score === first?.score && list === first.list && id < first.id;
-      if (first === undefined || score < first.score || winsTie) first = { id, list, score };
+      const isEarlier = first === undefined || score < first.score || winsTie;
+      if (isEarlier && !isSkipped(model, request, id, list)) first = { id, list, score };
     }
   }
   return first;
@@ -66,12 +75,11 @@ const hasEagerAgent = (model: TaskModel, capability: string): boolean =>
   hasBusOnlyAgent(model, capability) ||
   (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now;
 
-function isPickable(model: TaskModel, record: TaskRecord, list: string, { agent, priority }: PickRequest): boolean {
+function isPickable(model: TaskModel, record: TaskRecord, list: string, { priority }: PickRequest): boolean {
   const { state, dueAt, task } = record;
   const isDue = state === 'retrying' && dueAt !== undefined && dueAt <= model.now;
-  if ((state !== 'ready' && !isDue) || task.priority !== priority || pickListOf(record) !== list) return false;
-  // A routed task that has a slot at another agent is about to start there.
-  if ((agentsOf(model).reservedAt(task.id) ?? agent) !== agent) return false;
+  if ((state !== 'ready' && !isDue) || task.priority !== priority) return false;
+  if (list !== pickListOf(record) && list !== listOfAgent(agentsOf(model).reservedAt(task.id) ?? '')) return false;
   return task.assignedTo !== undefined || !hasEagerAgent(model, task.capability);
 }
 
@@ -91,9 +99,6 @@ function recordSpare(model: TaskModel, { task, attempt }: TaskRecord): void {
 
 function start(model: TaskModel, record: TaskRecord, request: PickRequest): Grant | undefined {
   const { state, readyAt, task } = record;
-  // A routed task has no message until it has a slot.
-  const hasMessage =
-    task.assignedTo !== undefined || !task.leastConnections || agentsOf(model).reservedAt(task.id) !== undefined;
   if (state === 'retrying') record.readyAt = record.dueAt;
   const started = tryStart(model, record, request);
   if (typeof started === 'string') {
@@ -101,7 +106,7 @@ function start(model: TaskModel, record: TaskRecord, request: PickRequest): Gran
     return undefined;
   }
   if (state === 'retrying') model.timers.delete(task.id);
-  if (hasMessage) recordSpare(model, record);
+  recordSpare(model, record);
   return started.grant;
 }
 
@@ -120,7 +125,7 @@ function startListed(model: TaskModel, record: TaskRecord, list: string, request
 }
 
 export function pick(model: TaskModel, request: PickRequest): Picked | undefined {
-  if (isDraining(model, request.holder)) return undefined;
+  if (isUnavailable(model, request.holder, 'request')) return undefined;
   for (let skipped = 0; skipped < MAX_SKIPPED; skipped++) {
     const first =
       firstListed(model, request, true) ??

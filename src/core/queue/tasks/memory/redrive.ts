@@ -40,7 +40,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   finishGrace(model, record.task);
   exempt(model, record);
   model.burying.delete(id);
-  Object.assign(record, { failed: 0, lost: 0, rateLimited: undefined });
+  Object.assign(record, { failed: 0, lost: 0, rateLimited: undefined, failedOn: undefined });
   delete record.progress;
   if (record.effects?.delete(WAIT_CYCLES) === true && record.effects.size === 0) delete record.effects;
   const { assignedTo: before, ...task } = record.task;

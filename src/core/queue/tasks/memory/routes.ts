@@ -1,8 +1,8 @@
-// The routes of tasks in the model, and their lists. The model of routes/waiting.lua and of the routes in due.lua.
+// The routes of tasks in the model, and their lists. The model of routes/waiting.lua.
 
 import { isRoute, type Needs, readRoute } from '../../routes/names.js';
 import { type Fleet, fits, needsOf, routeFor } from '../../routes/rules.js';
-import { bandOf } from '../rules/pick-lists.js';
+import { bandOf, listOfAgent } from '../rules/pick-lists.js';
 import { agentsOf } from './assign.js';
 import { DEPENDENT_BATCH_SIZE, earliest, type TaskModel, type TaskRecord } from './model.js';
 import { listIn, removeEntry, unlist } from './pick-lists.js';
@@ -17,12 +17,12 @@ export const fleetOf = (model: TaskModel): Fleet => agentsOf(model).fleet;
 export const needsOfTask = (model: TaskModel, { task, context }: TaskRecord): Needs =>
   needsOf(fleetOf(model), task, context.root);
 
-export const fitsTask = (model: TaskModel, record: TaskRecord, instance: string): boolean =>
+const fitsTask = (model: TaskModel, record: TaskRecord, instance: string): boolean =>
   fits(fleetOf(model), instance, needsOfTask(model, record));
 
 /** undefined: the task takes its usual queue. */
 export const routeOfTask = (model: TaskModel, record: TaskRecord): string | undefined =>
-  routeFor(fleetOf(model), needsOfTask(model, record));
+  routeFor(fleetOf(model), needsOfTask(model, record), record.task.leastConnections);
 
 /** The routes with waiting tasks that an agent may take. */
 export function routesFor(model: TaskModel, instance: string, capabilities: readonly string[]): string[] {
@@ -36,16 +36,21 @@ const scoreOf = ({ task, attempt, readyAt }: TaskRecord): number => bandOf(task.
 const firstOf = (model: TaskModel, route: string, count: number): string[] =>
   earliest(model.pickLists.get(route) ?? new Map(), ALL, count);
 
-/** A task that arrives must not overtake the listed ones. */
-export function isBehind(model: TaskModel, record: TaskRecord, route: string): boolean {
-  const scores = record.listedIn === route ? [] : [...(model.pickLists.get(route)?.values() ?? [])];
-  return scores.some((score) => score <= scoreOf(record));
+function hasScore(model: TaskModel, route: string, matches: (score: number) => boolean): boolean {
+  for (const score of model.pickLists.get(route)?.values() ?? []) if (matches(score)) return true;
+  return false;
 }
+
+/** A task that arrives must not overtake the listed ones, nor a listed task a more urgent one. */
+export const isBehind = (model: TaskModel, record: TaskRecord, route: string): boolean =>
+  hasScore(model, route, (score) =>
+    record.listedIn === route ? score < bandOf(record.task.priority, true) : score <= scoreOf(record),
+  );
 
 export function waitInList(model: TaskModel, record: TaskRecord, route: string): void {
   const { id, capability, priority } = record.task;
   listIn(model, record, route, scoreOf(record));
-  if (firstOf(model, route, 1)[0] === id)
+  if (!hasScore(model, route, (score) => score < scoreOf(record)))
     for (const { instance } of agentsOf(model).offers(capability))
       if (fitsTask(model, record, instance)) model.notices.push({ instance, notice: { kind: 'picks' } });
   if (!model.routes.has(route)) model.routes.set(route, model.now + ROUTE_CHECK_MS);
@@ -53,10 +58,10 @@ export function waitInList(model: TaskModel, record: TaskRecord, route: string):
 }
 
 /** Call it when a task has got a slot. */
-export function takeFromList(model: TaskModel, record: TaskRecord): void {
+export function takeFromList(model: TaskModel, record: TaskRecord, agent: string): void {
   const route = record.listedIn;
   if (route === undefined || !isRoute(route)) return;
-  unlist(model, record);
+  listIn(model, record, listOfAgent(agent), scoreOf(record));
   const parked = firstOf(model, route, ALL).filter((id) => !isDue(model, id));
   for (const id of parked.slice(0, 2)) makeDue(model, id);
 }

@@ -6,11 +6,12 @@ import { nextMicrotask } from '../../../../base/async/event-loop.js';
 import { StoreUnavailable } from '../../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Purge, Reviewed } from '../../../ports/retention/contract.js';
+import { demandOf } from '../../admission/memory/agents.js';
 import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
-import type { MemoryRegistryWorld, Placing, Waiting } from '../../registry/memory-world.js';
+import type { MemoryRegistryWorld, Placing } from '../../registry/memory-world.js';
 import type { Run, Task } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
@@ -39,7 +40,7 @@ import { findMerge } from './merges.js';
 import { emptyModel, type TaskModel } from './model.js';
 import { hasOrderKey, placeInOrder } from './order.js';
 import { holderOf } from './redrive.js';
-import { fitsTask, isBehind, routeOfTask, takeFromList, waitInList } from './routes.js';
+import { isBehind, routeOfTask, takeFromList, waitInList } from './routes.js';
 import {
   countByState,
   countRuns,
@@ -123,13 +124,6 @@ export class MemoryTaskWorld {
     declareLimits(this.model, { capability, limit });
   }
 
-  waiting(task: string): Waiting | undefined {
-    const { state, readyAt, withheldBy, task: stored } = this.model.tasks.get(task) ?? {};
-    if (state !== 'ready' || readyAt === undefined || stored?.leastConnections !== true) return undefined;
-    if (stored.assignedTo !== undefined || withheldBy !== undefined) return undefined;
-    return { capability: stored.capability, priority: stored.priority, readyAt };
-  }
-
   placing(task: string): Placing | undefined {
     const { model } = this;
     const record = model.tasks.get(task);
@@ -137,20 +131,15 @@ export class MemoryTaskWorld {
     model.now = this.#clock.now();
     const route = routeOfTask(model, record);
     return {
-      fits: (instance) => fitsTask(model, record, instance),
+      demand: demandOf(model, record),
       hasRoute: route !== undefined,
       isBehind: route !== undefined && isBehind(model, record, route),
-      take: () => takeFromList(model, record),
+      take: (agent) => takeFromList(model, record, agent),
       wait: () => {
         if (record.withheldBy === undefined) waitInList(model, record, route!);
         this.#deliverNotices();
       },
     };
-  }
-
-  sendNow(task: string): void {
-    const { priority } = this.model.tasks.get(task)!.task;
-    this.model.ready[priority].set(task, this.#clock.now());
   }
 
   attemptsOf(task: string): number | undefined {

@@ -2,7 +2,6 @@
 
 import type { Redis } from 'ioredis';
 import { batched } from '../../../../base/async/batch.js';
-import { ladderMs } from '../../../../base/bus/delay-ladder.js';
 import { indexOfLevel } from '../../../../base/defaults.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { Channels } from '../../../../base/redis/channels.js';
@@ -38,6 +37,7 @@ import type {
   Observed,
   OnceAnswer,
   Openings,
+  Picked,
   PickRequest,
   PickScope,
   Redrive,
@@ -53,8 +53,6 @@ import type {
   TaskDeath,
   TaskReader,
   Transfer,
-  Verdict,
-  WaitingTaskFilter,
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { markJson } from '../untrusted/rules.js';
@@ -90,6 +88,7 @@ import {
   taskTimes,
 } from './replies.js';
 import { scripts } from './scripts.js';
+import { addSettlement } from './settlement.js';
 
 /** The number of concurrent script calls that submit one run. */
 const MAX_CONCURRENT_CHUNKS = 4;
@@ -144,19 +143,15 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   async function settleBatch(items: readonly Settlement[]): Promise<SettleAnswer[]> {
     const args: Argument[] = [items.some(({ assigns }) => assigns === true) ? 1 : 0];
-    for (const { id, token, verdict, takeNext, takeWaiting, isUnstarted, defaults } of items) {
-      // The holder is omitted, because the token identifies the attempt.
-      args.push(id, token, verdict.do);
-      args.push(outputOf(verdict), afterOf(verdict));
-      args.push('error' in verdict ? JSON.stringify(verdict.error) : '');
-      args.push(takeNext === undefined || takeNext.length === 0 ? '' : `,${takeNext.join(',')},`);
-      args.push(
-        takeWaiting === undefined ? '' : waitingText(takeWaiting),
-        isUnstarted ? 1 : '',
-        indexOfLevel(defaults),
-      );
-    }
+    for (const settlement of items) addSettlement(args, settlement);
     return ((await call('settle', args)) as Reply[]).map(settleAnswer);
+  }
+
+  async function pickBatch(items: readonly PickRequest[]): Promise<(Picked | undefined)[]> {
+    const args: Argument[] = [];
+    for (const { holder, defaults, kind, priority, agent, capabilities, failing = [] } of items)
+      args.push(holder, indexOfLevel(defaults), kind, priority, agent, failing.join(' '), capabilities.join(' '));
+    return ((await call('pick', args)) as Reply[]).map(picked);
   }
 
   async function release(limit: number, assigns = false): Promise<ReleaseAnswer> {
@@ -166,24 +161,11 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
   return {
     claim: batched(BATCH, claimBatch),
     settle: batched(BATCH, settleBatch),
+    pick: batched(BATCH, pickBatch),
     release,
 
     async countPicks({ agent, holder = '', capabilities }: PickScope): ReturnType<TaskStore['countPicks']> {
       return pickCounts(await call('countPicks', [agent, holder, ...capabilities]));
-    },
-
-    async pick({
-      holder,
-      defaults,
-      kind,
-      priority,
-      agent,
-      capabilities,
-      failing = [],
-    }: PickRequest): ReturnType<TaskStore['pick']> {
-      return picked(
-        await call('pick', [holder, indexOfLevel(defaults), kind, priority, agent, failing.join(' '), ...capabilities]),
-      );
     },
 
     submit: (task: NewTask, context: SubmitContext, digest: string, assigns?: boolean) =>
@@ -543,36 +525,6 @@ const transferArguments = (transfer: Transfer | undefined): string[] => [
   transfer?.agent ?? '',
   transfer?.body ?? '',
 ];
-
-const waitingText = ({ capabilities, least, yields }: WaitingTaskFilter): string =>
-  `${yields ? '-' : '+'}${least}${capabilities.join(',')}`;
-
-/** The fourth argument of a settlement. */
-function outputOf(verdict: Verdict): string {
-  if (verdict.do === 'complete') return verdict.output;
-  if (verdict.do === 'retry' || verdict.do === 'die') return String(verdict.maxAttempts ?? '');
-  if (verdict.do === 'put_off' && verdict.isRateLimited) return 'rate_limited';
-  if (verdict.do !== 'suspend') return '';
-  const { any = false, reads = [], keepsLocks = false, cached, changes, attempt } = verdict;
-  return JSON.stringify({ for: verdict.for, any, reads, keeps_locks: keepsLocks, cached, changes, attempt });
-}
-
-/** The fifth argument of a settlement. */
-function afterOf(verdict: Verdict): string | number {
-  switch (verdict.do) {
-    case 'complete':
-      return verdict.isBlob ? 'output_blob' : '';
-    case 'retry':
-    case 'put_off':
-      return Math.round(ladderMs(verdict.afterMs));
-    case 'suspend':
-      return verdict.afterMs === undefined ? '' : Math.ceil(verdict.afterMs);
-    case 'die':
-      return verdict.reason;
-    default:
-      return '';
-  }
-}
 
 /** Parses the notices in a message. A task outcome is published in its stored form, without `kind`. */
 function noticesOf(text: string): StoreNotice[] {

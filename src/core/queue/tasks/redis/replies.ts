@@ -28,10 +28,17 @@ import type {
   TaskTimes,
 } from '../store-types.js';
 
-/** A reply of `describe` in common.lua. Unset values are '' or 0. */
+/** A reply of `describe` in ready-task.lua. Unset values are '' or 0. */
 type ReadyReply = [
   ...[id: string, capability: string, priority: PriorityClass, attempt: number, body: string],
-  ...[traceparent: string, root: string, hops: number, assignedTo: string, leastConnections: string, deaths: number],
+  ...[
+    traceparent: string,
+    root: string,
+    hops: number,
+    assignedTo: string,
+    path: '' | 'routed' | 'diverted',
+    deaths: number,
+  ],
   hasMessage: number,
 ];
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
@@ -63,7 +70,7 @@ export function readyTask(reply: Reply): ReadyTask {
     root,
     hops,
     assignedTo,
-    leastConnections,
+    path,
     deaths,
     hasMessage,
     holder,
@@ -80,7 +87,8 @@ export function readyTask(reply: Reply): ReadyTask {
     hops,
   };
   if (assignedTo !== '') task.assignedTo = assignedTo;
-  if (leastConnections !== '') task.leastConnections = true;
+  if (path === 'routed') task.leastConnections = true;
+  if (path === 'diverted') task.isDiverted = true;
   if (deaths !== 0) task.deaths = deaths;
   if (hasMessage === 1) task.hasMessage = true;
   if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };

@@ -7,11 +7,10 @@ import type { NewTask } from '../store-types.js';
  */
 const MAX_BYTES = 65_536;
 
-/** Excludes routed tasks, and tasks whose start has side effects: acquiring locks or releasing a unique key. */
-export const isAssignable = ({ assignedTo, leastConnections, requires, locks, unique, body }: NewTask): boolean =>
+/** Excludes addressed and least-connections tasks, and tasks whose start has side effects: acquiring locks or releasing a unique key. */
+export const isAssignable = ({ assignedTo, leastConnections, locks, unique, body }: NewTask): boolean =>
   assignedTo === undefined &&
   leastConnections !== true &&
-  requires === undefined &&
   locks === undefined &&
   unique?.until !== 'started' &&
   // A UTF-16 unit takes at most 3 bytes, so the exact count is needed only near the limit.

@@ -13,6 +13,9 @@ export const RECHECK_MS = 600_000;
  * messages.
  */
 export const SECOND_CHECK_MS = 6000;
+/** A reservation that its agent has not claimed expires after this time, and after twice as long each further time. */
+const RESERVATION_MS = 5000;
+export const reservationMs = (checks = 0): number => Math.min(RECHECK_MS, RESERVATION_MS * 2 ** checks);
 /** Messages that were published within this time of each other may be claimed in either order. */
 export const REORDER_MS = 60_000;
 /** A manager stores a published task at most this late: an hour in the ingest queue, and five minutes of retries. */

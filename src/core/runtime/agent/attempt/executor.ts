@@ -26,7 +26,7 @@ import { withInputLoaded } from '../../../queue/tasks/large-input.js';
 import type { TaskBackup } from '../../../queue/tasks/recovery/backup.js';
 import { tasksBlamedBy } from '../../../queue/tasks/replay/blame.js';
 import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
-import type { Grant, SettleAnswer, WaitingTaskFilter } from '../../../queue/tasks/store-types.js';
+import type { Grant, SettleAnswer } from '../../../queue/tasks/store-types.js';
 import { needsDatabase, outageRefusal } from '../../workflows/needs-database.js';
 import { WORKFLOW_TAG } from '../../workflows/rules.js';
 import type { Offer } from '../capability.js';
@@ -67,8 +67,6 @@ export class Executor {
   isForgotten = false;
   /** The capabilities of dependents that this agent may run next, if the slot is still free. */
   mayTakeNext: (() => readonly string[] | undefined) | undefined;
-  /** Selects a successor for the slot among the tasks that are waiting for the least loaded agent. */
-  waitingWanted: (() => WaitingTaskFilter | undefined) | undefined;
   /** Takes a cached attempt out of the agent's tasks, until the returned function is called. */
   onCached: ((end: Suspension) => () => void) | undefined;
   /** Set from the start of a cached suspension until the task resumes here. The attempt is not settled again. */
@@ -378,11 +376,6 @@ class Ended implements EndedAttempt {
 
   takeNext(): readonly string[] | undefined {
     return this.#slot.isSpare() ? this.#executor.mayTakeNext?.() : undefined;
-  }
-
-  takeWaiting(): WaitingTaskFilter | undefined {
-    const { waitingWanted } = this.#executor;
-    return waitingWanted !== undefined && this.#slot.isSpare() ? waitingWanted() : undefined;
   }
 
   shouldRetry(): boolean {

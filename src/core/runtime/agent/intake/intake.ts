@@ -159,6 +159,7 @@ export class Intake {
     scheduler.on('work', update);
     scheduler.on('demand', () => this.#queues.fetchSoon());
     scheduler.on('contended', () => this.#picks.refresh());
+    scheduler.on('picked', () => this.#picks.recount());
     scheduler.on('busy', options.onBusy);
     scheduler.on('settings', () => {
       this.#queues.configure();
@@ -243,6 +244,11 @@ export class Intake {
   joined(): void {
     this.#lent.joined();
     this.#assigned.rewriteOpenings();
+  }
+
+  /** Call it if the lease may have expired unnoticed. Each task is then verified before it starts. */
+  doubtClaims(): void {
+    this.#verifier.doubtAll();
   }
 
   /** Stops taking tasks and gives back those that have not started. Running tasks continue. Never rejects. */

@@ -27,7 +27,11 @@ export class PickSource {
   refresh(): void {
     this.#freed += 1;
     const isFresh = this.#freed < FRESH_SLOTS && this.#instance.ports.clock.monotonic() - this.#readAt < FRESH_MS;
-    if (!isFresh && !this.#isReading) void this.read();
+    if (!isFresh) this.recount();
+  }
+
+  recount(): void {
+    if (!this.#isReading) void this.read();
   }
 
   /** Never rejects. */

@@ -9,7 +9,6 @@ import { type Cancel, type Clock, isSubmittedBefore } from '../../../../base/tim
 import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/packs/unpacker.js';
 import { NO_PICKS, type PickCounts } from '../../../queue/tasks/rules/pick-lists.js';
 import { NEW_TURNS, nextTurn, type Turns, withTurnRestored } from '../../../queue/tasks/rules/turns.js';
-import type { WaitingTaskFilter } from '../../../queue/tasks/store-types.js';
 import type { LocalTasks, LocalWork } from './local-tasks.js';
 import { OwnWork } from './own-work.js';
 import { type DrainMode, Pace } from './pace.js';
@@ -26,11 +25,6 @@ const CHECK_MS = 250;
 /** After a switch to push, a class that had a backlog keeps its turn this long, while its consumers start. */
 const KEEP_TURN_MS = 1000;
 const MAX_PUSH_SURPLUS = 500;
-/**
- * Every 16th settlement asks the store for no successor, so that the agent polls its queues and queued tasks cannot
- * starve.
- */
-const POLL_EVERY = 16;
 
 export interface SchedulerDeps {
   readonly clock: Clock;
@@ -50,6 +44,8 @@ interface SchedulerEvents {
   settings: [];
   /** Several tasks may be waiting for a slot that is about to become free, so the pick lists matter. */
   contended: [];
+  /** The agent has taken all tasks that it had counted in its pick lists. Later ones were not announced. */
+  picked: [];
   busy: [slots: number];
   lent: [];
 }
@@ -78,7 +74,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** The backlog at the last switch to push, and when it is no longer expected, on the monotonic clock. */
   #expected: { readonly classes: readonly boolean[]; readonly until: number } | undefined;
   #isStopped = false;
-  #settlements = 0;
   /** Slots whose handler has ended, and whose result is being stored. */
   #settling = 0;
   /** Whether a buffered task may hold limit slots. It saves a search of the buffers. */
@@ -218,6 +213,11 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.#isStopped || picks === this.#own.picks) return;
     this.#own.picks = picks;
     this.emit('work');
+  }
+
+  /** Call it when a pick has found a task. */
+  picked(): void {
+    if (this.#own.isEmpty) this.emit('picked');
   }
 
   #checkContention(): void {
@@ -386,27 +386,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   dependentsWanted(settling: PriorityClass): readonly string[] | undefined {
     const isIdle = this.#buffered === 0 && this.#own.isEmpty && !this.#backlog.includes(true);
     return isIdle && !this.#isStopped && !this.#mayBeReserved(settling) ? this.#grantable : undefined;
-  }
-
-  /**
-   * Which of the tasks that wait for the least loaded agent may take over the slot of the settling task. Tasks from
-   * queues get every second slot, and precede less urgent ones.
-   */
-  waitingWanted(settling: PriorityClass, isRouted: boolean): WaitingTaskFilter | undefined {
-    // Routed tasks wait without a message, so only the store knows their backlog.
-    if (isRouted) this.emit('contended');
-    const capabilities = this.#grantable;
-    if (capabilities.length === 0 || this.slots.busy > this.capacity) return undefined;
-    this.#settlements = (this.#settlements + 1) % POLL_EVERY;
-    if (this.#settlements === 0) return undefined;
-    const isTurnOfQueues = this.#settlements % 2 === 0;
-    const buffered = this.#buffers.findIndex((buffer, priority) => buffer.length > 0 || this.#own.has(priority));
-    // Most tasks that are being prefetched have the default class.
-    const first = buffered < 0 && this.#deps.tasks.count('prefetching') > 0 ? 2 : buffered;
-    const least = Math.min(this.#mayBeReserved(settling) ? 0 : 3, first < 0 ? 3 : first - (isTurnOfQueues ? 1 : 0));
-    // In push mode the buffers show what waits in the queues. In pull mode the store has to check.
-    const yields = this.mode === 'pull' && isTurnOfQueues;
-    return least < 0 ? undefined : { capabilities, least: least as PriorityClass, yields };
   }
 
   /**

@@ -193,6 +193,7 @@ export class TaskRunner {
           }).catch((error) => void reportFailure(instance.emitter, 'claim', error));
     turn.isEmpty = task === undefined;
     if (task === undefined) return undefined;
+    scheduler.picked();
     const work = LocalWork.ofTask(task, priority, this.#handover);
     tasks.set(work, 'granted');
     return work;
@@ -314,12 +315,9 @@ export class TaskRunner {
     const executor = new Executor(attemptDeps, new OfferedTask(task, offer, slot, () => work.acknowledge()));
     const { attempt } = executor;
     // A pulled task shows that its queue is in use, so its dependents take their turn there.
-    if (scheduler.mode === 'push' || work.delivery === undefined)
+    const mayBypassQueue = scheduler.mode === 'push' || work.delivery === undefined;
+    if (mayBypassQueue && this.#deps.instance.config.MUSTER_ASSIGN === 'on')
       executor.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
-    // The lookup would slow down every short task, so in push mode only a routed task makes it.
-    const isRouted = task.message.route === 'least-connections';
-    if (isRouted || scheduler.mode === 'pull')
-      executor.waitingWanted = () => scheduler.waitingWanted(work.priority, isRouted);
     executor.onCached = (end) => {
       gates.ended(attempt, end);
       work.acknowledge();

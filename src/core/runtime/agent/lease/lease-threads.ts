@@ -8,6 +8,7 @@ import type { RedisPlace } from '../../../instance.js';
 export interface LeaseConfig {
   readonly redis: RedisPlace;
   readonly leaseMs: number;
+  readonly maxStallMs: number;
 }
 export interface LeaseThreadData extends LeaseConfig {
   /** A counter that the main event loop increments, so that the thread can detect a blocked loop. */
@@ -24,6 +25,8 @@ export type FromLeaseThread =
 /** Callbacks for the holder of a lease. */
 export interface LeaseListener {
   lost(why: string): void;
+  /** The event loop has just resumed, after a pause in which the lease may have expired. */
+  doubted(): void;
   /** The event loop of this process has been blocked for this long. */
   stalled(ms: number): void;
   /** The thread has exited, so the lease must be renewed from the main event loop. */
@@ -52,7 +55,7 @@ export function attachToThread(
   listener: LeaseListener,
 ): ThreadRenewal | undefined {
   if (FILE === undefined || !existsSync(FILE)) return undefined;
-  const key = JSON.stringify([config.redis, config.leaseMs]);
+  const key = JSON.stringify(config);
   let thread = threads.get(key);
   if (thread === undefined) {
     const made = new LeaseThread(FILE, config, () => {
@@ -72,13 +75,21 @@ class LeaseThread {
   readonly #pulse: NodeJS.Timeout;
   readonly #onEnd: () => void;
 
-  constructor(file: string, { redis, leaseMs }: LeaseConfig, onEnd: () => void) {
+  constructor(file: string, { redis, leaseMs, maxStallMs }: LeaseConfig, onEnd: () => void) {
     const pulse = new SharedArrayBuffer(4);
     const beats = new Int32Array(pulse);
     this.#onEnd = onEnd;
-    this.#pulse = setInterval(() => Atomics.add(beats, 0, 1), PULSE_MS);
+    // Half of a lease is always left after a renewal that is on time.
+    const doubtMs = Math.min(leaseMs / 2 + PULSE_MS, maxStallMs || Number.POSITIVE_INFINITY);
+    let pulsedAt = performance.now();
+    // Timers run before the sockets are read, and so before the tasks that arrived during the pause.
+    this.#pulse = setInterval(() => {
+      Atomics.add(beats, 0, 1);
+      if (performance.now() - pulsedAt >= doubtMs) for (const listener of this.#listeners.values()) listener.doubted();
+      pulsedAt = performance.now();
+    }, PULSE_MS);
     this.#pulse.unref();
-    const workerData: LeaseThreadData = { redis, leaseMs, pulse };
+    const workerData: LeaseThreadData = { redis, leaseMs, maxStallMs, pulse };
     this.#worker = new Worker(file, { workerData });
     this.#worker.on('message', (message: FromLeaseThread) => {
       if (message.kind === 'lost') this.#listeners.get(message.instance)?.lost(message.why);

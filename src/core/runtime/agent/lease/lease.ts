@@ -16,10 +16,14 @@ export interface LeaseDeps {
   readonly instance: string;
   readonly agentId: string;
   readonly leaseMs: number;
+  /** The lease is given up once the event loop has been blocked for this long. 0: never. */
+  readonly maxStallMs: number;
   /** The Redis that the thread connects to. undefined (in memory): the event loop renews the lease. */
   readonly redis: RedisPlace | undefined;
   /** Called when the lease has expired. The registry has removed this instance, and its tasks were reassigned. */
   readonly onLost: (why: string) => void;
+  /** Called after a pause of the process in which the lease may have expired, before any loss is known. */
+  readonly onDoubt: () => void;
 }
 
 export class Lease {
@@ -37,9 +41,10 @@ export class Lease {
    * not while it starts its first tasks.
    */
   prepare(): void {
-    const { redis, instance, agentId, leaseMs, emitter, onLost } = this.#deps;
+    const { redis, instance, agentId, leaseMs, maxStallMs, emitter, onLost, onDoubt } = this.#deps;
     const listener: LeaseListener = {
       lost: onLost,
+      doubted: onDoubt,
       stalled: (ms) => emitter.emit('agent.stalled', { agent: agentId, blocked_ms: ms }),
       failed: (why) => {
         emitter.emit('loop.failed', { loop: 'lease', error: why });
@@ -48,7 +53,7 @@ export class Lease {
         if (this.#isRenewing) this.#renewHere(true);
       },
     };
-    if (redis !== undefined) this.#thread = attachToThread({ redis, leaseMs }, instance, listener);
+    if (redis !== undefined) this.#thread = attachToThread({ redis, leaseMs, maxStallMs }, instance, listener);
   }
 
   /** Call it once the agent has joined the registry. */
@@ -69,7 +74,7 @@ export class Lease {
       onFailed: (error) => reportFailure(emitter, 'lease', error),
       takenOver,
       hasFailover: redis?.hasFailover === true,
-    });
+    }).stop;
   }
 
   async stop(): Promise<void> {

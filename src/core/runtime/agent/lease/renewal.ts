@@ -26,8 +26,14 @@ export interface RenewalDeps {
   readonly hasFailover?: boolean;
 }
 
-/** Assumes that the lease has just been renewed. Returns a function that stops renewing. */
-export function renew({ beat, leaseMs, clock, onLost, onFailed, takenOver, hasFailover }: RenewalDeps): Cancel {
+export interface Renewing {
+  /** Renews immediately. */
+  now(): void;
+  stop(): void;
+}
+
+/** Assumes that the lease has just been renewed. */
+export function renew({ beat, leaseMs, clock, onLost, onFailed, takenOver, hasFailover }: RenewalDeps): Renewing {
   let renewedAt = clock.monotonic();
   let cancel: Cancel = () => undefined;
   let over = false;
@@ -53,8 +59,11 @@ export function renew({ beat, leaseMs, clock, onLost, onFailed, takenOver, hasFa
     if (!over) cancel = clock.after(ms, () => void renewOnce(), 'poll');
   };
   wait(takenOver === true ? 0 : leaseMs / 3);
-  return () => {
-    over = true;
-    cancel();
+  return {
+    now: () => wait(0),
+    stop() {
+      over = true;
+      cancel();
+    },
   };
 }

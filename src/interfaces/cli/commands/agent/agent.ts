@@ -5,6 +5,7 @@ import { PROTOCOLS } from '../../../../core/ports/exposure/contract.js';
 import { type AgentRecord, busySlots } from '../../../../core/queue/registry/contract.js';
 import { AgentNotFound } from '../../../../core/queue/registry/errors.js';
 import { matchAgents } from '../../../../core/queue/registry/search.js';
+import { shownStatus } from '../../../../core/queue/registry/stalls.js';
 import { stuckText } from '../../../../core/queue/registry/stuck-slots.js';
 import { exposedAs } from '../../../../modules/tenancy/exposure/rules.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
@@ -52,16 +53,12 @@ export async function agentList(output: Output, _words: Args, options: Options):
 function row(agent: AgentRecord, nowMs: number): string[] {
   return [
     agent.agent_id,
-    painted(stateOf(agent)),
+    painted(shownStatus(agent)),
     `${busySlots(agent)}/${agent.capacity}`,
     painted(agent.health_status),
     `${formatDuration(msSince(agent.last_heartbeat, nowMs))} ago`,
     agent.capabilities.map((capability) => capability.name).join(', '),
   ];
-}
-
-function stateOf(agent: AgentRecord): string {
-  return agent.draining && agent.status !== 'offline' ? 'draining' : agent.status;
 }
 
 export async function agentShow(output: Output, [word]: Args): Promise<number> {
@@ -78,7 +75,7 @@ function agentText(agent: AgentRecord): string[] {
   return [
     ...pairs([
       ['agent', `${paint.bold(agent.agent_id)} (${agent.agent_name})`],
-      ['state', painted(stateOf(agent))],
+      ['state', painted(shownStatus(agent))],
       ['instance', `${agent.instance} (${agent.kind})`],
       ['in flight', `${busySlots(agent)} of ${agent.capacity}`],
       ['stuck', stuckText([agent])],

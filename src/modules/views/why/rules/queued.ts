@@ -30,6 +30,7 @@ interface Fleet {
   readonly offline: readonly AgentRecord[];
   readonly unhealthy: readonly AgentRecord[];
   readonly draining: readonly AgentRecord[];
+  readonly stalled: readonly AgentRecord[];
   /** Agents whose breaker for this capability is open. */
   readonly broken: readonly AgentRecord[];
   readonly full: readonly AgentRecord[];
@@ -90,6 +91,11 @@ function assignedAgent(snapshot: StoredTaskSnapshot, id: string): Cause | undefi
     const heard = `last seen ${durationSince(agent.last_heartbeat, nowMs)} ago`;
     return ['assigned_agent_away', `only agent '${id}' may run it, and it is offline, ${heard}`];
   }
+  if (agent.stalled_since !== undefined)
+    return [
+      'assigned_agent_busy',
+      `only agent '${id}' may run it, and it has been stalled for ${durationSince(agent.stalled_since, nowMs)}: its event loop is blocked`,
+    ];
   if (agent.draining)
     return [
       'assigned_agent_draining',
@@ -162,8 +168,9 @@ function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
 
 function noAgentTakesIt(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause | undefined {
   const { task, agents } = snapshot;
-  const { offline, unhealthy, draining, broken, full, free } = fleet;
-  const all = offline.length + unhealthy.length + draining.length + broken.length + full.length + free.length;
+  const { offline, unhealthy, draining, stalled, broken, full, free } = fleet;
+  const all =
+    offline.length + unhealthy.length + draining.length + stalled.length + broken.length + full.length + free.length;
   const capability = `'${task.capability}'`;
   if (all === 0 && isRunByManagers(task.capability))
     return ['no_manager', `managers run the tasks of ${capability}, and none has taken this one yet`];
@@ -254,7 +261,7 @@ function roughly(ms: number): string {
 }
 
 /** For example, '2 are at capacity (4 of 4) and 1 is draining'. */
-function describeFleet({ offline, unhealthy, draining, broken, full, free }: Fleet): string {
+function describeFleet({ offline, unhealthy, draining, stalled, broken, full, free }: Fleet): string {
   const slots = (agents: readonly AgentRecord[]): string => {
     const used = agents.reduce((sum, agent) => sum + busySlots(agent), 0);
     return `${used} of ${agents.reduce((sum, agent) => sum + agent.capacity, 0)}`;
@@ -262,6 +269,7 @@ function describeFleet({ offline, unhealthy, draining, broken, full, free }: Fle
   const groups = [
     [full, full.length === 0 ? '' : `at capacity (${slots(full)})`],
     [draining, 'draining'],
+    [stalled, 'stalled by a blocked event loop'],
     [broken, 'blocked by an open breaker'],
     [unhealthy, 'unhealthy'],
     [offline, 'offline'],
@@ -326,6 +334,7 @@ function groupAgents(agents: readonly AgentRecord[], capability: string): Fleet 
     offline: [],
     unhealthy: [],
     draining: [],
+    stalled: [],
     broken: [],
     full: [],
     free: [],
@@ -336,6 +345,7 @@ function groupAgents(agents: readonly AgentRecord[], capability: string): Fleet 
 
 function kindOf(agent: AgentRecord, capability: string): keyof Fleet {
   if (agent.status === 'offline') return 'offline';
+  if (agent.stalled_since !== undefined) return 'stalled';
   if (agent.health_status === 'unhealthy') return 'unhealthy';
   if (agent.draining) return 'draining';
   if (agent.open_breakers?.includes(capability) === true) return 'broken';

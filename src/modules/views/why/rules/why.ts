@@ -5,6 +5,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, endSentence, list, shorten } from '../../../../base/wording.js';
+import { STALL_ADVICE } from '../../../../core/queue/registry/stalls.js';
 import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
 import { attemptsBegun, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
@@ -307,6 +308,14 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
   const silentMs = agent === undefined ? undefined : msSince(agent.last_heartbeat, nowMs);
   const patienceMs = sendsHeartbeats(agent) ? heartbeatMs * 2 : (agent?.lease_ms ?? leaseMs) * 0.8;
   const gone = agent === undefined || agent.status === 'offline';
+  if (!gone && agent.stalled_since !== undefined) {
+    const stall = `its event loop has been blocked for ${durationSince(agent.stalled_since, nowMs)}`;
+    return {
+      reason: 'running',
+      sentence: `Running on a stalled agent: ${on}, but ${stall}. If that lasts, ${STALL_ADVICE}`,
+      facts: { ...facts, stalled_since: agent.stalled_since },
+    };
+  }
   if (!gone && (silentMs ?? 0) <= patienceMs)
     return explainOutage(snapshot, on, facts) ?? { reason: 'running', sentence: `Running: ${on}`, facts };
   const heard = silentMs === undefined ? 'which is not registered' : `silent for ${formatDuration(silentMs)}`;

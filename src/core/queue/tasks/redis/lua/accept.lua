@@ -157,7 +157,7 @@ local function accept(i, watermark, lineage)
   else
     if gated then gates().publish(id, gated) end
     local is_routed = record and route_for(id, record)
-    if direct ~= '' and not is_routed then
+    if direct ~= '' then
       local task = {
         capability = direct,
         priority = class,
@@ -168,10 +168,14 @@ local function accept(i, watermark, lineage)
       }
       if record then
         task.release, task.root, task.order_key = record.release, record.root, record.order_key
+        task.version = record.version
       end
       local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
       for i = first, following - 1, 2 do
         if ARGV[i] == TASK.defaults then task.defaults = ARGV[i + 1] end
+        if ARGV[i] == TASK.requires then
+          task.requires, is_routed = ARGV[i + 1], true
+        end
       end
       local grant, holder = try_start(id, task, nil, nil, batch, unsaved)
       if grant then

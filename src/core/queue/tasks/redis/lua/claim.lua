@@ -158,10 +158,9 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
-  if not task.finished_at and not (task.state == 'running' and task.holder == holder) and is_draining(holder) then
-    return { 'draining' }
-  end
-  has_started[task] = is_bus_only(holder) and nonce == ''
+  is_delivered[task], has_started[task] = true, is_bus_only(holder) and nonce == ''
+  local is_own = has_started[task] or task.state == 'running' and task.holder == holder
+  if not task.finished_at and not is_own and agents().unavailability(holder, 'message') then return { 'draining' } end
   -- The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
   if task.queued_for and not has_started[task] then
     task.queued_for = nil
@@ -184,7 +183,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
     attempt, copy = grant and string.match(grant, '^%d+') or '', nonce
   end
   if not grant then
-    if obstacle == 'unfit' then return { 'obsolete', obstacle } end
+    if obstacle == 'refused' then return { 'obsolete', 'unfit' } end
     if task.state ~= 'running' then return { 'obsolete', task.state } end
     return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
   end

@@ -158,6 +158,7 @@ end
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents, load_routes, load_pins
 local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace, load_suspects
+local load_agents
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()
@@ -167,66 +168,45 @@ local function limits() return module(load_limits) end
 local function task_locks() return module(load_task_locks) end
 local function suspended() return module(load_suspended) end
 local function free_agents() return module(load_free_agents) end
+local function agents() return module(load_agents) end
 local function order() return module(load_order) end
 local function gates() return module(load_gates) end
 local function suspects() return module(load_suspects) end
 local function routes() return module(load_routes) end
 local function pins() return module(load_pins) end
 
--- `has_gates`: a capability is paused or a breaker is open. Otherwise no gate can be closed. An installation that has
--- neither those nor releases finds that out with one command.
-local is_plain, gate_keys, release_keys
-local function may_have_gates_or_releases()
-  if is_plain == nil then
-    is_plain = redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers', PREFIX .. ':waiters:#releases')
-      == 0
-  end
-  return not is_plain
+-- Whether the installation has none of the keys that restrict where a task starts. The usual case takes one command.
+local restrictions, gate_keys, release_keys
+local function is_unrestricted()
+  restrictions = restrictions
+    or redis.call(
+      'EXISTS',
+      PREFIX .. ':paused',
+      PREFIX .. ':open-breakers',
+      PREFIX .. ':waiters:#releases',
+      PREFIX .. ':draining',
+      PREFIX .. ':health',
+      PREFIX .. ':waiters:#stalled'
+    )
+  return restrictions == 0
 end
+-- Whether a capability is paused or a breaker is open. Otherwise no gate can be closed.
 local function has_gates()
   gate_keys = gate_keys
-    or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers')
-    or 0
+    or is_unrestricted() and 0
+    or redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers')
   return gate_keys > 0
 end
 local function has_releases()
-  release_keys = release_keys
-    or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':waiters:#releases')
-    or 0
+  release_keys = release_keys or is_unrestricted() and 0 or redis.call('EXISTS', PREFIX .. ':waiters:#releases')
   return release_keys > 0
 end
 
 -- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
 local function has_needs(task) return task.requires or task.version or has_releases() end
-local function route_for(id, task) return has_needs(task) and routes().route_of(id, task) end
-local function is_fit(id, task, instance)
-  return not has_needs(task) or routes().fits(instance, routes().needs_of(id, task))
-end
+local function route_for(id, task) return (task.least_connections or has_needs(task)) and routes().route_of(id, task) end
 
--- The reply form of a ready task, parsed by `readyTask` in replies.ts. `record` is not sent; it saves the script a
--- second read.
-local function describe(id, task)
-  local attempt = (tonumber(task.attempt) or 0) + 1
-  -- A redrive or a change of priority makes a message obsolete.
-  local has_message = tonumber(task.queued_for) == attempt and not task.deaths and not task.submitted_priority
-  local is_routed = route_for(id, task)
-  return {
-    id,
-    task.capability,
-    tonumber(task.priority),
-    attempt,
-    redis.call('GET', key_of('body', id)) or '',
-    task.traceparent or '',
-    task.root or '',
-    tonumber(task.hops) or 0,
-    not is_routed and task.assigned_to or '',
-    is_routed and '1' or task.least_connections or '',
-    tonumber(task.deaths) or 0,
-    has_message and 1 or 0,
-    record = task,
-    is_routed = is_routed,
-  }
-end
+-- @include ready-task
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
@@ -341,8 +321,7 @@ local function place_ready(id, task, ready)
     may_publish, agent = suspects().invite(id, task)
   end
   if not may_publish then return end
-  local described = describe(id, task)
-  described[9] = agent or described[9]
+  local described = describe(id, task, agent)
   ready[#ready + 1] = described
   if assign_directly and assign_directly(described) then return end
   -- A dead letter that is replayed counts as new work.

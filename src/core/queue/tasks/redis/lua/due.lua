@@ -8,34 +8,14 @@
 --     if its only message is its publisher's: the class of that message's queue}
 
 -- @include prelude
+-- @include core/queue/routes/waiting
 
 local max = tonumber(ARGV[4])
 local found = {}
 -- LATE_CONFIRM_MS in rules/outbox.ts.
 local LATE_CONFIRM_MS = 30000
 
--- Makes the first task of each route's list due (routes/waiting.lua), and those before it that have another route by now.
-local ROUTES, ROUTE_CHECK_MS, ROUTES_PER_CALL = PREFIX .. ':waiters:#routes', 500, 50
-for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT', 0, ROUTES_PER_CALL)) do
-  local is_found = false
-  for _, id in ipairs(redis.call('ZRANGE', pick_list(route), 0, BUDGET - 1)) do
-    local task = read_task(id)
-    local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
-    if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
-    is_found = is_waiting and route_for(id, task) == route
-    if is_found then break end
-    if task.listed_in == route then
-      unlist(id, task)
-    else
-      redis.call('ZREM', pick_list(route), id)
-    end
-  end
-  if redis.call('EXISTS', pick_list(route)) == 0 then
-    redis.call('ZREM', ROUTES, route)
-  else
-    redis.call('ZADD', ROUTES, digits(now + (is_found and ROUTE_CHECK_MS or 0)), route)
-  end
-end
+check_routes()
 
 local delivered = {}
 local function delivered_until(mark)

@@ -58,7 +58,6 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     redis.call('ZREM', ready_key(task.priority), id)
     -- Count the message left in the queue, so that a manager can purge the queue if no agent consumes it.
     if not task.withheld_by then redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1) end
-    redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. task.priority .. ':' .. task.capability, id)
   elseif task.state == 'scheduled' or task.state == 'retrying' then
     redis.call('ZREM', PREFIX .. ':timers', id)
   elseif task.state == 'running' then

@@ -6,13 +6,14 @@
 -- they do not overtake it.
 
 -- @include common
+-- @include core/queue/admission/release-0.2/opening
 
 -- With more agents than this, a random sample of this size is compared.
 local MAX_COMPARED = 32
 
 -- By capability: { { instance =, slots =, urgent =, prefetch =, level = }, ... }. By instance: its number of running tasks.
 local openings_of, running_on = {}, {}
--- By capability: ms until which its tasks go through queues.
+-- By capability or route: ms until which its tasks go through queues.
 local queued_until = {}
 -- How long queues are used after a task finds no free slot.
 local CROWDED_MS = 100
@@ -52,16 +53,10 @@ local function read_openings(capability)
   -- An agent with no slots may have an open breaker, and needs a queued task for its probe.
   local is_any_closed = false
   for i = 2, #entries, 2 do
-    local zeros, slots, urgent, instance, prefetch = string.match(entries[i], '^(0*)(%d+) (%d+) (%S+) ?(%d*)$')
-    if not (has_releases() and routes().is_superseded(instance, capability)) then
-      list[#list + 1] = {
-        instance = instance,
-        slots = tonumber(slots),
-        urgent = tonumber(urgent),
-        prefetch = tonumber(prefetch) or 0,
-        level = #zeros,
-      }
-      is_any_closed = is_any_closed or urgent == '0'
+    local opening = opening_codec.decode(entries[i])
+    if not (has_releases() and routes().is_superseded(opening.instance, capability)) then
+      list[#list + 1] = opening
+      is_any_closed = is_any_closed or opening.urgent == 0
     end
   end
   if is_any_closed then
@@ -86,62 +81,50 @@ local function load_of(agent, slots)
   return running < slots + agent.prefetch and 1 + (running - slots) / agent.prefetch or nil
 end
 
--- The least loaded agent that accepts another task of this class | nil
-local function find_free(capability, class, may_buffer)
-  if not may_assign(capability) then return nil end
-  local list = openings_of[capability]
-  local count = #list
-  local best, smallest
-  -- Rotate the starting point, so that idle agents are chosen round-robin.
-  local turn = now_us % 1000000
-  for i = 0, count - 1 do
-    local agent = list[(turn + i) % count + 1]
-    local slots = class == 0 and agent.urgent or agent.slots
-    local load = load_of(agent, slots)
-    if load and (load < 1 or may_buffer) and (not best or load < smallest) then
-      best, smallest = agent, load
-    end
-  end
-  if not best then use_queues(capability) end
-  return best and read_queued_until(capability) <= now and best or nil
+-- Whether earlier tasks of a route are waiting, or are on their way to its list.
+local has_list = {}
+local function has_backlog(route)
+  if has_list[route] == nil then has_list[route] = redis.call('EXISTS', pick_list(route)) == 1 end
+  return has_list[route] or read_queued_until(route) > now
 end
 
--- Managers reclaim tasks only from the instances listed here. Managers of an earlier version do not remove a lost
--- agent's openings.
-local listed = {}
-local function is_listed(instance)
-  if listed[instance] == nil then
-    listed[instance] = redis.call('ZSCORE', PREFIX .. ':instances', instance) and true or false
+-- The best agent that accepts another task of this class | nil
+local function find_free(id, task, may_buffer)
+  local capability = task.capability
+  if not may_assign(capability) then return nil end
+  local route = route_for(id, task)
+  if route and has_backlog(route) then return nil end
+  local function load_at(agent)
+    local load = load_of(agent, task.priority == '0' and agent.urgent or agent.slots)
+    return load and (load < 1 or may_buffer) and load or nil
   end
-  return listed[instance]
+  -- The time rotates the order, so that idle agents are chosen round-robin.
+  local best = agents().choose(openings_of[capability], id, task, load_at, now_us % 1000000)
+  if not best then use_queues(route or capability) end
+  return best and read_queued_until(capability) <= now and best or nil
 end
 
 -- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance and level | nil
 -- `collected`: if given, the caller must flush it with write_index('SADD', collected).
 -- `may_buffer`: the task may also go to a full agent that buffers tasks.
-local function assign(id, capability, class, collected, may_buffer)
-  while true do
-    local agent = find_free(capability, class, may_buffer)
-    if not agent then return nil end
-    if is_listed(agent.instance) then
-      local held = PREFIX .. ':held:' .. agent.instance
-      -- The first task is added immediately, to check that the caller has write access.
-      if collected and agent.is_writable then
-        collect(collected, held, id)
-      else
-        agent.is_writable = type(redis.pcall('SADD', held, id)) == 'number'
-      end
-      if agent.is_writable then
-        running_on[agent.instance] = running_on[agent.instance] + 1
-        return agent.instance, digits(agent.level)
-      end
-      -- The caller is an agent with its own Redis user, which may write only that agent's set. Other callers can still
-      -- assign tasks.
-      openings_of[capability] = {}
-      return nil
-    end
-    agent.slots, agent.urgent = 0, 0
+local function assign(id, task, collected, may_buffer)
+  local agent = find_free(id, task, may_buffer)
+  if not agent then return nil end
+  local held = PREFIX .. ':held:' .. agent.instance
+  -- The first task is added immediately, to check that the caller has write access.
+  if collected and agent.is_writable then
+    collect(collected, held, id)
+  else
+    agent.is_writable = type(redis.pcall('SADD', held, id)) == 'number'
   end
+  if not agent.is_writable then
+    -- The caller is an agent with its own Redis user, which may write only that agent's set. Other callers can still
+    -- assign tasks.
+    openings_of[task.capability] = {}
+    return nil
+  end
+  running_on[agent.instance] = running_on[agent.instance] + 1
+  return agent.instance, digits(agent.level)
 end
 
 return { assign = assign, use_queues = use_queues }

@@ -2,74 +2,89 @@
 -- message is then spare, and claim.lua drops it. A task that cannot start leaves its list, and waits for its message.
 -- The tasks in the list of a route have no message.
 --
--- ARGV[4..]:
+-- ARGV[4..], per request:
 --   holder: the agent's instance
 --   level: the index of its level of defaults
 --   kind: "started" | "addressed"
 --   class
 --   agent
---   capabilities whose tasks are skipped unless they have a route, separated by spaces
---   capabilities
--- Reply: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
+--   failing: capabilities whose tasks are skipped unless they have a route, separated by spaces
+--   capabilities, separated by spaces
+-- Reply, per request: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
 
 -- @include prelude
 -- @include cancel-gate
 -- @include core/queue/admission/start
 
-local holder, level, kind, class, agent, failing = unpack(ARGV, 4, 9)
--- The maximum number of outdated entries that one call removes, and of failing ones that it skips.
+-- The maximum number of outdated entries that one request removes, and of tasks that it skips in one list.
 local MAX_SKIPPED = 100
 local SPARE_MS = 30 * 86400000
-if is_draining(holder) then return {} end
 
-local function is_failing(capability) return string.find(' ' .. failing .. ' ', ' ' .. capability .. ' ', 1, true) end
-
-local names, offered = { '@' .. agent }, {}
-for i = 10, #ARGV do
-  offered[ARGV[i]] = true
-  if
-    kind == 'started'
-    and not is_failing(ARGV[i])
-    and not (has_releases() and routes().is_superseded(holder, ARGV[i]))
-  then
-    names[#names + 1] = ARGV[i]
-  end
-end
-if ARGV[10] and redis.call('EXISTS', PREFIX .. ':waiters:#routes') == 1 then
-  for _, route in ipairs(routes().routes_for(holder, offered)) do
-    names[#names + 1] = route
-  end
+local function decode_request(holder, level, kind, class, agent, failing, capabilities)
+  return {
+    holder = holder,
+    level = level,
+    kind = kind,
+    class = class,
+    own_list = '@' .. agent,
+    failing = failing,
+    capabilities = capabilities,
+  }
 end
 
--- -> the id and the score | nil
-local function first_in(name, band)
-  local skips = failing ~= '' and name == names[1]
-  local found = redis.call(
-    'ZRANGEBYSCORE',
-    pick_list(name),
-    digits(band),
-    digits(band + now),
-    'WITHSCORES',
-    'LIMIT',
-    0,
-    skips and MAX_SKIPPED or 1
-  )
-  for i = 1, #found, 2 do
-    local capability = skips and redis.call('HGET', key_of('task', found[i]), TASK.capability)
-    if not capability or not is_failing(capability) then return found[i], found[i + 1] end
-  end
+local function is_failing(request, capability)
+  return string.find(' ' .. request.failing .. ' ', ' ' .. capability .. ' ', 1, true)
 end
 
+local lists_by_scope = {}
+local function lists_of(request)
+  local holder = request.holder
+  local scope = table.concat({ holder, request.own_list, request.kind, request.failing, request.capabilities }, ';')
+  if lists_by_scope[scope] then return lists_by_scope[scope] end
+  local names, offered = { request.own_list }, {}
+  for capability in string.gmatch(request.capabilities, '%S+') do
+    offered[capability] = true
+    local is_wanted = request.kind == 'started' and not is_failing(request, capability)
+    if is_wanted and not (has_releases() and routes().is_superseded(holder, capability)) then
+      names[#names + 1] = capability
+    end
+  end
+  if next(offered) and redis.call('EXISTS', PREFIX .. ':waiters:#routes') == 1 then
+    for _, route in ipairs(routes().routes_for(holder, offered)) do
+      names[#names + 1] = route
+    end
+  end
+  lists_by_scope[scope] = names
+  return names
+end
+
+-- By list and band: whether this call has found it empty.
+local is_empty = {}
+
+-- `skipped`: by list, how many of its first tasks are left to other agents.
 -- -> the id and the list of the task that has been due for longest | nil
-local function first_listed(is_started)
-  local band, id, list, oldest = pick_band(class, is_started), nil, nil, nil
+local function first_listed(names, band, skipped)
+  local id, list, oldest
   for _, name in ipairs(names) do
-    local first, score = first_in(name, band)
-    if first and (not id or tonumber(score) < oldest) then
-      id, list, oldest = first, name, tonumber(score)
+    local offset, part = skipped[name] or 0, name .. ' ' .. digits(band)
+    if offset < MAX_SKIPPED and not is_empty[part] then
+      local from, to = digits(band), digits(band + now)
+      local first, score =
+        unpack(redis.call('ZRANGEBYSCORE', pick_list(name), from, to, 'WITHSCORES', 'LIMIT', digits(offset), '1'))
+      is_empty[part] = not first and offset == 0
+      if first and (not id or tonumber(score) < oldest) then
+        id, list, oldest = first, name, tonumber(score)
+      end
     end
   end
   return id, list
+end
+
+-- Whether the task stays in its list for another agent, or for later.
+local function is_skipped(request, id, task, list)
+  if task.listed_in ~= list then return false end
+  if list == request.own_list and is_failing(request, task.capability) then return true end
+  return (agents().refusal(request.holder, id, task, 'request') or 'unfit') ~= 'unfit'
 end
 
 -- An eager agent would run the spare message. One that has left may return.
@@ -78,11 +93,10 @@ local function has_eager_agent(capability)
 end
 
 -- An earlier version changes a task without updating its entry.
-local function is_pickable(task, list)
+local function is_pickable(request, task, list)
   local is_due = task.state == 'retrying' and task.due_at and tonumber(task.due_at) <= now
-  if task.state ~= 'ready' and not is_due or task.priority ~= class or pick_list_of(task) ~= list then return false end
-  -- A routed task that has a slot at another agent is about to start there.
-  if task.reserved_agent and task.reserved_agent ~= agent then return false end
+  if task.state ~= 'ready' and not is_due or task.priority ~= request.class then return false end
+  if list ~= pick_list_of(task) and list ~= '@' .. (task.reserved_agent or '') then return false end
   return task.assigned_to or not has_eager_agent(task.capability)
 end
 
@@ -95,54 +109,67 @@ local function record_spare(id, task)
   if not task.assigned_to then redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1) end
 end
 
-local function start(id, task)
+local function start_listed(request, id, task, list)
+  if not is_pickable(request, task, list) then return nil end
   local is_retry = task.state == 'retrying'
   if is_retry then task.ready_at = task.due_at end
-  local grant = try_start(id, task, holder, level)
+  local grant = try_start(id, task, request.holder, request.level)
   if not grant then return nil end
   if is_retry then redis.call('ZREM', PREFIX .. ':timers', id) end
-  -- A routed task has no message until it has a slot.
-  if task.assigned_to or not task.least_connections or task.reserved_agent then record_spare(id, task) end
+  record_spare(id, task)
   return grant
 end
 
 -- A manager dispatches the task if it is still ready afterwards.
-local function start_routed(id, task, route)
+local function start_routed(request, id, task, route)
   if task.state ~= 'ready' or task.listed_in ~= route then return nil end
-  local grant = start_or_wait(id, task, holder, level, {})
+  local grant = start_or_wait(id, task, request.holder, request.level, {})
   if not grant and task.state == 'ready' and not task.withheld_by then
     redis.call('ZADD', ready_key(task.priority), NOW, id)
   end
   return grant
 end
 
-local answer = {}
-for _ = 1, MAX_SKIPPED do
-  local id, list = first_listed(true)
-  if not id and kind == 'addressed' then
-    id, list = first_listed(false)
+-- -> the description of a task and its grant | nil
+local function pick_in_band(request, is_started)
+  local names, band, skipped, removed = lists_of(request), pick_band(request.class, is_started), {}, 0
+  while removed < MAX_SKIPPED do
+    local id, list = first_listed(names, band, skipped)
+    if not id then return nil end
+    local task = read_task(id)
+    if is_skipped(request, id, task, list) then
+      skipped[list] = (skipped[list] or 0) + 1
+    else
+      if task.listed_in ~= list then redis.call('ZREM', pick_list(list), id) end
+      local grant = (is_route(list) and start_routed or start_listed)(request, id, task, list)
+      if grant then return describe(id, task), grant end
+      if task.listed_in == list then unlist(id, task) end
+      removed = removed + 1
+    end
   end
-  if not id then break end
-  local task = read_task(id)
-  local grant
-  if is_route(list) then
-    grant = start_routed(id, task, list)
-  else
-    grant = is_pickable(task, list) and start(id, task)
+end
+
+local is_leased = {}
+local function pick(request)
+  local holder = request.holder
+  if agents().unavailability(holder, 'request') then return {} end
+  local described, grant = pick_in_band(request, true)
+  if not grant and request.kind == 'addressed' then
+    described, grant = pick_in_band(request, false)
   end
-  if task.listed_in == list then
-    unlist(id, task)
-  else
-    redis.call('ZREM', pick_list(list), id)
-  end
-  if grant then
-    -- As in claim.lua: without a lease, no manager would reclaim the task.
-    redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
-    answer = { describe(id, task), grant, {} }
-    admit_freed(BUDGET, answer[3])
-    break
-  end
+  if not grant then return {} end
+  -- As in claim.lua: without a lease, no manager would reclaim the task.
+  is_leased[holder] = is_leased[holder] or redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
+  local ready = {}
+  admit_freed(BUDGET, ready)
+  if #ready > 0 then is_empty = {} end
+  return { described, grant, ready }
+end
+
+local answers = {}
+for i = 4, #ARGV, 7 do
+  answers[#answers + 1] = pick(decode_request(unpack(ARGV, i, i + 6)))
 end
 admit_later()
 flush_notices()
-return answer
+return answers

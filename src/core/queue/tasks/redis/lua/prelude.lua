@@ -4,6 +4,7 @@
 -- @lazy core/queue/locks/task-locks
 -- @lazy core/queue/admission/limits
 -- @lazy order
+-- @lazy core/queue/admission/agents
 -- @lazy core/queue/admission/gates
 -- @lazy core/queue/admission/suspects
 -- @lazy upstream

@@ -183,7 +183,16 @@ end
 module(load_grace).finish(id, task.order_key)
 reopen(id, task.in_run, task.deadline_at, task.root)
 redis.call('ZREM', PREFIX .. ':burying', id)
-redis.call('HDEL', key, TASK.failed_attempts, TASK.lost_attempts, TASK.rate_limited, TASK.progress, TASK.progress_note)
+redis.call(
+  'HDEL',
+  key,
+  TASK.failed_attempts,
+  TASK.lost_attempts,
+  TASK.rate_limited,
+  TASK.failed_on,
+  TASK.progress,
+  TASK.progress_note
+)
 -- A recovery stores an ended workflow with this start time, so that it cannot run before it ends again (NEVER in
 -- workflows/recovery.ts).
 local NEVER = 253370764800000

@@ -26,7 +26,7 @@ local function start()
   suspended().stop_waiting(id)
   make_ready(id, ready, task)
   keeps_token[task] = true
-  local grant = may_continue and #ready == 1 and ready[1][1] == id and try_start(id, task, holder, '0')
+  local grant = may_continue and #ready == 1 and ready[1].id == id and try_start(id, task, holder, '0')
   if grant then
     ready = {}
   else

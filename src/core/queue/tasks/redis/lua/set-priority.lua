@@ -50,7 +50,6 @@ if state == 'ready' and task.withheld_by then
   gates().withhold(id, task, task.withheld_by)
 elseif state == 'ready' then
   redis.call('ZREM', ready_key(previous), id)
-  redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. previous .. ':' .. task.capability, id)
   redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
   release_reservation(id, task)
   store_class()

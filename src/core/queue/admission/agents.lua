@@ -1,0 +1,160 @@
+-- Decides whether an agent may take a task, and ranks those that may (docs/internals/adr/0032). A lazy module, used as
+-- agents(); agent-rules.ts is its model.
+--
+-- Invariant: every grant and reservation passes refusal(), and the store selects an agent only with choose(). Slots and
+-- the order of classes belong to the agent's scheduler.
+--
+-- `via` says how task and agent meet:
+--   'message': RabbitMQ has delivered the task to the agent
+--   'request': the agent asks for a task without a message
+--   'choice': the store selects the agent
+
+-- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/registry/presence
+
+-- A retry waits this long for an agent that has not failed it.
+local AVOID_MS = 3000
+-- How many agents are read to find such an agent, and how many failed ones a task remembers.
+local MAX_PEERS, MAX_FAILED = 32, 8
+-- Added to an agent's load, which is far smaller than each of them.
+local UNANSWERED_RANK, UNHEALTHY_RANK, FAILED_RANK = 1e4, 2e4, 4e4
+
+local names = {}
+-- -> the id of the agent | false: the instance is not registered
+local function name_of(instance)
+  if names[instance] == nil then names[instance] = redis.call('HGET', PREFIX .. ':owners', instance) end
+  return names[instance]
+end
+
+-- The replicas of an HTTP agent share its address and its breakers.
+local function shared_name_of(instance) return string.match(instance, '^http:(.*)%-%w+$') or name_of(instance) end
+
+local NORMAL, conditions, has_conditions = {}, {}, nil
+local function condition_of(instance)
+  if has_conditions == nil then
+    has_conditions = not is_unrestricted()
+      and redis.call('EXISTS', PREFIX .. ':draining', PREFIX .. ':health', STALLED) > 0
+  end
+  local name = has_conditions and name_of(instance)
+  if not name then return NORMAL end
+  conditions[instance] = conditions[instance]
+    or {
+      is_draining = redis.call('SISMEMBER', PREFIX .. ':draining', name) == 1,
+      is_unhealthy = redis.call('HGET', PREFIX .. ':health', name) == 'unhealthy',
+      is_stalled = redis.call('HEXISTS', STALLED, instance) == 1,
+    }
+  return conditions[instance]
+end
+
+local online = {}
+-- The rules that depend on no task. An agent that asks for work has shown that it is alive.
+-- -> 'draining' | 'stalled' | 'offline' | nil
+local function unavailability(instance, via)
+  local condition = condition_of(instance)
+  if condition.is_draining then return 'draining' end
+  if via ~= 'choice' then return nil end
+  if condition.is_stalled then return 'stalled' end
+  if online[instance] == nil then
+    -- Only the instances of agents without the SDK have a colon, and only they are judged by their heartbeat.
+    online[instance] = is_online(string.find(instance, ':', 1, true) and name_of(instance) or '', instance)
+  end
+  if not online[instance] then return 'offline' end
+end
+
+-- -> { name, instance, capacity, is_eager }
+local function parse_offer(name, offer)
+  local capacity, instance = string.match(offer, '^(%S+) (%S+)')
+  names[instance] = name
+  local is_eager = string.find(offer, '^%d+%.?0? bus:') ~= nil
+  return { name = name, instance = instance, capacity = tonumber(capacity), is_eager = is_eager }
+end
+
+local function offer_of(capability, name)
+  local offer = redis.call('HGET', PREFIX .. ':offers:' .. capability, name)
+  return offer and parse_offer(name, offer)
+end
+
+-- Up to `count` random agents of a capability.
+local function offering(capability, count)
+  local offers, found = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. capability, count, 'WITHVALUES'), {}
+  for i = 1, #offers, 2 do
+    found[#found + 1] = parse_offer(offers[i], offers[i + 1])
+  end
+  return found
+end
+
+local function has_failed(instance, task)
+  return task.failed_on and string.find(' ' .. task.failed_on .. ' ', ' ' .. instance .. ' ', 1, true)
+end
+
+local function record_failure(id, task)
+  local failed = { task.holder }
+  for instance in string.gmatch(task.failed_on or '', '%S+') do
+    if instance ~= task.holder and #failed < MAX_FAILED then failed[#failed + 1] = instance end
+  end
+  redis.call('HSET', key_of('task', id), TASK.failed_on, table.concat(failed, ' '))
+end
+
+local refusal
+
+-- Whether a retry waits for an agent that has not failed it. Not beside an eager agent, which may ignore its inbox.
+local function awaits_peer(id, task)
+  local ready_at = tonumber(task.state == 'retrying' and task.due_at or task.ready_at)
+  if task.assigned_to or now >= ready_at + AVOID_MS or limits().has_bus_only_agent(task.capability) then
+    return false
+  end
+  for _, peer in ipairs(offering(task.capability, MAX_PEERS)) do
+    if not has_failed(peer.instance, task) and not refusal(peer.instance, id, task, 'choice') then return true end
+  end
+  return false
+end
+
+-- Why an agent may not take a task.
+-- -> a result of unavailability() | 'unfit' | 'unhealthy' | 'breaker' | 'failed' | nil: it may
+function refusal(instance, id, task, via)
+  local reason = unavailability(instance, via)
+  if reason then return reason end
+  local address = task.assigned_to
+  if address and (name_of(instance) or address) ~= address and shared_name_of(instance) ~= address then
+    return 'unfit'
+  end
+  if has_needs(task) and not routes().fits(instance, routes().needs_of(id, task)) then return 'unfit' end
+  if task.least_connections and not address and condition_of(instance).is_unhealthy then return 'unhealthy' end
+  -- An agent applies its breaker to messages itself: it stops consuming, whereas a refused message would return.
+  local name = via ~= 'message' and has_gates() and shared_name_of(instance)
+  if name and gates().is_blocking(task.capability .. '@' .. name) then return 'breaker' end
+  if has_failed(instance, task) and awaits_peer(id, task) then return 'failed' end
+end
+
+-- The best of the candidates that may take a task: one that has not failed it, then a healthy one, then one that has not
+-- let its reservation expire (`task.unanswered_by`), and then the least loaded.
+-- `load_at(candidate)`: its load relative to its slots | nil: it has no room. `turn`: rotates the order, for ties.
+-- -> the candidate and its rank, which is its load if nothing else counts against it | nil
+local function choose(candidates, id, task, load_at, turn)
+  local best, best_rank
+  for i = 0, #candidates - 1 do
+    local candidate = candidates[((turn or 0) + i) % #candidates + 1]
+    local rank, instance = load_at(candidate), candidate.instance
+    -- The rules take reads, so they are checked only for an agent that could win.
+    if rank and (not best or rank < best_rank) and not refusal(instance, id, task, 'choice') then
+      if has_failed(instance, task) then rank = rank + FAILED_RANK end
+      if condition_of(instance).is_unhealthy then rank = rank + UNHEALTHY_RANK end
+      if task.unanswered_by and task.unanswered_by == candidate.name then rank = rank + UNANSWERED_RANK end
+      if not best or rank < best_rank then
+        best, best_rank = candidate, rank
+      end
+      if rank == 0 then break end
+    end
+  end
+  return best, best_rank
+end
+
+return {
+  unavailability = unavailability,
+  refusal = refusal,
+  choose = choose,
+  offer_of = offer_of,
+  offering = offering,
+  occupied_slots = load_of,
+  record_failure = record_failure,
+}

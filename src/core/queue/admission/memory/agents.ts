@@ -1,0 +1,20 @@
+// Applies agent-rules.ts to the tasks of the model.
+
+import { agentsOf } from '../../tasks/memory/assign.js';
+import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
+import { needsOfTask } from '../../tasks/memory/routes.js';
+import { AVOID_MS, type Demand, unavailability, type Via } from '../agent-rules.js';
+import { hasBusOnlyAgent } from './invitations.js';
+
+export function demandOf(model: TaskModel, record: TaskRecord): Demand {
+  const { task, state, dueAt, readyAt, failedOn } = record;
+  const mayAwaitPeer =
+    failedOn !== undefined &&
+    task.assignedTo === undefined &&
+    model.now < ((state === 'retrying' && dueAt) || readyAt!) + AVOID_MS &&
+    !hasBusOnlyAgent(model, task.capability);
+  return { needs: needsOfTask(model, record), leastConnections: task.leastConnections, failedOn, mayAwaitPeer };
+}
+
+export const isUnavailable = (model: TaskModel, instance: string, via: Via): boolean =>
+  unavailability(agentsOf(model).conditionOf(instance), via) !== undefined;

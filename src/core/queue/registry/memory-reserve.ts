@@ -1,0 +1,75 @@
+// Reserves a slot for a task at the best agent. The model of reserve.lua and learned.lua.
+
+import { isEager } from '../../../base/instances.js';
+import type { Random } from '../../../base/time/clock.js';
+import { choose, type Demand, type Offering, refusal } from '../admission/agent-rules.js';
+import { fleetBreaker } from '../breakers/rules.js';
+import type { Choice, MemoryRegistryWorld } from './memory-world.js';
+import type { Reservation } from './store.js';
+
+/** Per capability. */
+const MAX_CHOICES = 100;
+
+interface Request {
+  readonly capability: string;
+  readonly id: string;
+  readonly isLost: boolean;
+}
+
+export function reserve(world: MemoryRegistryWorld, random: Random, { capability, id, isLost }: Request): Reservation {
+  const placing = world.placing(id);
+  const unansweredBy = world.reservedAt(id);
+  const demand = { ...(placing?.demand ?? { needs: { capability }, leastConnections: true }), unansweredBy };
+  const offers = world.offers(demand.needs.capability);
+  const holder = offers.find(({ name }) => name === unansweredBy);
+  if (!isLost && holder !== undefined && isEager(holder.instance, holder.asks)) return { none: 'reserved' };
+  world.releaseReserved(id);
+  if (world.isPastReserving(id)) return { none: 'all_full' };
+  const best = placing?.isBehind ? undefined : findAgent(world, random, id, demand);
+  if (best !== undefined) {
+    placing?.take(best.name);
+    world.reserved.set(best.name, (world.reserved.get(best.name) ?? new Set<string>()).add(id));
+    return { agent: best.name, ...(isEager(best.instance, best.asks) && { isEager: true }) };
+  }
+  if (placing?.hasRoute) {
+    placing.wait();
+    return { none: 'listed' };
+  }
+  const hasAgent = offers.some(
+    ({ instance }) => (refusal(world, instance, demand, 'choice') ?? 'breaker') === 'breaker',
+  );
+  return { none: hasAgent ? 'all_full' : 'no_agent' };
+}
+
+/** An agent's load relative to its capacity, or undefined if it has no slot for the task. */
+function loadFor(world: MemoryRegistryWorld, id: string, { name, instance, capacity }: Offering): number | undefined {
+  const keptForP0 = world.isUrgent(id) ? 0 : (world.entries.get(name)!.card.reserve_p0 ?? 0);
+  const occupied = world.load(name, instance);
+  return occupied < Math.max(1, capacity - keptForP0) ? occupied / capacity : undefined;
+}
+
+function findAgent(world: MemoryRegistryWorld, random: Random, id: string, demand: Demand): Offering | undefined {
+  const { capability } = demand.needs;
+  if (world.paused.has(capability) || world.isBlocking(fleetBreaker(capability))) return undefined;
+  const free = world
+    .offers(capability)
+    .flatMap((agent) => {
+      const load = loadFor(world, id, agent);
+      return load === undefined ? [] : [{ ...agent, load, tie: random() }];
+    })
+    .sort((a, b) => a.tie - b.tie);
+  const best = choose(world, free, demand, ({ load }) => load)?.agent;
+  const attempts = world.attemptsOf(id);
+  const { share, costs } = world.learnedFor(capability, id) ?? { share: 0, costs: new Map<string, number>() };
+  if (best === undefined || share === 'off' || attempts === undefined) return best;
+
+  const highest = Math.max(1, ...costs.values());
+  const known = free.filter(({ name }) => costs.has(name));
+  const cheapest = choose(world, known, demand, ({ name, load }) => ((1 + load) * costs.get(name)!) / highest)?.agent;
+  const taken = cheapest !== undefined && random() * 100 < share ? cheapest : best;
+  const chosen = world.chosen.get(capability) ?? new Map<string, Choice>();
+  world.chosen.set(capability, chosen);
+  const choice = { task: id, attempt: attempts + 1, agent: taken.name, ...(cheapest && { cheapest: cheapest.name }) };
+  if (chosen.size < MAX_CHOICES) chosen.set(`${id} ${choice.attempt}`, choice);
+  return taken;
+}

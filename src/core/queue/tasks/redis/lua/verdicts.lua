@@ -1,0 +1,128 @@
+-- Carries out the verdict on an attempt: `verdicts[name](settlement, task, changes)`.
+--
+-- `settlement`: see decode_settlement in settle.lua.
+-- `changes`: collects `ready` and `parents`. A verdict may also set `delayed`, `delay_ms` and `is_late`.
+
+-- @include finish-task
+-- @include core/queue/admission/start
+-- @lazy suspended
+-- @lazy free-agents
+
+-- If the broker has not returned a retry this long after it was due, a manager makes the task ready.
+local BACKSTOP_MS = 2000
+-- The longest delay that the broker supports (base/bus/delay-ladder.ts).
+local LADDER_TOP_MS = 26214300
+
+-- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
+-- `timers` if the delay is too long for the broker, or if its agent, limit or locks must be checked when it is due.
+-- Likewise after a bus-only agent, which would take a returning message even behind a closed gate.
+-- -> its description, if its message must be delayed in the broker | nil
+local function delay(id, ms)
+  local key = key_of('task', id)
+  local due_at = now + ms
+  redis.call('HSET', key, TASK.state, 'retrying')
+  local task = read_task(id)
+  if ms > LADDER_TOP_MS or task.limit or task.locks or is_bus_only(task.holder) or route_for(id, task) then
+    redis.call('HDEL', key, TASK.due_at)
+    redis.call('ZADD', PREFIX .. ':timers', due_at, id)
+    return nil
+  end
+  redis.call('HSET', key, TASK.due_at, due_at)
+  redis.call('ZADD', PREFIX .. ':timers', due_at + BACKSTOP_MS, id)
+  enlist(id, task, due_at, true)
+  return describe(id, task)
+end
+
+local function count_failure(settlement, task)
+  local key = key_of('task', settlement.id)
+  if settlement.max_attempts then
+    task.max_attempts = digits(settlement.max_attempts)
+    redis.call('HSET', key, TASK.max_attempts, task.max_attempts)
+  end
+  redis.call('HINCRBY', key, TASK.failed_attempts, 1)
+  add_to_history(settlement.id, task.attempt, task.holder, task.started_at, settlement.error)
+end
+
+-- Ends the attempt but not its task. `has_run`: its handler has started.
+local function end_attempt(settlement, task, has_run)
+  local id = settlement.id
+  redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
+  drop_timeout(id, task.timeout, task.deadline_at)
+  if has_run and not task.version then pins().keep_version(id, task) end
+  if task.locks or task.owns_tickets then
+    task_locks().end_attempt(id, task, settlement.keeps_locks, settlement.cached)
+  end
+end
+
+local verdicts = {}
+
+function verdicts.complete(settlement, task, changes)
+  end_task(
+    settlement.id,
+    'completed',
+    nil,
+    settlement.output,
+    nil,
+    changes.parents,
+    task,
+    settlement.is_blob and 'output_blob'
+  )
+end
+
+function verdicts.die(settlement, task, changes)
+  count_failure(settlement, task)
+  end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
+end
+
+-- Defers the task without counting a failure, unless its next attempt would miss its deadline.
+function verdicts.put_off(settlement, task, changes)
+  local id, delay_ms = settlement.id, settlement.delay_ms
+  if task.deadline_at and now + delay_ms >= tonumber(task.deadline_at) then
+    settlement.reason, changes.is_late = 'deadline', true
+    return verdicts.die(settlement, task, changes)
+  end
+  end_attempt(settlement, task, not settlement.is_unstarted)
+  if settlement.is_rate_limited then redis.call('HINCRBY', key_of('task', id), TASK.rate_limited, 1) end
+  redis.call('HSET', key_of('task', id), TASK.error, settlement.error)
+  if task.limit then limits().free_slots(id, task.limit) end
+  changes.delayed, changes.delay_ms = delay(id, delay_ms), delay_ms
+end
+
+function verdicts.retry(settlement, task, changes)
+  verdicts.put_off(settlement, task, changes)
+  if changes.is_late then return end
+  count_failure(settlement, task)
+  agents().record_failure(settlement.id, task)
+end
+
+function verdicts.suspend(settlement, task, changes)
+  local id, key = settlement.id, key_of('task', settlement.id)
+  if has_releases() then pins().to_holder(id) end
+  end_attempt(settlement, task, true)
+  redis.call('HINCRBY', key, TASK.suspensions, 1)
+  redis.call('HSET', key, TASK.suspended_at, NOW)
+  -- Its next attempt is no retry.
+  if task.failed_on then redis.call('HDEL', key, TASK.failed_on) end
+  if suspended().suspend(id, task, settlement, settlement.delay_ms and digits(settlement.delay_ms) or '') then
+    suspended().keep_results(id, settlement.reads)
+    if task.limit then limits().free_slots(id, task.limit) end
+  else
+    if task.limit then redis.call('HSET', key, TASK.resumes, 1) end
+    make_ready(id, changes.ready)
+  end
+end
+
+function verdicts.hand_back(settlement, task, changes)
+  end_attempt(settlement, task, not settlement.is_unstarted)
+  make_ready(settlement.id, changes.ready)
+end
+
+-- The agent did not start the task, so no attempt is counted.
+function verdicts.decline(settlement, task, changes)
+  local id = settlement.id
+  end_attempt(settlement, task, false)
+  if task.limit then limits().give_back(id, task) end
+  free_agents().use_queues(task.capability)
+  redis.call('HINCRBY', key_of('task', id), TASK.attempt, -1)
+  if not (task.lost_alone and suspects().put_back(id, task)) then make_ready(id, changes.ready) end
+end

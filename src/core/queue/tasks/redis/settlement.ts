@@ -1,0 +1,45 @@
+// Encodes a settlement for `decode_settlement` in settle.lua.
+import { ladderMs } from '../../../../base/bus/delay-ladder.js';
+import { indexOfLevel } from '../../../../base/defaults.js';
+import type { Argument } from '../../../../base/redis/script.js';
+import type { Settlement, Verdict } from '../store-types.js';
+
+/** The holder is omitted, because the token identifies the attempt. */
+export function addSettlement(
+  args: Argument[],
+  { id, token, verdict, takeNext, isUnstarted, defaults }: Settlement,
+): void {
+  const details = verdictDetails(verdict);
+  args.push(
+    id,
+    token,
+    verdict.do,
+    verdict.do === 'complete' ? verdict.output : '',
+    'error' in verdict ? JSON.stringify(verdict.error) : '',
+    details === undefined ? '' : JSON.stringify(details),
+    takeNext?.length ? `,${takeNext.join(',')},` : '',
+    isUnstarted ? 1 : '',
+    indexOfLevel(defaults),
+  );
+}
+
+/** The fields that the verdict's function in verdicts.lua reads, other than the output and the error. */
+function verdictDetails(verdict: Verdict): object | undefined {
+  switch (verdict.do) {
+    case 'complete':
+      return verdict.isBlob ? { is_blob: true } : undefined;
+    case 'retry':
+      return { delay_ms: Math.round(ladderMs(verdict.afterMs)), max_attempts: verdict.maxAttempts };
+    case 'put_off':
+      return { delay_ms: Math.round(ladderMs(verdict.afterMs)), is_rate_limited: verdict.isRateLimited };
+    case 'die':
+      return { reason: verdict.reason, max_attempts: verdict.maxAttempts };
+    case 'suspend': {
+      const { any, reads = [], keepsLocks, cached, changes, attempt, afterMs } = verdict;
+      const delayMs = afterMs === undefined ? undefined : Math.ceil(afterMs);
+      return { for: verdict.for, any, reads, keeps_locks: keepsLocks, cached, changes, attempt, delay_ms: delayMs };
+    }
+    default:
+      return undefined;
+  }
+}
