@@ -173,12 +173,12 @@ describe('the agent store on a real Redis', () => {
       await world.hold('ann-aaaaaa', ['a', 'b']);
       await world.hold('bob-aaaaaa', ['c', 'd']);
       await world.put('old', 'ready');
-      expect(await world.store.reserve('code-review', 'old')).toEqual({ none: 'all_full' });
+      expect(await world.store.reserve('code-review', 'old')).toEqual({ none: 'listed' });
       world.pass(1001);
       for (const id of ['new', 'newer']) await world.put(id, 'ready');
       await world.hold('bob-aaaaaa', ['c']);
       const answers = await Promise.all(['new', 'newer'].map((id) => world.store.reserve('code-review', id)));
-      expect(answers).toEqual([{ none: 'all_full' }, { none: 'all_full' }]);
+      expect(answers).toEqual([{ none: 'listed' }, { none: 'listed' }]);
       expect(await world.store.reserve('code-review', 'old')).toEqual({ agent: 'bob' });
     });
 

@@ -119,35 +119,27 @@ export function testReserving(make: () => Promise<AgentStoreWorld>): void {
       expect(await store.reserve('code-review', 't2')).toEqual({ agent: 'ann' });
     });
 
-    it('leaves a free slot to a task that has waited for over a second longer', async () => {
+    it('leaves a free slot to a task that has waited longer', async () => {
       await join('ann', { capacity: 1 });
       await world.hold('ann-aaaaaa', ['a']);
       await world.put('old', 'ready');
-      expect(await store.reserve('code-review', 'old')).toEqual({ none: 'all_full' });
-      world.pass(1000);
-      await world.put('new', 'ready');
+      expect(await store.reserve('code-review', 'old')).toEqual({ none: 'listed' });
       world.pass(1);
-      await world.put('newer', 'ready');
+      await world.put('new', 'ready');
       await world.hold('ann-aaaaaa', []);
-      expect(await store.reserve('code-review', 'newer')).toEqual({ none: 'all_full' });
-      expect(await world.due(['old', 'new', 'newer'])).toEqual(['old']);
-      // If that task is never sent, other tasks get the slot.
-      expect(await store.reserve('code-review', 'new')).toEqual({ agent: 'ann' });
-      expect(await store.reserve('code-review', 'old')).toEqual({ none: 'all_full' });
+      expect(await store.reserve('code-review', 'new')).toEqual({ none: 'listed' });
+      expect(await store.reserve('code-review', 'old')).toEqual({ agent: 'ann' });
+      expect(await world.due(['new'])).toEqual(['new']);
     });
 
-    it('leaves a free slot to a more urgent task, but not to one that has ended', async () => {
+    it('leaves a free slot to a more urgent task that has arrived since', async () => {
       await join('ann', { capacity: 1 });
       await world.hold('ann-aaaaaa', ['a']);
       await world.put('low', 'ready');
-      for (const task of ['over', 'urgent']) {
-        await world.put(task, 'ready', 1);
-        expect(await store.reserve('code-review', task)).toEqual({ none: 'all_full' });
-      }
-      await world.put('over', 'cancelled', 1);
+      await world.put('urgent', 'ready', 1);
+      for (const task of ['low', 'urgent']) expect(await store.reserve('code-review', task)).toEqual({ none: 'listed' });
       await world.hold('ann-aaaaaa', []);
-      expect(await store.reserve('code-review', 'low')).toEqual({ none: 'all_full' });
-      expect(await world.due(['low', 'over', 'urgent'])).toEqual(['urgent']);
+      expect(await store.reserve('code-review', 'low')).toEqual({ none: 'listed' });
       expect(await store.reserve('code-review', 'urgent')).toEqual({ agent: 'ann' });
     });
 

@@ -1,5 +1,7 @@
 // Tasks go to the least loaded free agent, in proportion to capacity and never beyond its slots.
 
+import type { PriorityClass } from '../../../../src/base/priority.js';
+import { bandOf } from '../../../../src/core/queue/tasks/rules/pick-lists.js';
 import type { SubmitOptions } from '../../../../src/core/queue/tasks/client.js';
 import type { AgentOptions } from '../../../../src/core/runtime/agent/agent-options.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
@@ -58,6 +60,9 @@ it('keeps the tasks in flight proportional to capacity at every level of load', 
 describe('while all agents are full', () => {
   const LEAST = { route: 'least-connections' } as const;
 
+  const listed = (name: string, priority: PriorityClass) =>
+    w.redis.zcount(`${w.prefix}:waiters:#pick:${name}?;;;;`, bandOf(priority, false), bandOf(priority, false) + 2 * Date.now());
+
   /** An agent whose tasks end when `end` is called with their names. */
   async function gated(name: string, options: AgentOptions = {}) {
     const order: string[] = [];
@@ -76,7 +81,7 @@ describe('while all agents are full', () => {
     const submit = (task: string, how: SubmitOptions = LEAST) => w.client.submit(name, task, how);
     const waiting = (count: number, priority = 2) =>
       eventually(
-        () => w.redis.zcard(`${w.prefix}:unplaced:p${priority}:${name}`),
+        () => listed(name, priority),
         (size) => size === count,
       );
     /** Ends all tasks one at a time, and returns the order in which they started. */
@@ -122,9 +127,8 @@ describe('while all agents are full', () => {
       ['two', 'c'],
     ] as const) {
       await w.client.submit(name, task, LEAST);
-      const line = `${w.prefix}:unplaced:p2:${name}`;
       await eventually(
-        () => w.redis.zcard(line),
+        () => listed(name, 2),
         (size) => size === (task === 'c' ? 2 : 1),
       );
     }

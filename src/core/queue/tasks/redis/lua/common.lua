@@ -202,16 +202,6 @@ local function has_releases()
   return release_keys > 0
 end
 
--- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
-local function has_needs(task) return task.requires or task.version or has_releases() end
-local function route_for(id, task) return (task.least_connections or has_needs(task)) and routes().route_of(id, task) end
-
--- @include ready-task
-
--- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
-local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
-local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
-
 -- Makes up to `budget` tasks ready that were waiting for the limit slots or locks released by this call.
 -- -> the remaining budget
 local function admit_freed(budget, ready)
@@ -240,6 +230,16 @@ local function write_after(act, write)
 end
 
 NEW_SCOPE()
+
+-- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
+local function has_needs(task) return task.requires or task.version or has_releases() end
+local function route_for(id, task) return (task.least_connections or has_needs(task)) and routes().route_of(id, task) end
+
+-- @include ready-task
+
+-- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
+local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
+local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
 
 -- `approvals` indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which
 -- only tasks that need an approval have.
