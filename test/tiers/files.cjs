@@ -154,6 +154,7 @@ const SLOW_UNIT = [
   'core/queue/breakers/tenants.test.ts',
   'core/queue/breakers/waiting.test.ts',
   'core/queue/costs/memory-store.test.ts',
+  'core/queue/dispatch/combinations.test.ts',
   'core/queue/limits/memory-store.test.ts',
   'core/queue/output/stream.test.ts',
   'core/queue/schedules/overlap.test.ts',

@@ -77,7 +77,7 @@ export const routes: Scenario[] = [
       await joinWithTags(s, 'plain', [], ran);
       await joinWithTags(s, 'fast', ['gpu'], ran);
       await Promise.all([s.result(s.notes.P3), s.result(s.notes.P1)]);
-      expect(ran.toSorted()).toEqual(['P1 on fast', 'P3 on fast']);
+      expect(ran).toEqual(['P1 on fast', 'P3 on fast']);
     },
   },
   {
