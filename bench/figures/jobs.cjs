@@ -9,9 +9,9 @@ const { compared, inTurn } = require('../rounds.cjs');
 
 const SLOTS = 100;
 
-async function openBoth(world, prefix, agents) {
+async function openBoth(world, prefix, agents, more) {
   const stage = world.stage();
-  const settings = world.settings(prefix);
+  const settings = { ...world.settings(prefix), ...more };
   const concurrency = SLOTS / agents;
   await stage.start('manager', 'muster/manager.cjs', settings);
   const fleet = [];
@@ -43,8 +43,8 @@ async function accountsOf({ redisUrl, span }, stage, client, peer) {
 }
 
 const of = (answers, what) => answers.map((answer) => answer[what]);
-async function jobs(world, figure, window, agents = 1) {
-  const { stage, fleet, workers, client, peer } = await openBoth(world, `bench-${figure}`, agents);
+async function jobs(world, figure, window, agents = 1, settings = {}) {
+  const { stage, fleet, workers, client, peer } = await openBoth(world, `bench-${figure}`, agents, settings);
   const span = { ...world.span, window };
   // Warm up both sides, since Node optimizes code only after thousands of calls.
   const warm = { window: SLOTS, warmMs: 0, ms: 2 * (span.warmMs + span.ms) };
@@ -74,6 +74,7 @@ const TARGETS = {
   'tasks-bullmq-100': 3,
   'tasks-bullmq-1000': 1.6,
   'tasks-bullmq-4-agents': 2.4,
+  'tasks-queues-only': 1,
 };
 
 module.exports = {
@@ -82,4 +83,5 @@ module.exports = {
   'tasks-bullmq-100': (world) => jobs(world, 'tasks-bullmq-100', 100),
   'tasks-bullmq-1000': (world) => jobs(world, 'tasks-bullmq-1000', 1000),
   'tasks-bullmq-4-agents': (world) => jobs(world, 'tasks-bullmq-4-agents', 100, 4),
+  'tasks-queues-only': (world) => jobs(world, 'tasks-queues-only', 100, 1, { MUSTER_ASSIGN: 'off' }),
 };

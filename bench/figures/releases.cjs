@@ -1,11 +1,11 @@
-// Trivial tasks and the tasks of workflows, beside two releases: what the features added since then cost a task that
+// Trivial tasks and the tasks of workflows, beside earlier releases: what the features added since then cost a task that
 // does not use them.
 const { join } = require('node:path');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
-const RELEASES = ['1345a688', '566a41e1'];
+const RELEASES = ['1345a688', '566a41e1', '2c92d97c'];
 const [WIDTH, DEPTH] = [100, 20];
 
 /** Starts a fleet of each version. `measure` gets the stage and one client, and resolves to a rate and CPU times. */

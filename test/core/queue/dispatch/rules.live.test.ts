@@ -3,11 +3,11 @@ import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { AVOID_MS } from '../../../../src/core/queue/admission/agent-rules.js';
 import { RedisBreakerStore } from '../../../../src/core/queue/breakers/redis-store.js';
-import { DEFAULT_RULES } from '../../../../src/core/queue/breakers/rules.js';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
 import type { Grant, NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { aContext, aTask } from '../../../../test/support/task-stage.js';
 import { liveTasks } from '../../../support/live-tasks.js';
+import { RULES } from '../breakers/store.suite.js';
 import { aCapability, aCard } from '../registry/store-world.js';
 
 const [ANN, BOB] = ['ann-aaaaaa', 'bob-aaaaaa'];
@@ -72,7 +72,7 @@ const ROWS: Record<string, Row> = {
   'is unhealthy': { before: sicken, gets: ALL },
   'is unhealthy, for least-connections': { task: { leastConnections: true }, before: sicken, gets: [] },
   'has an open breaker': {
-    before: ({ breakers }) => breakers.open('build@ann', { by: 'test', rules: DEFAULT_RULES }),
+    before: ({ breakers }) => breakers.open('build@ann', { by: 'test', reason: 'test', rules: RULES }),
     gets: ['claim'],
   },
   'has failed the task': { failsOn: ANN, gets: [] },

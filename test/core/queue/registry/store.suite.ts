@@ -382,7 +382,10 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
         // A heartbeat restores its previous state.
         expect(await store.beat(instance, leaseMs)).toBe('renewed');
         expect(await statuses()).toEqual(['active', 'active']);
-        expect(await store.reserve('code-review', 't1')).toEqual({ agent: 'bot', isEager: true });
+        expect(await store.reserve('code-review', 't1')).toEqual({
+          agent: 'bot',
+          isEager: kind === 'bus' || undefined,
+        });
       },
     );
 

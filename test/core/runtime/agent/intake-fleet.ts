@@ -112,6 +112,8 @@ export class Fleet {
     const respond = <T>(response: Promise<T>): Promise<T> =>
       this.responseMs === 0 ? response : sleep(clock, this.responseMs).then(() => response);
     ports.tasks.claim = (request) => respond(claim(request));
+    const pick = ports.tasks.pick.bind(ports.tasks);
+    ports.tasks.pick = (request) => respond(pick(request));
     ports.tasks.settle = (settlement) =>
       respond(this.settleMs === 0 ? settle(settlement) : sleep(clock, this.settleMs).then(() => settle(settlement)));
     const offers = Array.from({ length: this.#capabilities }, (_, i) =>

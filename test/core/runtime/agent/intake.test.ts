@@ -285,17 +285,26 @@ describe('a task whose grant is still on its way to the agent', () => {
       return { id: id!, agent };
     },
     async settlement(fleet: Fleet): Promise<{ id: string; agent: RunningAgent }> {
+      const agent = await fleet.join('ann', { concurrency: 1, drain: 'push' });
+      const [first] = await fleet.submit([{ ms: 5000 }]);
+      await fleet.advance(100);
+      const { id } = await fleet.until(fleet.client.submit('c0', { ms: 60_000 }, { after: [first!] }));
+      fleet.responseMs = 300;
+      while (fleet.running > 0) await fleet.advance(100);
+      return { id, agent };
+    },
+    async pick(fleet: Fleet): Promise<{ id: string; agent: RunningAgent }> {
       const agent = await fleet.join('ann', { concurrency: 1 });
       await fleet.submit([{ ms: 5000 }]);
       await fleet.advance(100);
       const [id] = await fleet.submit([{ ms: 60_000, route: 'least-connections' }]);
       fleet.responseMs = 300;
-      while (fleet.running > 0) await fleet.advance(100);
+      while ((await fleet.client.task(id!))!.status !== 'running') await fleet.advance(100);
       return { id: id!, agent };
     },
   };
 
-  describe.each(['claim', 'settlement'] as const)('in the response to a %s', (how) => {
+  describe.each(['claim', 'settlement', 'pick'] as const)('in the response to a %s', (how) => {
     async function granted(): Promise<{ fleet: Fleet; id: string; agent: RunningAgent; starts: () => string[] }> {
       const fleet = await new Fleet().open();
       const { id, agent } = await grants[how](fleet);
