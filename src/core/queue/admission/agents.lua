@@ -127,7 +127,7 @@ function refusal(instance, id, task, via)
 end
 
 -- The best of the candidates that may take a task: one that has not failed it, then a healthy one, then one that has not
--- let its reservation expire (`task.unanswered_by`), and then the least loaded.
+-- let its reservation expire (`task.reserved_agent`), and then the least loaded.
 -- `load_at(candidate)`: its load relative to its slots | nil: it has no room. `turn`: rotates the order, for ties.
 -- -> the candidate and its rank, which is its load if nothing else counts against it | nil
 local function choose(candidates, id, task, load_at, turn)
@@ -139,7 +139,7 @@ local function choose(candidates, id, task, load_at, turn)
     if rank and (not best or rank < best_rank) and not refusal(instance, id, task, 'choice') then
       if has_failed(instance, task) then rank = rank + FAILED_RANK end
       if condition_of(instance).is_unhealthy then rank = rank + UNHEALTHY_RANK end
-      if task.unanswered_by and task.unanswered_by == candidate.name then rank = rank + UNANSWERED_RANK end
+      if task.reserved_agent and task.reserved_agent == candidate.name then rank = rank + UNANSWERED_RANK end
       if not best or rank < best_rank then
         best, best_rank = candidate, rank
       end

@@ -142,10 +142,9 @@ local function start_or_wait(id, task, holder, level, ready, batch)
     return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by or SUSPECTS)
   end
   if obstacle == 'refused' then
-    -- Its queue would deliver it to the same agent again.
-    task.is_diverted = refusal == 'failed'
     release_reservation(id, task)
-    place_ready(id, task, ready)
+    -- Its queue would deliver a retry to the same agent again.
+    place_ready(id, task, ready, refusal == 'failed')
     return nil, obstacle
   end
   if obstacle == 'locks' and task_locks().take_or_wait(id, task) or task.limit and limits().step_back(id, task) then

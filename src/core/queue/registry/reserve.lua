@@ -86,18 +86,19 @@ end
 
 -- The reservation has expired, its message was lost, or so was the reply to an earlier call.
 local function give_up_reservation(id, task)
-  task.unanswered_by, occupied[task.reserved_agent] = task.reserved_agent, nil
+  occupied[task.reserved_agent] = nil
   if fleet_of(task.capability).free then fleets[task.capability] = nil end
-  release_reservation(id, task)
+  -- The record keeps the agent, which choose() then ranks lower.
+  release_reservation(id, { reserved_agent = task.reserved_agent })
 end
 
 local function reserve(capability, id, is_lost)
   local task = read_task(id)
   if not task.state then task = { capability = capability, least_connections = '1' } end
   if task.reserved_agent then
-    local holder = is_lost ~= '1' and agents().offer_of(task.capability, task.reserved_agent)
+    local offer = is_lost ~= '1' and agents().offer_of(task.capability, task.reserved_agent)
     -- An eager agent would run a second message too.
-    if holder and holder.is_eager then return { 'none', 'reserved' } end
+    if offer and offer.is_eager then return { 'none', 'reserved' } end
     give_up_reservation(id, task)
   end
   -- Already claimed or finished, so the slot would never be released.

@@ -313,7 +313,8 @@ end
 local assign_directly
 
 -- Makes a task ready and, unless a gate withholds it, adds it to `ready`, whose messages the caller must publish.
-local function place_ready(id, task, ready)
+-- `is_diverted`: see describe.
+local function place_ready(id, task, ready, is_diverted)
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
   if has_gates() and not gates().publish(id, task) then return end
   local may_publish, agent = true, nil
@@ -321,7 +322,7 @@ local function place_ready(id, task, ready)
     may_publish, agent = suspects().invite(id, task)
   end
   if not may_publish then return end
-  local described = describe(id, task, agent)
+  local described = describe(id, task, agent, is_diverted)
   ready[#ready + 1] = described
   if assign_directly and assign_directly(described) then return end
   -- A dead letter that is replayed counts as new work.

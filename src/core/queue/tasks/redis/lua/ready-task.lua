@@ -3,8 +3,8 @@
 
 -- @include common
 
--- `agent`: if given, the message goes to that agent.
-local function describe(id, task, agent)
+-- `agent`: if given, the message goes to that agent. `is_diverted`: it goes to a free agent, if there is one.
+local function describe(id, task, agent, is_diverted)
   local attempt = (tonumber(task.attempt) or 0) + 1
   -- A redrive or a change of priority makes a message obsolete.
   local has_message = tonumber(task.queued_for) == attempt and not task.deaths and not task.submitted_priority
@@ -21,7 +21,7 @@ local function describe(id, task, agent)
     task.root or '',
     tonumber(task.hops) or 0,
     address or '',
-    (is_routed or task.least_connections) and 'routed' or task.is_diverted and 'diverted' or '',
+    (is_routed or task.least_connections) and 'routed' or is_diverted and 'diverted' or '',
     tonumber(task.deaths) or 0,
     has_message and 1 or 0,
     id = id,
