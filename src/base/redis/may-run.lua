@@ -6,8 +6,9 @@
 local replies = {}
 local i = 2
 while ARGV[i] do
-  local last = i + ARGV[i]
-  replies[#replies + 1] = redis.acl_check_cmd(unpack(ARGV, i + 1, last)) and 1 or 0
-  i = last + 1
+  local length = tonumber(ARGV[i])
+  local words = { unpack(ARGV, i + 1, i + length) }
+  replies[#replies + 1] = redis.acl_check_cmd(unpack(words)) and 1 or 0
+  i = i + length + 1
 end
 return replies
