@@ -51,7 +51,11 @@ export async function planAddressPolicy(
   if (mode === undefined) return UNCHANGED;
   const at = encodeURIComponent(vhost);
   const exchange = exchangeName(prefix, 'agent');
-  if (mode === 'if-new' && (await management.get(`/exchanges/${at}/${exchange}`)) !== undefined) return UNCHANGED;
+  if (mode === 'if-new') {
+    // Without its metrics collector, RabbitMQ 3.10 fails a request for a single exchange.
+    const existing = (await management.get(`/exchanges/${at}`)) as { readonly name: string }[] | undefined;
+    if (existing?.some(({ name }) => name === exchange)) return UNCHANGED;
+  }
 
   const policies = ((await management.get(`/policies/${at}`)) ?? []) as PolicyInfo[];
   const candidates = candidatePolicies(policies, exchange);
