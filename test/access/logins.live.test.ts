@@ -210,6 +210,11 @@ describe('commands', () => {
     expect(await client.limits.get('provider')).toBeUndefined();
   });
 
+  it('topology apply names the role that can declare a missing queue', async () => {
+    const { err } = await muster(['topology', 'apply', '--capability', 'unplanned'], w.logins.as('operator'));
+    expect(err).toContain('role provisioner or manager');
+  });
+
   it('topology apply declares queues with MUSTER_TOPOLOGY=check', async () => {
     w.admin.note('echo', ['planned']);
     const environment = { ...w.logins.as('manager'), MUSTER_TOPOLOGY: 'check' };

@@ -1,6 +1,8 @@
 // `muster topology apply`: declares all exchanges and queues, for example before a deployment. Only this command then
 // needs RabbitMQ's configure permission.
 
+import type { Client } from '../../../../app/client/client.js';
+import { isBrokerDenial } from '../../../../base/bus/amqp-errors.js';
 import type { Bus, Topology } from '../../../../base/bus/port.js';
 import {
   addressTopology,
@@ -13,6 +15,8 @@ import {
   ingestTopology,
   ladderTopology,
 } from '../../../../base/bus/topology.js';
+import { RoleRequired } from '../../../../base/errors/http-errors.js';
+import { propertyOf } from '../../../../base/errors/record.js';
 import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { count } from '../../../../base/wording.js';
@@ -21,10 +25,7 @@ import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { withClient } from '../../runtime/connections.js';
-
-/** The command may inherit the settings of a process that does not declare. */
-const DECLARING = { MUSTER_TOPOLOGY: 'create' };
+import { liveConfig, withClient } from '../../runtime/connections.js';
 
 /** Rejects if a queue or exchange exists with different settings, and leaves it unchanged. */
 export async function topologyApply(output: Output, _words: readonly unknown[], options: Options): Promise<undefined> {
@@ -33,7 +34,7 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
   const file = text(options, 'agents');
   const expected = file === undefined ? [] : readRosterFile(file).content.agents;
   // Connecting the client declares the shared exchanges and queues.
-  await withClient(async ({ instance }) => {
+  await asDeclarer(async ({ instance }) => {
     const { bus } = instance.ports;
     const { MUSTER_PREFIX: prefix } = instance.config;
     const offered = (await instance.agents()).all().flatMap((agent) => agent.capabilities.map((one) => one.name));
@@ -69,8 +70,25 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
           : `${count(created.length, 'queue')} ${created.length === 1 ? 'is' : 'are'} new.`,
       ];
     });
-  }, DECLARING);
+  });
   return undefined;
+}
+
+/**
+ * Declares whatever MUSTER_TOPOLOGY says, since the command may inherit that setting from an agent. With that setting, a
+ * login that may not declare can still confirm that nothing is missing.
+ */
+async function asDeclarer(work: (client: Client) => Promise<void>): Promise<void> {
+  try {
+    await withClient(work, { MUSTER_TOPOLOGY: 'create' });
+  } catch (cause) {
+    if (!isBrokerDenial(cause) || liveConfig().MUSTER_TOPOLOGY === 'create') throw cause;
+    await withClient(work).catch((error) => {
+      if (propertyOf(error, 'code') !== 'TOPOLOGY_MISSING') throw error;
+      const next = 'use a login with the role provisioner or manager';
+      throw RoleRequired('Declaring the missing queues', 'the topology', next, { cause });
+    });
+  }
 }
 
 async function missingQueues(bus: Bus, topologies: readonly Topology[]): Promise<string[]> {
