@@ -163,7 +163,7 @@ export class MemoryWorld {
     useBudgets(this.tasks.model, (root) => this.budgets.read(root).round);
     this.breakers = new MemoryBreakerWorld(this.clock);
     this.agents = new MemoryRegistryWorld(this.clock, this.tasks, this.breakers);
-    this.breakers.askOffering((capability) => this.agents.offering(capability));
+    this.breakers.offering = (capability) => this.agents.offers(capability).map(({ name }) => name);
     this.breakers.onAgent((agent_id, capability, open) =>
       this.agents.announce({ kind: 'breaker', agent_id, capability, open }),
     );

@@ -1,18 +1,28 @@
--- Lists the breakers that are open or were open in the last day, and deletes older ones. Closes the breakers of tenants
--- that have no task left to probe with.
+-- Lists the breakers that are open or were open in the last day, and deletes older ones. Closes the breakers that
+-- may never get a probe: see closedAsIdle in rules.ts.
 --
 -- Reply: ms now; then, per breaker: name, state JSON
 
 -- @include common
 
 local DAY_MS, UNPROBED_MS = 86400000, 300000
+
+-- Whether it is the breaker of a capability that its agent, or the whole fleet, no longer offers.
+local function is_orphaned(name)
+  local fleet_wide = string.match(name, '^capability:(.*)$')
+  if fleet_wide then return redis.call('HLEN', PREFIX .. ':offers:' .. fleet_wide) == 0 end
+  local capability, agent = string.match(name, '^([^@]*)@(.*)$')
+  return agent and redis.call('HEXISTS', PREFIX .. ':offers:' .. capability, agent) == 0
+end
+
 local answers = { ms(now) }
 local all = redis.call('HGETALL', BREAKERS)
 for i = 1, #all, 2 do
   local name, json = unpack(all, i, i + 1)
   local state = cjson.decode(json)
-  local due_at = is_open(state) and string.sub(name, 1, 7) == 'tenant:' and free_at(state)
-  if MAY_WRITE and due_at and now - due_at >= UNPROBED_MS then
+  local due_at = is_open(state) and free_at(state)
+  local is_unprobed = due_at and now - due_at >= UNPROBED_MS
+  if MAY_WRITE and is_unprobed and (string.sub(name, 1, 7) == 'tenant:' or is_orphaned(name)) then
     json = write(name, state, { state = 'closed', since = now, trips = 0, by = state.by, rules = state.rules })
   end
   if state.state == 'closed' and now - state.since >= DAY_MS then

@@ -41,7 +41,8 @@ export class MemoryBreakerWorld {
   outage: string | undefined;
   #onAgent: (agent: string, capability: string, open: boolean) => void = () => undefined;
   #onFleetWide: () => void = () => undefined;
-  #offering: (capability: string) => number = () => 0;
+  /** The ids of the agents that offer a capability. */
+  offering: (capability: string) => readonly string[] = () => [];
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -55,11 +56,6 @@ export class MemoryBreakerWorld {
   /** Listens to changes of the breakers that the task store enforces. */
   onFleetWide(listener: () => void): void {
     this.#onFleetWide = listener;
-  }
-
-  /** Sets the function that counts the agents which offer a capability. */
-  askOffering(offering: (capability: string) => number): void {
-    this.#offering = offering;
   }
 
   /** Returns a function that restores the current state, to simulate a Redis rollback. */
@@ -130,7 +126,7 @@ export class MemoryBreakerWorld {
         majorityFails(
           [...window.reporters.values(), ...this.#silentAgents(name, since)],
           since,
-          this.#offering((capabilityOf(name) ?? tenantOf(name))?.capability ?? ''),
+          this.offering((capabilityOf(name) ?? tenantOf(name))?.capability ?? '').length,
           rules.volume,
         ))
     );
@@ -213,7 +209,7 @@ export class MemoryBreakerStore implements BreakerStore {
     this.#check();
     const now = this.#world.clock.now();
     for (const [name, state] of this.#world.states) {
-      const idle = closedAsIdle(name, state, now);
+      const idle = closedAsIdle(name, state, now, this.#world.offering);
       if (idle !== undefined) this.#world.write(name, idle);
       if (state.state === 'closed' && now - state.since >= DAY_MS) this.#world.states.delete(name);
     }

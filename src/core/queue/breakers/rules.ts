@@ -12,7 +12,7 @@ import type { BreakerError, BreakerPhase, BreakerReport, BreakerState, ProbeAnsw
 export const JITTER = 0.2;
 /** After a probe without a result, the next one may start after this time. */
 export const RELEASED_MS = 1000;
-/** A tenant's breaker closes if its probe has been due for this long. */
+/** A breaker that may never get a probe closes if one has been due for this long. */
 const UNPROBED_MS = 300_000;
 /** Bounds the exponent of the backoff. Even the shortest openMs has grown to over 14 hours by then. */
 const MAX_DOUBLINGS = 20;
@@ -213,12 +213,20 @@ export function releasedBy(
 }
 
 /**
- * The state of a tenant's breaker whose probe has long been due, or undefined for any other. The tenant has no tasks,
- * and may never submit one that would close the breaker.
+ * The state of a breaker whose probe has long been due and may never come, or undefined for any other. A tenant may
+ * submit no further task, and an agent or a capability may be gone. `offering`: the agents that offer a capability.
  */
-export function closedAsIdle(name: string, before: BreakerState, now: number): BreakerState | undefined {
-  const isIdle = tenantOf(name) !== undefined && admission(before, now - UNPROBED_MS) === 'probe';
-  if (!isIdle) return undefined;
+export function closedAsIdle(
+  name: string,
+  before: BreakerState,
+  now: number,
+  offering: (capability: string) => readonly string[],
+): BreakerState | undefined {
+  if (admission(before, now - UNPROBED_MS) !== 'probe') return undefined;
+  const of = capabilityOf(name);
+  const isOrphaned =
+    of !== undefined && !offering(of.capability).some((id) => of.agent === undefined || id === of.agent);
+  if (tenantOf(name) === undefined && !isOrphaned) return undefined;
   return { state: 'closed', version: next(before), since: now, trips: 0, by: before.by, rules: before.rules };
 }
 

@@ -105,7 +105,7 @@ export interface BreakerStore {
   ): Promise<BreakerAnswer>;
   /** Closes the breaker manually, and resets its trip count. */
   close(name: string, order: { readonly by: string; readonly reason: string }): Promise<BreakerAnswer>;
-  /** All breakers that were open in the last day, sorted by name. Closes those of idle tenants. */
+  /** All breakers that were open in the last day, sorted by name. Closes those that may never get a probe. */
   list(): Promise<readonly BreakerChange[]>;
   /**
    * Calls the listener on every change. Changes can be lost while disconnected, so `missed` is called after a

@@ -9,7 +9,9 @@ testBreakerStore(async () => {
   return {
     store: new MemoryBreakerStore(world),
     another: async () => new MemoryBreakerStore(world),
-    offer: async (capability, agents) => world.askOffering((asked) => (asked === capability ? agents.length : 0)),
+    offer: async (capability, agents) => {
+      world.offering = (asked) => (asked === capability ? agents : []);
+    },
     pass: (ms) => clock.advance(ms),
     close: async () => undefined,
   };

@@ -306,6 +306,27 @@ export function testBreakerStore(make: () => Promise<BreakerStoreWorld>): void {
     expect(await states()).toEqual(['closed', 'open']);
   });
 
+  it.each([
+    ['deploy@gone', 'closed'],
+    ['retired@ann', 'closed'],
+    ['capability:retired', 'closed'],
+    ['deploy@ann', 'open'],
+    ['capability:deploy', 'open'],
+    ['billing', 'open'],
+  ])('if only ann offers deploy, %s is %s once its probe has been due for five minutes', async (name, expected) => {
+    await world.offer('deploy', ['ann']);
+    await trip({ name });
+    const state = async () => (await world.store.list())[0]!.state!.state;
+    world.pass(300_000);
+    expect(await state()).toBe('open');
+    world.pass(5000);
+    expect(await state()).toBe(expected);
+
+    await world.store.open(name, { by: 'cli', reason: 'held by an operator', rules: RULES });
+    world.pass(3_600_000);
+    expect(await state()).toBe('open');
+  });
+
   it("does not open a tenant's breaker for the fleet because one of several agents fails", async () => {
     await world.offer('deploy', ['ann', 'bob']);
     const failsOn = (id: string) =>
