@@ -19,6 +19,7 @@ import { ClaimReplaced } from '../../core/queue/tasks/errors.js';
 import { restoreAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../../core/runtime/agent/intake/round-robin.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
+import { sharesInbox } from './replicas.js';
 import { SharedConsumers } from './shared-consumers.js';
 
 export interface ClaimRequest {
@@ -92,9 +93,6 @@ export class HttpClaims {
     const excluded =
       request.capabilities === undefined ? [] : offered.filter((name) => !request.capabilities!.includes(name));
     const prefix = this.#instance.config.MUSTER_PREFIX;
-    // A replica also takes the tasks that are addressed to its agent.
-    const shared = isReplica(record) ? sourcesOf(prefix, agentOf(holder), []) : [];
-    const sources = [...shared, ...sourcesOf(prefix, agentId, offered)];
     const replaced = new AbortController();
     const leave = await this.#enter(agentId, () => replaced.abort());
     try {
@@ -106,10 +104,17 @@ export class HttpClaims {
       }
       const checkInput = request.validatesInput === false ? undefined : inputCheckOf(record.capabilities);
       const unknown = await this.#unknownTasks(holder, request.holding, request.max, checkInput);
+      // A replica also takes the tasks that are addressed to its agent: from that inbox, or else from the pick list.
+      const isSharing = isReplica(record) && (await sharesInbox(this.#instance.ports.agents, record));
+      const watchesPicks = isReplica(record) && !isSharing;
+      const shared = isSharing ? sourcesOf(prefix, agentOf(holder), []) : [];
+      const sources = [...shared, ...sourcesOf(prefix, agentId, offered)];
       const deps: HttpPollDeps = {
         agentId,
         holder,
         sources,
+        isReplica: isReplica(record),
+        watchesPicks,
         offered,
         excluded,
         signal,
@@ -120,7 +125,10 @@ export class HttpClaims {
         defaults: record.defaults,
         release: record.release,
         capabilities: record.capabilities,
-        turns: this.#turnsOf(`${agentId} ${holder} ${offered}`, () => new RoundRobin(sources)),
+        turns: this.#turnsOf(
+          `${agentId} ${holder} ${isSharing} ${offered}`,
+          () => new RoundRobin(sources, watchesPicks),
+        ),
         holding: request.holding,
         max: request.max,
         draining: record.draining,

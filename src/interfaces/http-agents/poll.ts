@@ -19,12 +19,17 @@ import { BatchFetcher, type Fetched } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
+const WATCH_PICKS_MS = 1000;
+
 export interface HttpPollDeps {
   /** The id of its record, which for a replica differs from that of the agent. */
   readonly agentId: string;
   /** The agent's instance, for which tasks are claimed. */
   readonly holder: string;
   readonly sources: readonly Source[];
+  readonly isReplica: boolean;
+  /** Set if `sources` lack the inbox of the agent's id, so that no message announces an addressed task. */
+  readonly watchesPicks: boolean;
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
   readonly defaults: DefaultsLevel | undefined;
@@ -65,6 +70,7 @@ export class HttpPoll implements QueueWaiter {
   #cancelProbe: Cancel = () => undefined;
   #state: 'running' | 'ended' | 'lost' = 'running';
   #isDraining: boolean;
+  #hasPicks = false;
   /** The capabilities whose new work goes to another release. */
   #superseded: readonly string[] = [];
   #onEnd: () => void = () => undefined;
@@ -83,7 +89,8 @@ export class HttpPoll implements QueueWaiter {
       defaults: deps.defaults,
       released: deps.release === undefined ? undefined : deps.capabilities,
       isOver,
-      onUnfit: () => this.#checkStanding(),
+      // Another process may have taken over an inbox that a replica reads. Its next claim finds that out.
+      onUnfit: async () => (deps.isReplica ? this.#end() : this.#checkStanding()),
       onDraining: () => {
         this.#isDraining = true;
         this.#end();
@@ -109,7 +116,7 @@ export class HttpPoll implements QueueWaiter {
       if (this.claimed.length === 0) {
         await this.#wait(cleanUps);
         // More tasks may have arrived together with the one that ended the wait.
-        if (this.claimed.length > 0) await this.#claimAvailable();
+        if (this.claimed.length > 0 || this.#hasPicks) await this.#claimAvailable();
       }
     } finally {
       for (const one of [signal, replaced]) one.removeEventListener('abort', end);
@@ -201,12 +208,27 @@ export class HttpPoll implements QueueWaiter {
       () => this.#cancelProbe(),
     );
     if (this.#state !== 'running') return;
+    if (this.#deps.watchesPicks && !this.#isDraining) cleanUps.push(this.#watchPicks());
     const ended = new Promise<void>((resolve) => {
       this.#onEnd = resolve;
     });
     this.#onBreakerChange();
     await ended;
     await this.#claiming;
+  }
+
+  /** Ends the wait once a task is in the agent's pick lists. */
+  #watchPicks(): Cancel {
+    const { clock } = this.#instance.ports;
+    const check = async (): Promise<void> => {
+      const { started, addressed } = await this.#countPicks();
+      if (this.#state !== 'running') return;
+      this.#hasPicks = [...started, ...addressed].some((count) => count > 0);
+      if (this.#hasPicks) this.#end();
+      else cancel = clock.after(WATCH_PICKS_MS, () => void check());
+    };
+    let cancel = clock.after(WATCH_PICKS_MS, () => void check());
+    return () => cancel();
   }
 
   /** By capability whose breaker for this agent is open: the ms until it allows a probe. */
@@ -288,6 +310,8 @@ export class HttpPoll implements QueueWaiter {
     const { agentId, holder, release, offered: capabilities } = this.#deps;
     if (release !== undefined && affectsStanding(change, { release, capabilities, superseded: this.#superseded }))
       void this.#checkStanding();
+    // The process that has the agent's id decides which inboxes a replica reads.
+    if (this.#deps.isReplica && change.kind === 'joined' && change.agent.agent_id === agentOf(holder)) this.#end();
     if (change.kind === 'draining' && change.agent_id === agentId) this.#end();
     if (change.kind === 'left' && change.instance === holder) this.#end('lost');
   }

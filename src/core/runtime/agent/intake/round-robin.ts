@@ -25,13 +25,16 @@ interface Getter<T> {
 
 export class RoundRobin {
   readonly #sources: readonly Source[];
+  readonly #lacksInbox: boolean;
   /** By class: the index of the source to poll first. */
   readonly #nextIndex = [0, 0, 0, 0];
   #turns: Turns = NEW_TURNS;
   /** The turn of the latest result of get(). */
   lastTurn: Turn | undefined;
 
-  constructor(sources: readonly Source[]) {
+  /** `lacksInbox`: the messages of addressed tasks are in none of the sources, so those tasks are picked. */
+  constructor(sources: readonly Source[], lacksInbox = false) {
+    this.#lacksInbox = lacksInbox;
     this.#sources = sources;
   }
 
@@ -84,10 +87,11 @@ export class RoundRobin {
     for (let i = 0; i < sources.length; i++) {
       const index = (this.#nextIndex[priority]! + i) % sources.length;
       const source = sources[index]!;
-      const found =
-        source.capability === undefined && !readsInbox(source)
-          ? queues.pick!('addressed', priority)
-          : await getOrSkip(queues, source.queue, skipped);
+      const isInbox = source.capability === undefined;
+      const isRead = !isInbox || readsInbox(source);
+      const message = isRead ? await getOrSkip(queues, source.queue, skipped) : undefined;
+      const mayPick = !isRead || (isInbox && this.#lacksInbox && addressed[priority]! > 0);
+      const found = message ?? (mayPick ? queues.pick!('addressed', priority) : undefined);
       if (found === undefined) continue;
       this.#nextIndex[priority] = (index + 1) % sources.length;
       return found;
