@@ -2,11 +2,16 @@
 
 import asyncio
 import os
+import resource
 
 from muster import Agent, Flow
 
 agent = Agent(os.environ.get("NAME", "python"), concurrency=1)
 seen: list[str] = []
+shared: dict[str, asyncio.Lock | asyncio.Semaphore] = {"lock": asyncio.Lock(), "semaphore": asyncio.BoundedSemaphore()}
+if limit := int(os.environ.get("MEMORY_LIMIT", "0")):
+    # Linux does not enforce this limit.
+    resource.setrlimit(resource.RLIMIT_RSS, (limit, limit))
 
 
 @agent.workflow
@@ -22,6 +27,14 @@ async def large(flow: Flow) -> list[str]:
     finally:
         print(f"{flow.id} has ended")
     return seen
+
+
+@agent.workflow
+async def guarded(kind: str, flow: Flow) -> str:
+    await asyncio.gather(*(flow.step(f"step {n}", int, n) for n in range(64)))
+    async with shared[kind]:
+        await flow.wait_for("a")
+    return kind
 
 
 @agent.capability

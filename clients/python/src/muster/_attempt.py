@@ -94,6 +94,11 @@ class Attempt:
         """See `awaited_outage`."""
         self._timer: asyncio.TimerHandle | None = None
 
+    @functools.cached_property
+    def claims(self) -> dict[object, int]:
+        """How often its code holds or waits for each asyncio lock and semaphore. See _contention.py."""
+        return {}
+
     def enter(self) -> None:
         """Sets the context variables of its handler."""
         current_attempt.set(self)

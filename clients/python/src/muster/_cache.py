@@ -1,14 +1,17 @@
 """The suspended workflows whose code an agent keeps in memory, so that they resume without a replay.
 
-It is bounded by number, size and age, and drops the workflow that has been suspended for longest.
+It is bounded by number, size, age and free memory, and drops the workflow that has been suspended for longest.
 """
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from ._attempt import Attempt
+from ._contention import on_blocking_others
+from ._memory import is_memory_short
 from ._transport import log
 from .errors import MusterError, Suspended
 
@@ -16,6 +19,8 @@ _MAX_COUNT = 100
 """Each heartbeat lists them."""
 _MAX_BYTES = 256 * 1024 * 1024
 _MAX_AGE = 24 * 3600
+_SLOT_WAIT = 1
+"""A recalled workflow that has no slot after this many seconds is dropped, since another agent may be idle."""
 
 
 @dataclass
@@ -29,6 +34,7 @@ class WorkflowCache:
     """`leave` frees the slot of an attempt, and returns the function that waits for a slot again."""
 
     def __init__(self, leave: Callable[[Attempt], Callable[[], Awaitable[None]]]) -> None:
+        self.is_enabled = os.environ.get("MUSTER_WORKFLOW_CACHE", "").strip().strip("\"'") != "0"
         self._leave = leave
         self._entries: dict[Attempt, _Entry] = {}
         self._is_closed = False
@@ -56,12 +62,14 @@ class WorkflowCache:
         attempt.clear_limit()
         regain_slot = self._leave(attempt)
         self._evict()
-        expiry = attempt.loop.call_later(_MAX_AGE, _drop, attempt)
-        try:
-            await entry.recalled.wait()
-        finally:
-            expiry.cancel()
-        entry.size = None
+        self.yield_memory()
+        with on_blocking_others(attempt, lambda: _drop(attempt)):
+            with _dropping_after(_MAX_AGE, attempt):
+                await entry.recalled.wait()
+            entry.size = None
+            with _dropping_after(_SLOT_WAIT, attempt):
+                await regain_slot()
+        attempt.check()
         answer = await attempt.call("resume", {})
         if "attempt" not in answer:
             _drop(attempt)
@@ -71,7 +79,13 @@ class WorkflowCache:
         attempt.task = {**attempt.task, "attempt": answer["attempt"]}
         if attempt.timeout is not None:
             attempt.limit(attempt.timeout)
-        await regain_slot()
+
+    def yield_memory(self) -> None:
+        """Drops the older half of the workflows if memory is short."""
+        if self._entries and is_memory_short():
+            cached = self.suspended()
+            for attempt in cached[: (len(cached) + 1) // 2]:
+                _drop(attempt)
 
     def recall(self, tasks: Iterable[str]) -> None:
         recalled = set(tasks)
@@ -101,6 +115,15 @@ class WorkflowCache:
             count, size = count + 1, size + (self._entries[attempt].size or 0)
             if self._is_closed or count > _MAX_COUNT or size > _MAX_BYTES:
                 _drop(attempt)
+
+
+@contextmanager
+def _dropping_after(seconds: float, attempt: Attempt) -> Iterator[None]:
+    timer = attempt.loop.call_later(seconds, _drop, attempt)
+    try:
+        yield
+    finally:
+        timer.cancel()
 
 
 def _drop(attempt: Attempt) -> None:

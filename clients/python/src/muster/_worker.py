@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from . import _contention
 from ._attempt import Attempt, Failed, Stopping
 from ._blocking import cancel
 from ._cache import WorkflowCache
@@ -80,6 +81,8 @@ class Worker:
     def __init__(self, session: Session, offers: Mapping[str, Offer], concurrency: int) -> None:
         self.results = Results(session)
         self.cache = WorkflowCache(self._leave_slot)
+        if any("workflow" in offer.record.get("tags", ()) for offer in offers.values()):
+            _contention.install()
         self._session = session
         self._offers = offers
         self._concurrency = concurrency
@@ -93,7 +96,7 @@ class Worker:
         self._runs: set[asyncio.Task[None]] = set()
         self._changed = asyncio.Event()
         self._returning: deque[tuple[asyncio.Task[_End | None], asyncio.Future[None]]] = deque()
-        """The cached workflows that have resumed, and wait for a slot."""
+        """The cached workflows that wait for a slot to resume in."""
         self._claiming: asyncio.Task[list[Mapping[str, Any]]] | None = None
         self._requested = 0
         """The slots for which that claim asks."""
@@ -129,6 +132,7 @@ class Worker:
             for attempt in self._held:
                 if attempt.id in claimed:
                     attempt.lose()
+            self.cache.yield_memory()
             for task in tasks:
                 self._start(Attempt(self._session, task))
             # Lets short handlers finish, so that the next claim includes their slots.
@@ -211,7 +215,7 @@ class Worker:
         await cancel(*self._runs, *self._handlers, *self._held.values())
 
     def _start(self, attempt: Attempt) -> None:
-        attempt.cache = self.cache
+        attempt.cache = self.cache if self.cache.is_enabled else None
         handler = self._held[attempt] = asyncio.create_task(handle(attempt, self._offers))
         self._handlers.add(handler)
         handler.add_done_callback(self._free_slot)

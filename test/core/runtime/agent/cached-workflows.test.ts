@@ -1,4 +1,7 @@
 // A large workflow resumes from its agent's memory, and nobody can tell that from a replay except by its cost.
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { agent, capability, type Flow, type SubmitOptions, workflow } from 'muster';
 import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
@@ -241,7 +244,7 @@ it('a branch that awaits something else begins no step while the task is suspend
 
 it('it occupies no slot, and needs one to continue', async () => {
   const order: string[] = [];
-  const busy = capability('busy').handle(() => delay(3 * GAP_MS).then(() => void order.push('busy')));
+  const busy = capability('busy').handle(() => delay(1500).then(() => void order.push('busy')));
   const waiting = workflow('waiting', async (_, flow) => {
     order.push('run');
     for (let n = 0; n < 64; n++) await flow.step(`step ${n}`, () => n);
@@ -259,6 +262,86 @@ it('it occupies no slot, and needs one to continue', async () => {
   expect(order).toEqual(['run', 'run', 'busy', 'last']);
   await world.until(one.stop());
 });
+
+describe('on an agent with one slot', () => {
+  const PRIORITIES = ['P0', 'P2', 'P3'] as const;
+
+  async function cachedOn(code: (flow: Flow) => Promise<unknown>, options: SubmitOptions) {
+    const order: string[] = [];
+    const busy = capability('busy').handle((ms) => {
+      order.push('busy');
+      return delay(ms as number);
+    });
+    const waiting = workflow('waiting', async (_, flow) => {
+      order.push('run');
+      for (let n = 0; n < 64; n++) await flow.step(`step ${n}`, () => n);
+      await code(flow);
+      await flow.step('last', () => void order.push('last'));
+    });
+    const one = await agent('one', [busy, waiting, echo], { concurrency: 1 }).start(world.client);
+    const { id } = await world.client.submit('waiting', {}, options);
+    await world.advance(GAP_MS);
+    return { id, one, order, waiting };
+  }
+
+  const cases = (['task', 'approval', 'event'] as const).flatMap((kind) =>
+    PRIORITIES.flatMap((priority) => [undefined, 60_000].map((timeoutMs) => ({ kind, priority, timeoutMs }))),
+  );
+  it.each(cases)('it moves to an idle agent if the slot stays taken: %j', async ({ kind, ...options }) => {
+    const { id, one, order, waiting } = await cachedOn((flow) => begin(flow, 'go', kind, 0), options);
+    await world.client.submit('busy', GAP_MS);
+    await world.advance(100);
+    await offer(waiting, echo);
+    await world.until(end(id, 'go', kind));
+    await world.advance(500);
+    expect((await task(id)).status).toBe('suspended');
+    await world.advance(1500);
+    expect(order).toEqual(['run', 'busy', 'run', 'last']);
+    await world.until(one.stop());
+  });
+
+  it.each([
+    ['P3', 'P0', ['busy', 'last']],
+    ['P2', 'P2', ['last', 'busy']],
+    ['P0', 'P3', ['last', 'busy']],
+  ] as const)('as %s it takes its turn beside a queued %s task', async (priority, other, expected) => {
+    const { id, one, order } = await cachedOn((flow) => flow.event('go'), { priority });
+    await world.client.submit('busy', 500);
+    await world.advance(100);
+    await world.client.submit('busy', 100, { priority: other });
+    await send(id, 'go');
+    await world.advance(GAP_MS);
+    expect(order).toEqual(['run', 'busy', ...expected]);
+    await world.until(one.stop());
+  });
+
+  it('it lends the slot again while it waits for further tasks', async () => {
+    const both = (flow: Flow) => Promise.all(['a', 'b'].map((name) => begin(flow, name, 'task', 0)));
+    const { id, one, order } = await cachedOn(both, {});
+    for (const name of ['a', 'b']) {
+      await world.until(end(id, name, 'task'));
+      await world.advance(100);
+    }
+    expect(order).toEqual(['run', 'last']);
+    await world.until(one.stop());
+  });
+
+  it('it frees the slot if the store does not let it continue', async () => {
+    const { id, one, order } = await cachedOn((flow) => flow.event('go'), {});
+    await world.until(world.client.setPriority(id, 'P1'));
+    await send(id, 'go');
+    await world.advance(100);
+    expect(order).toEqual(['run', 'run', 'last']);
+    expect(one.busy).toBe(0);
+    await world.until(one.stop());
+  });
+});
+
+it('an agent survives workflows whose variables exceed its heap', async () => {
+  const program = ['-r', join(__dirname, '../../../support/register.cjs'), join(__dirname, 'large-variables.ts')];
+  const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=256', ...program]);
+  expect(JSON.parse(stdout)).toEqual(Array.from({ length: 24 }, (_, n) => n + 0.5));
+}, 120_000);
 
 it('a deadlock that a later wait closes is reported', async () => {
   await offer(capability('waits').handle((input, context) => context.result(input as string)));

@@ -541,6 +541,10 @@ export class Attempt implements Context, Host {
     this.#resources.waits?.renewLoan();
   }
 
+  onCaughtUp(): void {
+    this.#resources.waits?.lendAgain();
+  }
+
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
     underBreaker(this.client.instance, name, call, options, () => this.#lifetime.isAborted);
 

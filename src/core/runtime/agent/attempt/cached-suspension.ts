@@ -35,9 +35,9 @@ export function suspendCached({ attempt, cache, bytes, settle, leave }: CachedSu
       if (answer === 'abandoned' || answer.outcome !== 'settled') return undefined;
       const comeBack = leave();
       await dispatchReleased(instance, answer);
-      const drops = !(await isRecalled) || signal.aborted;
-      // The agent must know the task before the store lists it as running there.
-      if (!drops) comeBack();
+      const mayResume = (await isRecalled) && !signal.aborted;
+      // The agent must know the task, and have a slot for it, before the store lists it as running there.
+      const drops = !mayResume || !(await cache.awaitSlot(id, task.priority, comeBack));
       const isOver = (): boolean => drops || signal.aborted;
       const retrying = { what: 'resume a workflow', clock: instance.ports.clock, emitter: instance.emitter, isOver };
       const grant = await untilStored(retrying, () => resumeCached(instance, { ...task, drops }));

@@ -179,12 +179,11 @@ export class Executor {
     this.isCached = true;
     this.#lifetime.timeLimit.stop();
     this.#unwatchLocks?.();
-    let regained: Promise<void> | undefined;
     const leave = (): (() => void) => {
       const [toTasks, toSlots] = [this.onCached!(end), slot.leave()];
       return () => {
         toTasks();
-        regained = toSlots();
+        toSlots();
       };
     };
     const settle = () => this.#settle(end, true);
@@ -193,7 +192,6 @@ export class Executor {
     this.isCached = false;
     attempt.onResumed(grant);
     this.#begin(grant);
-    await regained;
     const refusal = needsAdmission({ ...task, grant }) ? await this.#admit(offer!, grant) : undefined;
     if (refusal !== undefined) this.#lifetime.stop(Suspended(attempt.id, 'its admission'), refusal);
     attempt.signal.throwIfAborted();

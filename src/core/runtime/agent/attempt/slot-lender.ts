@@ -140,6 +140,11 @@ export class SlotLender {
     return back.finally(off).then(takeLimitsBack);
   }
 
+  /** Lends the slot with which cached code has resumed, if that code still waits. */
+  lendAgain(): void {
+    if (this.#slotWaits > 0 && this.#deps.maxWaiting > 0 && !this.#isOver) this.#deps.slot.lend();
+  }
+
   /** Lends the limit slots that the awaited tasks need by now. */
   renew(): void {
     this.#deps.limits?.renew();

@@ -131,6 +131,10 @@ export class AttemptWaits {
     throw held.signal.reason;
   }
 
+  lendAgain(): void {
+    this.#lender?.lendAgain();
+  }
+
   /** The store has given the limit slots back to cached code that resumes. */
   renewLoan(): void {
     this.#lender?.renew();

@@ -412,6 +412,7 @@ export class Execution implements Engine {
     this.#cached = undefined;
     this.#steps.poke();
     this.#suspender.update();
+    void this.#steps.checked.then(() => this.#host.onCaughtUp?.());
   }
 
   #endAttempt(end: EarlyEnd): void {

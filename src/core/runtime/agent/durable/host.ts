@@ -110,6 +110,8 @@ export interface Host {
    * must end, as after any suspension. For an HTTP agent, it ends the turn.
    */
   cache(end: Suspension, bytes: number): Promise<boolean>;
+  /** Cached code has received the ends of its waits. It has kept its slot until now, in case it continues. */
+  onCaughtUp?(): void;
   /** True until that call resolves. The task store refuses the token meanwhile. */
   readonly isCached: boolean;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */

@@ -505,6 +505,11 @@ export class StepRunner {
   /** A wait may have ended. */
   readonly poke = (): void => this.#sequencer.poke();
 
+  /** Resolves when the code has received the ends that the last poke() found. */
+  get checked(): Promise<void> {
+    return this.#sequencer.idle;
+  }
+
   /** Call when the workflow was read again. */
   onRefreshed(): void {
     if (this.#history.progress.places.size > 0) this.#deliveries.poke();

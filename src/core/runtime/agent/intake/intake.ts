@@ -92,7 +92,7 @@ export class Intake {
     const update = (): void => this.#fillSlots();
     const gates = new OpenCapabilities({ instance, agentId, offers, scheduler });
     const verifier = new ClaimVerifier(instance);
-    this.cache = new WorkflowCache(clock, config.MUSTER_WORKFLOW_CACHE);
+    this.cache = new WorkflowCache(clock, scheduler, config.MUSTER_WORKFLOW_CACHE);
     const attempt: ExecutorDeps = {
       ...options.attempt,
       cache: this.cache,
@@ -203,6 +203,8 @@ export class Intake {
   }
 
   async #run(work: LocalWork): Promise<void> {
+    this.cache.yieldMemory();
+    if (work.resume !== undefined) return work.resume();
     const slot = this.#scheduler.slots.take(work.priority);
     this.gates.enter(work);
     await this.runner.run(work, slot);

@@ -46,6 +46,8 @@ export class LocalWork {
   attempt: Attempt | undefined;
   /** Set if the store chooses the task. */
   pick: PickKind | undefined;
+  /** Set for a cached workflow, which takes the slot itself. */
+  resume: (() => void) | undefined;
   /** The turn in which it got its slot. */
   turn: Turn | undefined;
   /** Its message was spare, or its pick found no task. */
@@ -83,6 +85,12 @@ export class LocalWork {
   static ofPick(kind: PickKind, priority: PriorityClass): LocalWork {
     const work = new LocalWork(NO_PLACE, priority, undefined);
     work.pick = kind;
+    return work;
+  }
+
+  static ofCached(priority: PriorityClass, resume: () => void): LocalWork {
+    const work = new LocalWork(NO_PLACE, priority, undefined);
+    work.resume = resume;
     return work;
   }
 

@@ -1,5 +1,5 @@
 // The work that an agent takes beside its shared queues: the messages of its inbox, which it reads ahead to sort them by
-// class, and the tasks in its pick lists. Part of the scheduler.
+// class, the tasks in its pick lists, and its cached workflows. Part of the scheduler.
 
 import type { PriorityClass } from '../../../../base/priority.js';
 import { isSubmittedBefore } from '../../../../base/time/clock.js';
@@ -11,6 +11,16 @@ export class OwnWork {
   readonly #inbox: LocalWork[][] = [[], [], [], []];
   #size = 0;
   picks: PickCounts = NO_PICKS;
+  /** The cached workflows that can resume, oldest first. */
+  readonly recalled = new Set<LocalWork>();
+
+  /** By class: how many tasks that have run before wait for a slot. */
+  get started(): readonly number[] {
+    if (this.recalled.size === 0) return this.picks.started;
+    const counts = [...this.picks.started];
+    for (const { priority } of this.recalled) counts[priority]! += 1;
+    return counts;
+  }
 
   /** The number of inbox messages that wait for a slot. */
   get size(): number {
@@ -18,11 +28,12 @@ export class OwnWork {
   }
 
   get isEmpty(): boolean {
-    return this.#size === 0 && (this.picks === NO_PICKS || !this.#inbox.some((_, priority) => this.has(priority)));
+    if (this.#size > 0 || this.recalled.size > 0) return false;
+    return this.picks === NO_PICKS || !this.#inbox.some((_, priority) => this.has(priority));
   }
 
   has(priority: number): boolean {
-    return this.addressed(priority) > 0 || this.picks.started[priority]! > 0;
+    return this.addressed(priority) > 0 || this.started[priority]! > 0;
   }
 
   /** The pick list also has the tasks that are beyond the part of the inbox that was read. */
@@ -41,6 +52,11 @@ export class OwnWork {
   }
 
   take(kind: PickKind, priority: PriorityClass): LocalWork {
+    const cached = kind === 'started' && [...this.recalled].find((work) => work.priority === priority);
+    if (cached) {
+      this.recalled.delete(cached);
+      return cached;
+    }
     if (this.picks[kind][priority]! > 0) this.picks = afterPick(this.picks, kind, priority);
     const message = kind === 'addressed' ? this.#inbox[priority]!.shift() : undefined;
     if (message === undefined) return LocalWork.ofPick(kind, priority);

@@ -199,6 +199,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.emit('work');
   }
 
+  /** A cached workflow competes for a slot as started work, until the returned function is called. */
+  addCached(work: LocalWork): Cancel {
+    this.#own.recalled.add(work);
+    this.emit('work');
+    return () => {
+      if (this.#own.recalled.delete(work)) this.emit('work');
+    };
+  }
+
   /** An assigned task may wait behind tasks from queues only while the agent prefetches. */
   #wouldOvertake(work: LocalWork): boolean {
     if (isFromQueue(work) || this.prefetch.assigned > 0) return false;
@@ -264,7 +273,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     const own = this.#own;
     if (this.slots.isFull || (this.#buffered === 0 && own.isEmpty)) return undefined;
     const others = this.slots.open(CLASSES.map((priority) => this.#hasShared(priority) || own.addressed(priority) > 0));
-    const started = own.picks.started.map((count, priority) =>
+    const started = own.started.map((count, priority) =>
       count > 0 && this.slots.freeFor(priority as PriorityClass) > 0 ? count : 0,
     );
     if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
@@ -307,7 +316,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
       (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
     );
     const hasShared = (priority: PriorityClass): boolean => buffered[priority]! > 0 || backlog[priority]!;
-    const started = [...this.#own.picks.started];
+    const started = [...this.#own.started];
     const addressed = CLASSES.map((priority) => this.#own.addressed(priority));
     const isAddressedNext = [...this.#isAddressedNext];
     let turns = this.#turns;

@@ -28,10 +28,10 @@ export interface Slot {
   /** Resolves once the handler has a slot again. undefined: it still has one, or got one immediately. */
   back(priority: PriorityClass): Promise<void> | undefined;
   /**
-   * The handler is suspended, and counts as neither busy nor lent. The returned function undoes that, and resolves like
-   * back() unless the slot was lent before.
+   * The handler is suspended, and counts as neither busy nor lent. The returned function takes a slot again; its caller
+   * must have checked that one is free.
    */
-  leave(): () => Promise<void> | undefined;
+  leave(): () => void;
   /** Call it when the handler has ended. */
   free(): void;
 }
@@ -148,14 +148,13 @@ export class Slots {
         return back;
       },
       leave: () => {
-        const wasLent = isLent;
         slot.lend();
         hasLeft = true;
         this.#countLent(-1);
         return () => {
           hasLeft = false;
           this.#countLent(1);
-          return wasLent ? undefined : slot.back(current);
+          regain(current);
         };
       },
       free: () => {
