@@ -1,5 +1,5 @@
 // Runs statements on the connections of an application, which belong to its own library: pg, Drizzle or Prisma. The
-// libraries are recognized by their public methods, so Muster imports none of them.
+// libraries are recognized by their public methods, so Muster imports none of them. Other libraries need an adapter.
 
 import { InvalidInput } from '../errors/errors.js';
 import { propertyOf } from '../errors/record.js';
@@ -50,7 +50,10 @@ export type TransactionOf<Db> = Db extends { $transaction(work: (transaction: in
       ? NonNullable<Tx>
       : never;
 
-/** All values are text, the one type that every library passes on unchanged. Cast them in the statement. */
+/**
+ * All values are text, the one type that every library passes on unchanged. Cast them in the statement. Use each
+ * parameter once and in order, since an adapter may replace them with '?'.
+ */
 export type Statement = (text: string, values: readonly (string | null)[]) => Promise<Record<string, unknown>[]>;
 
 const has = (value: unknown, method: string): boolean => typeof propertyOf(value, method) === 'function';
@@ -60,16 +63,31 @@ const isPool = (value: unknown): value is PgPool =>
 const isIdle = (client: unknown): boolean =>
   has(client, 'getTransactionStatus') && (client as { getTransactionStatus(): unknown }).getTransactionStatus() === 'I';
 
+const RECIPES =
+  'For Kysely, Knex, postgres.js, TypeORM and Sequelize, copy the adapter from docs/reference/database.md#adapters';
+
+export const wrongAdapter = (problem: string, cause?: unknown): Error =>
+  InvalidInput('The transaction', `${problem}. ${RECIPES}`, { cause });
+
+export const outsideTransaction = (cause?: unknown): Error =>
+  wrongAdapter('its statements do not run in one open transaction, so a rollback would not undo them', cause);
+
+const isPrisma = (value: unknown): boolean => has(value, '$queryRawUnsafe') && !has(value, '$connect');
+const isDrizzle = (value: unknown): boolean => has(value, 'execute') && has(value, 'rollback');
+
+/** Whether only PostgreSQL can tell that the statements of this object run in a transaction. */
+export const isAdapter = (transaction: Transaction): boolean =>
+  !isPrisma(transaction) && !isDrizzle(transaction) && !has(transaction, 'getTransactionStatus');
+
 /** Throws INVALID_INPUT, also for a pool or database: it would commit the statement whatever the caller does next. */
 export function statementsIn(transaction: Transaction): Statement {
-  if (has(transaction, '$queryRawUnsafe') && !has(transaction, '$connect'))
+  if (isPrisma(transaction))
     return async (text, values) => rowsOf(await (transaction as PrismaTransaction).$queryRawUnsafe(text, ...values));
-  if (has(transaction, 'execute') && has(transaction, 'rollback'))
+  if (isDrizzle(transaction))
     return async (text, values) => rowsOf(await (transaction as DrizzleTransaction).execute(inlined(text, values)));
   if (has(transaction, 'query') && !isPool(transaction) && !isIdle(transaction))
     return async (text, values) => rowsOf(await (transaction as PgClient).query(text, [...values]));
-  throw InvalidInput(
-    'The transaction',
+  throw wrongAdapter(
     "it must be a client of pg after BEGIN, or the 'tx' that Drizzle or Prisma passes to your function, not the pool or the database",
   );
 }
@@ -94,10 +112,11 @@ export function transactionsOf(database: object): BeginTransaction<Transaction> 
   if (has(database, 'transaction') && has(database, 'execute') && !has(database, 'rollback'))
     return (work) => (database as { transaction: Begin }).transaction(work);
   if (isPool(database)) return (work) => inPool(database, work);
-  if (typeof database === 'function') return database as Begin;
+  // The objects of Knex and postgres.js are functions too, but build a query.
+  if (typeof database === 'function' && !has(database, 'raw') && !has(database, 'unsafe')) return database as Begin;
   throw InvalidInput(
     'The database',
-    'it must be a Pool of pg, a Drizzle database, a PrismaClient, or a function that runs its argument in a new transaction',
+    `it must be a Pool of pg, a Drizzle database, a PrismaClient, or a function that runs its argument in a new transaction. ${RECIPES}`,
   );
 }
 
@@ -127,10 +146,18 @@ async function inPool(pool: PgPool, work: (client: PgClient) => Promise<unknown>
 const STATE_PATHS = [
   ['code'],
   ['cause', 'code'],
+  ['original', 'code'],
   ['meta', 'code'],
   ['meta', 'driverAdapterError', 'cause', 'originalCode'],
 ];
 
-/** Whether the error of any of the libraries has one of these SQLSTATEs. */
-export const hasState = (error: unknown, states: readonly unknown[]): boolean =>
-  STATE_PATHS.some((path) => states.includes(path.reduce(propertyOf, error)));
+/** Excludes the codes of Node, such as EPIPE, and of Prisma, such as P2010. */
+const SQLSTATE = /^(\d[0-9A-Z]|F0|HV|P0|XX)[0-9A-Z]{3}$/;
+
+/** The SQLSTATE in the error of any of the libraries, or undefined if PostgreSQL has not responded. */
+export const stateIn = (error: unknown): string | undefined =>
+  STATE_PATHS.map((path) => path.reduce(propertyOf, error)).find(
+    (code): code is string => typeof code === 'string' && SQLSTATE.test(code),
+  );
+
+export const hasState = (error: unknown, states: readonly unknown[]): boolean => states.includes(stateIn(error));

@@ -52,7 +52,7 @@ export function connectError(where: string, error: unknown): MusterError {
 }
 
 /** Connection and internal errors, exhausted resources, a shutdown, a read-only replica, or a lock or idle timeout. */
-const UNAVAILABLE = /^(08|53|57|58|XX)|^(25006|25P03|55P03)$/;
+export const UNAVAILABLE = /^(08|53|57|58|XX)|^(25006|25P03|55P03)$/;
 
 /** The error for a query that failed. */
 export function queryError(where: string, error: unknown): unknown {

@@ -1,13 +1,16 @@
-// The manager's services for the application's database: the relay of the outbox, and the cleanup of transactions.
+// The manager's services for the application's database: the relay of the outbox, and the upkeep of its tables.
 
-import { type FailureEmitter, reportFailure, type Service } from '../../base/async/service.js';
+import { type FailureEmitter, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { fromEnvironment } from '../../base/process/config.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { outboxRelay } from './outbox/relay.js';
 import { OutboxStore } from './outbox/store.js';
-import { describeFailure, openDatabase } from './tables.js';
+import { describeFailure, openDatabase, restoreTables } from './tables.js';
 import { transactionSweeper } from './transactions/sweeper.js';
+import { type Tables } from '../../base/postgres/tables.js';
+
+const RESTORE_MS = 2000;
 
 export function databaseServices(instance: CoreInstance): Service[] {
   const { config, ports } = instance;
@@ -24,7 +27,7 @@ export function databaseServices(instance: CoreInstance): Service[] {
     emit: (event, { loop, error }) => instance.emitter.emit(event, { loop, error: describeFailure(error) }),
   };
   const store = new OutboxStore(tables);
-  const services = [outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter)];
+  const services = [outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter), tableRestorer(instance, tables, emitter)];
   return [
     {
       async start() {
@@ -38,4 +41,15 @@ export function databaseServices(instance: CoreInstance): Service[] {
       },
     },
   ];
+}
+
+function tableRestorer({ ports: { clock } }: CoreInstance, tables: Tables, emitter: FailureEmitter): Service {
+  const loop = "tables of the application's database";
+  const turn = async (): Promise<void> => {
+    for (const name of await restoreTables(tables)) {
+      const error = `The table ${tables.schema}.${name} was missing, and has been created without its rows. Next: grant the application its privileges again.`;
+      emitter.emit('loop.failed', { loop, error });
+    }
+  };
+  return repeat(loop, turn, { clock, emitter, everyMs: RESTORE_MS, startsWithWait: true, reportsOnce: true });
 }

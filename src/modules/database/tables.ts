@@ -5,13 +5,13 @@ import { NotSupported } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { clientTls } from '../../base/net/tls.js';
 import { hasState } from '../../base/postgres/application.js';
-import type { Postgres } from '../../base/postgres/client.js';
-import type { Feature, Tables, Version } from '../../base/postgres/tables.js';
+import type { Postgres, Query } from '../../base/postgres/client.js';
+import { createSchema, type Feature, lockSchema, type Tables, type Version } from '../../base/postgres/tables.js';
 import type { Config } from '../../base/process/config.js';
 
 /** `json`, unlike `jsonb`, keeps the order of fields and accepts \u0000. */
-const VERSIONS: readonly Version[] = [
-  (schema) => `
+const TABLES: Readonly<Record<'outbox' | 'transactions', Version>> = {
+  outbox: (schema) => `
     CREATE TABLE ${schema}.outbox (
       seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
       id text NOT NULL DEFAULT gen_random_uuid()::text,
@@ -33,7 +33,8 @@ const VERSIONS: readonly Version[] = [
       blocks text[]
     ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
     CREATE INDEX ON ${schema}.outbox (claimed_until) WHERE claimed_until IS NOT NULL;
-    CREATE INDEX ON ${schema}.outbox (retry_at) WHERE retry_at IS NOT NULL;
+    CREATE INDEX ON ${schema}.outbox (retry_at) WHERE retry_at IS NOT NULL;`,
+  transactions: (schema) => `
     CREATE TABLE ${schema}.transactions (
       tenant text NOT NULL,
       key text NOT NULL,
@@ -44,11 +45,11 @@ const VERSIONS: readonly Version[] = [
       PRIMARY KEY (tenant, key)
     );
     CREATE INDEX ON ${schema}.transactions (checked_at)`,
-];
+};
 
 const APPLICATION_TABLES: Feature = {
   name: 'application',
-  versions: VERSIONS,
+  versions: [(schema) => TABLES.outbox(schema) + TABLES.transactions(schema)],
   // The application's administrator grants the privileges on these tables.
   agents: {},
 };
@@ -74,6 +75,28 @@ export function openDatabase(config: Config, url: string, { onlyReads = false } 
     onlyReads,
   });
   return { tables: postgres.tables(APPLICATION_TABLES), close: () => postgres.close() };
+}
+
+/** Creates the tables that have been dropped, alone or with their schema or database. Resolves to their names. */
+export async function restoreTables(tables: Tables): Promise<string[]> {
+  const { schema } = tables;
+  const findMissing = async (query: Query) => {
+    const text = "SELECT name FROM unnest($1::text[]) AS name WHERE to_regclass($2 || '.' || name) IS NULL";
+    const rows = await query<{ name: keyof typeof TABLES }>(text, [Object.keys(TABLES), schema]);
+    return rows.map(({ name }) => name);
+  };
+  if ((await findMissing(tables.query)).length === 0) return [];
+  return tables.transaction(async (query) => {
+    await lockSchema(query, schema);
+    // The event triggers of an application's database may rely on its search path.
+    await query('SET LOCAL search_path TO DEFAULT');
+    await createSchema(query, schema);
+    const missing = await findMissing(query);
+    for (const name of missing) await query(TABLES[name](schema));
+    const { name, versions } = APPLICATION_TABLES;
+    await query(`INSERT INTO ${schema}.versions VALUES ($1, $2) ON CONFLICT DO NOTHING`, [name, versions.length]);
+    return missing;
+  });
 }
 
 /** The message of an error of openDatabase(), whose client knows only the setting of Muster's own database. */

@@ -37,8 +37,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _MAX_WAIT = 30
-_MAX_RELAY_WAIT = 30
-"""Twice the default lease, so that another manager can take over the outbox from a lost one."""
+_MAX_COMMIT_WAIT = 30
+"""How long result() waits for the commit of a task that this process has written to the outbox."""
+_COMMIT_POLL = 0.1
 
 
 class AsyncClient(Messaging, Operating):
@@ -94,8 +95,8 @@ class AsyncClient(Messaging, Operating):
     ) -> str:
         """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task.
 
-        `transaction` is a connection or cursor of psycopg. The call then only writes a row to the outbox, and takes
-        effect if and when the transaction commits. See docs/guides/database.md.
+        `transaction` is a connection or cursor of psycopg, or a DatabaseAdapter. The call then only writes a row to the
+        outbox, and takes effect if and when the transaction commits. See docs/guides/database.md.
         """
         body = task_body(capability, input, options)
         if transaction is None:
@@ -112,7 +113,7 @@ class AsyncClient(Messaging, Operating):
         """Calls `function(connection, *args)` in a transaction, and stores its result there under `key`.
 
         Once that has committed, calls with the same key return the result without calling the function. `database` is a
-        pool of psycopg, or a function that opens a connection. A `def` runs in a thread.
+        pool of psycopg, or a function that opens a connection or a DatabaseAdapter. A `def` runs in a thread.
         """
         return await KeyedTransaction(self._transport, database, key, function, args).run()
 
@@ -148,6 +149,7 @@ class AsyncClient(Messaging, Operating):
         return str(created["workflow_id"])
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
+        _refuse_transaction(body)
         headers = idempotent(key)
         created = await self._call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
         attempt = current_attempt.get()
@@ -169,31 +171,25 @@ class AsyncClient(Messaging, Operating):
         attempt = current_attempt.get()
         headers = {"muster-submitter": attempt.id} if attempt is not None and task in attempt.submitted else {}
         path = _task(task, "/result")
+        commit_by = time.monotonic() + _MAX_COMMIT_WAIT
         async with self._waiting_for(task):
-            if task in _outbox.pending:
-                await self._until_relayed(task, until)
             while True:
                 wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
-                outcome = await self._call("GET", path, query={"wait": wait}, headers=headers, wait=wait)
+                try:
+                    outcome = await self._call("GET", path, query={"wait": wait}, headers=headers, wait=wait)
+                except TaskNotFound:
+                    if task not in _outbox.pending or time.monotonic() >= commit_by:
+                        raise
+                    outcome = {"status": "uncommitted"}
+                    await asyncio.sleep(_COMMIT_POLL)
                 if outcome["status"] in ("completed", "dead", "cancelled"):
                     return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
                 if time.monotonic() >= until:
                     raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
 
-    async def _until_relayed(self, task: str, until: float) -> None:
-        give_up, delay = time.monotonic() + _MAX_RELAY_WAIT, 0.01
-        problem = f"Task '{task}' has not arrived from the outbox. Next: check that its transaction has committed."
-        while True:
-            with suppress(TaskNotFound):
-                await self.task(task)
-                return
-            if time.monotonic() >= min(until, give_up):
-                raise WaitTimeout(problem) if until < give_up else TaskNotFound(problem)
-            await asyncio.sleep(delay)
-            delay = min(1.5 * delay, 0.25)
-
     async def call(self, capability: str, input: object = None, **options: Unpack[TaskOptions]) -> Any:
         """Submits a task and waits for its result."""
+        _refuse_transaction(options)
         return await self.result(await self.submit(capability, input, **options))
 
     async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
@@ -230,8 +226,13 @@ class AsyncClient(Messaging, Operating):
         answer = await self._transport.call("POST", _task(task, "/refuse"), present(key=key, reason=reason))
         return bool(answer["refused"])
 
-    async def send_event(self, workflow: str, event: str, data: object = None) -> bool:
-        """Sends an event to a workflow. Returns whether it was recorded."""
+    async def send_event(
+        self, workflow: str, event: str, data: object = None, *, transaction: Transaction | None = None
+    ) -> bool:
+        """Sends an event to a workflow. Returns whether it was recorded. With `transaction`, see submit()."""
+        if transaction is not None:
+            await _outbox.insert(transaction, _outbox.message_row(self._transport, workflow, data, event=event))
+            return True
         path = f"/api/v1/workflows/{segment(workflow)}/events"
         return bool((await self._call("POST", path, present(event=event, data=data)))["sent"])
 
@@ -254,6 +255,11 @@ class AsyncClient(Messaging, Operating):
             with suppress(TaskNotFound):
                 if "untrusted" in await self.task(task):
                     return
+
+
+def _refuse_transaction(options: Mapping[str, Any]) -> None:
+    if options.get("transaction") is not None:
+        raise TypeError("This call cannot join a transaction. Next: use submit(), or make the call after the commit.")
 
 
 def _task(task: str, rest: str = "") -> str:
@@ -324,6 +330,15 @@ class Client(Blocking[AsyncClient]):
             return self._wait(self._inner.publish(topic, data))
         _outbox.insert_blocking(transaction, self._inner._event_row(topic, data))
 
+    def send_event(
+        self, workflow: str, event: str, data: object = None, *, transaction: Transaction | None = None
+    ) -> bool:
+        """See AsyncClient.send_event()."""
+        if transaction is None:
+            return self._wait(self._inner.send_event(workflow, event, data))
+        _outbox.insert_blocking(transaction, _outbox.message_row(self._inner._transport, workflow, data, event=event))
+        return True
+
     def transaction(self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T:
         """See AsyncClient.transaction(). The function runs in the calling thread."""
         result: T = KeyedTransaction(self._inner._transport, database, key, function, args).run_blocking()
@@ -342,7 +357,6 @@ class Client(Blocking[AsyncClient]):
     set_priority = blocking(AsyncClient.set_priority)
     approve = blocking(AsyncClient.approve)
     refuse = blocking(AsyncClient.refuse)
-    send_event = blocking(AsyncClient.send_event)
     artifact = blocking(AsyncClient.artifact)
     request = blocking(AsyncClient.request)
     gather = blocking(AsyncClient.gather)

@@ -7,8 +7,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
+from . import _outbox
 from ._blocking import Blocking, blocking
 from ._codec import decode
+from ._database import Transaction
 from ._json import present
 from ._paging import list_all
 from ._time import parse_instant
@@ -100,8 +102,22 @@ class Workflows:
             steps.append(_step_of(record))
         return steps
 
-    async def post(self, workflow: str, inbox: str, data: object = None, *, idempotency_key: str | None = None) -> None:
-        """Posts a message for flow.receive(). Calls with the same `idempotency_key` post one message."""
+    async def post(
+        self,
+        workflow: str,
+        inbox: str,
+        data: object = None,
+        *,
+        idempotency_key: str | None = None,
+        transaction: Transaction | None = None,
+    ) -> None:
+        """Posts a message for flow.receive(). Calls with the same `idempotency_key` post one message.
+
+        With `transaction`, see AsyncClient.submit().
+        """
+        if transaction is not None:
+            row = _outbox.message_row(self._transport, workflow, data, inbox=inbox, key=idempotency_key)
+            return await _outbox.insert(transaction, row)
         body, headers = present(inbox=inbox, data=data), idempotent(idempotency_key)
         await self._transport.call("POST", _path(workflow, "/messages"), body, headers=headers)
 
@@ -151,8 +167,22 @@ class Workflows:
 class SyncWorkflows(Blocking[Workflows]):
     get = blocking(Workflows.get)
     steps = blocking(Workflows.steps)
-    post = blocking(Workflows.post)
     post_or_start = blocking(Workflows.post_or_start)
     fork = blocking(Workflows.fork)
     pause = blocking(Workflows.pause)
     resume = blocking(Workflows.resume)
+
+    def post(
+        self,
+        workflow: str,
+        inbox: str,
+        data: object = None,
+        *,
+        idempotency_key: str | None = None,
+        transaction: Transaction | None = None,
+    ) -> None:
+        """See Workflows.post()."""
+        if transaction is None:
+            return self._wait(self._inner.post(workflow, inbox, data, idempotency_key=idempotency_key))
+        row = _outbox.message_row(self._inner._transport, workflow, data, inbox=inbox, key=idempotency_key)
+        _outbox.insert_blocking(transaction, row)

@@ -5,7 +5,7 @@ import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { taskId } from '../../../base/names.js';
 import { checkColocated, colocatedId } from '../../../base/partitions.js';
-import { statementsIn, type Transaction } from '../../../base/postgres/application.js';
+import { hasState, isAdapter, outsideTransaction, statementsIn, type Transaction } from '../../../base/postgres/application.js';
 import { currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -20,6 +20,9 @@ import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
 import { schemaOf, setupError } from '../tables.js';
 import type { OutboxRow } from './contract.js';
+
+/** A NULL id, or the unbound parameters of an object such as Sequelize's, whose query() is not that of an adapter. */
+const NOT_IN_TRANSACTION = ['23502', '42P02'];
 
 export interface OutboxOptions {
   /**
@@ -91,11 +94,16 @@ async function insert({ config, values }: CoreInstance, transaction: Transaction
   }
   const schema = schemaOf(config);
   const json = [row.parameters, row.options, row.origin].map((value) => JSON.stringify(value) ?? null);
+  // A local setting ends with its transaction. Without one, the id is NULL, and PostgreSQL refuses the row.
+  const isChecked = isAdapter(transaction);
+  if (isChecked) await run("SELECT set_config('muster.in_transaction', 'yes', true)", []);
+  const id = isChecked ? "CASE current_setting('muster.in_transaction', true) WHEN 'yes' THEN $1::text END" : '$1';
   await run(
     `INSERT INTO ${schema}.outbox (id, capability, topic, order_key, parameters, options, origin)
-     VALUES ($1, $2, $3, $4, $5::text::json, $6::text::json, $7::text::json)`,
+     VALUES (${id}, $2, $3, $4, $5::text::json, $6::text::json, $7::text::json)`,
     [row.id, row.capability ?? null, row.topic ?? null, row.order_key ?? null, ...json],
   ).catch((error) => {
+    if (hasState(error, NOT_IN_TRANSACTION)) throw outsideTransaction(error);
     throw setupError(error, schema, 'outbox') ?? error;
   });
 }

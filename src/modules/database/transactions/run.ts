@@ -2,14 +2,12 @@
 //
 // Invariant: the row of a key exists if and only if its work has committed. The row is inserted first, so a concurrent
 // call waits for the outcome of this one. A call rejects with the application's error only if it knows that the key has
-// not committed. Otherwise it rejects with STORE_UNAVAILABLE, after which a step runs again with the same key.
+// not committed. During an outage it rejects with STORE_UNAVAILABLE, after which a step runs again with the same key.
 
 import { InvalidInput, NotSupported, StoreUnreachable } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import {
   type BeginTransaction,
-  hasState,
-  type Statement,
   statementsIn,
   type Transaction,
   transactionsOf,
@@ -17,19 +15,20 @@ import {
 import type { Config } from '../../../base/process/config.js';
 import { decodeValue, encodeValue } from '../../../core/runtime/agent/durable/values.js';
 import { schemaOf, setupError } from '../tables.js';
+import { markHandled } from '../../../base/async/mark-handled.js';
+import { backoffMs } from '../../../base/async/retry.js';
+import { sleep, systemClock } from '../../../base/time/clock.js';
+import { isConflict, isShutdown, isTransient } from './failures.js';
+import { withHandle } from './handle.js';
+import { KeyRow, type TransactionKey } from './key-row.js';
 
 /** A longer key might not fit into the index. */
 const MAX_KEY = 512;
-/** The server has ended the connection, as in a restart or a failover. */
-const SHUTDOWN = ['57P01', '57P02', '57P03'];
+/** How often a transaction runs if PostgreSQL keeps rolling it back because of a conflict. */
+const MAX_TRIES = 10;
+const CONFLICT_BACKOFF = { base_ms: 10, factor: 2, cap_ms: 500 };
 
-export interface TransactionKey {
-  readonly key: string;
-  /** Each tenant has its own keys. */
-  readonly tenant: string | undefined;
-  /** The row is kept for as long as this task can run again. */
-  readonly task: string | undefined;
-}
+type Work = (transaction: Transaction) => unknown;
 
 /** Thrown to roll back a transaction that only checks a key. */
 class NotCommitted extends Error {}
@@ -45,7 +44,7 @@ export async function runOnce(
     throw InvalidInput('The key of a transaction', `it must be a text of 1 to ${MAX_KEY} characters`);
   if (typeof work !== 'function') throw InvalidInput(`Transaction '${key}'`, 'its work must be a function');
   const keyed = new KeyedTransaction(transactionsOf(database), schemaOf(config), name);
-  return decodeValue(JSON.parse(await keyed.run(work as (transaction: Transaction) => unknown)));
+  return decodeValue(JSON.parse(await keyed.run(work as Work)));
 }
 
 class KeyedTransaction {
@@ -60,68 +59,71 @@ class KeyedTransaction {
   }
 
   /** Resolves to the stored result. */
-  async run(work: (transaction: Transaction) => unknown): Promise<string> {
+  async run(work: Work): Promise<string> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#try(work);
+      } catch (error) {
+        if (tries === MAX_TRIES || !(isConflict(error) || isConflict(propertyOf(error, 'cause')))) throw error;
+      }
+      await sleep(systemClock, backoffMs(CONFLICT_BACKOFF, tries, Math.random()));
+    }
+  }
+
+  async #try(work: Work): Promise<string> {
     let stage = 'checking' as 'checking' | 'working' | 'committing';
-    let result = '';
     try {
-      await this.#begin(async (transaction) => {
+      return await this.#inTransaction(async (row, transaction) => {
         stage = 'checking';
-        const run = statementsIn(transaction);
-        const earlier = await this.#take(run);
-        if (earlier !== undefined) {
-          result = earlier;
-          return;
-        }
+        const earlier = await row.take();
+        if (earlier !== undefined) return earlier;
         stage = 'working';
-        result = await this.#record(run, await work(transaction));
+        const result = this.#encode(await withHandle(transaction, this.#name.key, work));
+        await row.record(result);
         stage = 'committing';
+        return result;
       });
     } catch (error) {
-      if (stage === 'working' && !hasState(error, SHUTDOWN)) throw error;
-      if (stage !== 'committing') throw this.#unknown(error);
-      return this.#afterFailedCommit(error);
+      if (stage === 'committing') return this.#afterFailedCommit(error);
+      if (stage === 'working') throw isShutdown(error) ? this.#unknown(error) : error;
+      if (propertyOf(error, 'name') === 'MusterError') throw error;
+      throw isTransient(error) ? this.#unknown(error) : this.#unusable(error);
     }
-    if (result === '')
-      throw InvalidInput(
-        'The database',
-        'its function must await the function that it is given, and pass on its error',
-      );
-    return result;
   }
 
   /** The commit may have succeeded, and only its response been lost. */
   async #afterFailedCommit(failure: unknown): Promise<string> {
-    let result: string | undefined;
     let isAbsent = false;
     try {
-      await this.#begin(async (transaction) => {
-        result = await this.#take(statementsIn(transaction));
-        isAbsent = result === undefined;
-        if (isAbsent) throw new NotCommitted();
+      return await this.#inTransaction(async (row) => {
+        const result = await row.take();
+        if (result !== undefined) return result;
+        isAbsent = true;
+        throw new NotCommitted();
       });
-      return result!;
     } catch (error) {
       throw isAbsent ? failure : this.#unknown(error);
     }
   }
 
-  /** Inserts the row, or else resolves to its result. */
-  async #take(run: Statement): Promise<string | undefined> {
-    const { tenant = '', key, task = null } = this.#name;
-    const table = `${this.#schema}.transactions`;
-    const insert = `INSERT INTO ${table} (tenant, key, task) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING key`;
-    if ((await run(insert, [tenant, key, task])).length > 0) return undefined;
-    const [row] = await run(`SELECT result FROM ${table} WHERE tenant = $1 AND key = $2`, [tenant, key]);
-    if (row === undefined) throw this.#unknown('its row has just expired');
-    if (typeof row.result === 'string') return row.result;
-    throw this.#endedEarly();
-  }
-
-  async #record(run: Statement, value: unknown): Promise<string> {
-    const { tenant = '', key } = this.#name;
-    const result = this.#encode(value);
-    const update = `UPDATE ${this.#schema}.transactions SET result = $3 WHERE tenant = $1 AND key = $2 RETURNING key`;
-    if ((await run(update, [tenant, key, result])).length === 0) throw this.#endedEarly();
+  /** Also guards against a function of the application that does not wait for `body`, or hides its error. */
+  async #inTransaction(body: (row: KeyRow, transaction: Transaction) => Promise<string>): Promise<string> {
+    let result: string | undefined;
+    let isOpen = true;
+    const notAwaited = (): Error =>
+      InvalidInput('The database', 'its function must await the function that it is given, and pass on its error');
+    const enter = async (transaction: Transaction): Promise<void> => {
+      result = undefined;
+      const run = statementsIn(transaction);
+      const whileOpen: typeof run = (text, values) => (isOpen ? run(text, values) : Promise.reject(notAwaited()));
+      result = await body(new KeyRow(whileOpen, this.#schema, this.#name), transaction);
+    };
+    try {
+      await this.#begin((transaction) => markHandled(enter(transaction)));
+    } finally {
+      isOpen = false;
+    }
+    if (result === undefined) throw notAwaited();
     return result;
   }
 
@@ -134,24 +136,25 @@ class KeyedTransaction {
     }
   }
 
-  #endedEarly(): Error {
-    return NotSupported(
-      `The work of transaction '${this.#name.key}' has ended the transaction itself, so its writes may be incomplete`,
-      'Remove its COMMIT or ROLLBACK: return to commit, and throw to roll back',
-    );
-  }
-
-  #unknown(error: unknown): unknown {
-    if (propertyOf(error, 'name') === 'MusterError') return error;
-    // The message of a Drizzle error is the statement.
-    const why = errorMessage(propertyOf(error, 'cause') ?? error);
+  #unusable(error: unknown): Error {
     return (
       setupError(error, this.#schema, 'transactions') ??
-      StoreUnreachable(
-        `The application's database does not show whether transaction '${this.#name.key}' has committed: ${why}`,
-        'repeat the call with the same key, as a step does automatically',
+      NotSupported(
+        `Transaction '${this.#name.key}' cannot begin in the application's database: ${reasonOf(error)}`,
+        'Correct the address of that database, or its adapter (docs/reference/database.md#adapters)',
         { cause: error },
       )
     );
   }
+
+  #unknown(error: unknown): Error {
+    return StoreUnreachable(
+      `The application's database does not show whether transaction '${this.#name.key}' has committed: ${reasonOf(error)}`,
+      'repeat the call with the same key, as a step does automatically',
+      { cause: error },
+    );
+  }
 }
+
+/** The message of a Drizzle error is the statement. */
+const reasonOf = (error: unknown): string => errorMessage(propertyOf(error, 'cause') ?? error);

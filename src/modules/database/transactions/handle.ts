@@ -1,0 +1,52 @@
+// Lends a transaction to the application's work.
+//
+// Invariant: once the work has settled, its handle starts no statement. That statement would follow the COMMIT or
+// ROLLBACK, and so commit on its own or join another caller's transaction.
+
+import { NotSupported } from '../../../base/errors/errors.js';
+
+/** Calls `work` with a handle that behaves like `transaction` until `work` settles. */
+export async function withHandle<Tx extends object>(
+  transaction: Tx,
+  key: string,
+  work: (handle: Tx) => unknown,
+): Promise<unknown> {
+  let isOpen = true;
+  const targets = new WeakMap<object, object>();
+  const guarded = <T extends object>(value: T, name?: string | symbol): T => {
+    const proxy = new Proxy(value, {
+      get(target, member) {
+        const found: unknown = Reflect.get(target, member);
+        return leadsToStatements(target, member, found) ? guarded(found, member) : found;
+      },
+      set: (target, member, given) => Reflect.set(target, member, given),
+      apply(target, self, args) {
+        // The library gets its own object, which may have private fields. A bound method stays guarded.
+        const receiver = name === 'bind' ? self : (targets.get(self) ?? self);
+        if (isOpen) return Reflect.apply(target as () => unknown, receiver, args);
+        if (name === 'query') return Promise.reject(hasEnded(key));
+        throw hasEnded(key);
+      },
+    });
+    targets.set(proxy, value);
+    return proxy;
+  };
+  const leadsToStatements = (owner: object, name: string | symbol, member: unknown): member is object => {
+    // A proxy may not replace a read-only member.
+    if (name === 'constructor' || Object.getOwnPropertyDescriptor(owner, name)?.writable === false) return false;
+    // An adapter is an object literal that holds the transaction of its library.
+    const isHeld = owner === transaction && owner.constructor?.name === 'Object';
+    return typeof member === 'function' || (isHeld && typeof member === 'object' && member !== null);
+  };
+  try {
+    return await work(guarded(transaction));
+  } finally {
+    isOpen = false;
+  }
+}
+
+const hasEnded = (key: string): Error =>
+  NotSupported(
+    `Transaction '${key}' has ended, so this call had no effect`,
+    'Await every statement and submission before its function returns',
+  );
