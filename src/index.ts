@@ -21,7 +21,7 @@ export {
   type RetryErrorOptions,
 } from './base/errors/retry-errors.js';
 export type { HandlerCall, HandlerOutcome, Middleware } from './base/middleware.js';
-export type { BeginTransaction, Database, Transaction, TransactionOf } from './base/postgres/application.js';
+export type { BeginTransaction, Database, OutboxOptions, Transaction, TransactionOf } from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
 export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
 export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
@@ -133,7 +133,6 @@ export type {
   Threads,
 } from './modules/collaboration/threads/client.js';
 export type { Votes } from './modules/collaboration/votes/client.js';
-export type { OutboxOptions } from './modules/database/outbox/write.js';
 export type { Tenants } from './modules/tenancy/tenants/client.js';
 export type { TaskTree, TreeNode, TreeTotals } from './modules/views/tree/contract.js';
 export { type PlannerOptions, type PlanResult, planner } from './samples/planner/index.js';

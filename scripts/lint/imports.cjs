@@ -17,7 +17,7 @@ const LAYERS = [
     'core/queue',
     'pending-work ledger journal blobs values events breakers releases routes registry access requests locks',
   ),
-  ...below('core/queue', 'costs budgets'),
+  ...below('core/queue', 'costs budgets relays'),
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   // The caller's context reads the marks of tasks, and new tasks inherit from it.

@@ -57,6 +57,11 @@ function connectModules(ports: Ports, instance: () => Instance): Modules {
         require('../modules/collaboration/votes/waits.js') as typeof import('../modules/collaboration/votes/waits.js');
       return voteWaits(ports.votes);
     },
+    readOutbox(outbox, ids) {
+      const { outboxReader } =
+        require('../modules/database/outbox/state.js') as typeof import('../modules/database/outbox/state.js');
+      return outboxReader(instance().config)(outbox, ids);
+    },
     checkFork(id, message) {
       const { refuseForkOfTurn } =
         require('../integrations/chat/conversations/turn-guards.js') as typeof import('../integrations/chat/conversations/turn-guards.js');

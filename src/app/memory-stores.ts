@@ -56,6 +56,8 @@ import { MemoryOverviewStore } from '../modules/views/overview/memory-store.js';
 import { MemoryThroughputStore } from '../modules/views/throughput/memory-store.js';
 import type { Ports } from './instance.js';
 import type { Stores } from './stores.js';
+import { type RelayStore } from '../core/queue/relays/store.js';
+import { memoryRelayStore } from '../core/queue/relays/memory-store.js';
 
 /**
  * Shared tasks, queues and agents. Each `new MemoryWorld()` is separate from all others. Its stores are internal: a test
@@ -111,6 +113,7 @@ export class MemoryWorld {
   /** @deprecated Use `ManualWorld.client`. */
   readonly workflows: MemoryWorkflowStore;
   readonly mismatches: MemoryMismatchStore;
+  readonly relays: RelayStore;
   readonly subscriptions: MemorySubscriptionStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly threads: MemoryThreadStore;
@@ -206,6 +209,7 @@ export class MemoryWorld {
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
     this.mismatches = new MemoryMismatchStore(this.clock);
+    this.relays = memoryRelayStore(this.clock);
     this.subscriptions = new MemorySubscriptionStore(this.clock);
     this.threads = new MemoryThreadStore(this.clock, retention);
     this.throughput = new MemoryThroughputStore(this.clock);
@@ -283,6 +287,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     syncs: world.syncs,
     workflows: world.workflows,
     mismatches: world.mismatches,
+    relays: world.relays,
     subscriptions: world.subscriptions,
     threads: world.threads,
     throughput: world.throughput,

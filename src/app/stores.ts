@@ -218,6 +218,11 @@ function storesOn(connections: StoreConnections): Stores {
         require('../core/queue/subscriptions/redis-store.js') as typeof import('../core/queue/subscriptions/redis-store.js');
       return new RedisSubscriptionStore(redis, keys);
     }),
+    relays: atFirstUse(() => {
+      const { redisRelayStore } =
+        require('../core/queue/relays/redis-store.js') as typeof import('../core/queue/relays/redis-store.js');
+      return redisRelayStore(redis, keys);
+    }),
     letters: atFirstUse(() => {
       const { RedisDeadLetterStore } =
         require('../core/queue/dead-letters/redis-store.js') as typeof import('../core/queue/dead-letters/redis-store.js');

@@ -41,6 +41,7 @@ import { mismatchKeys } from './runtime/mismatches/keys.js';
 import { outageKeys } from './runtime/outages/keys.js';
 import { workflowEvents } from './runtime/workflows/events.js';
 import { workflowKeys } from './runtime/workflows/keys.js';
+import { relayKeys } from './queue/relays/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,
@@ -56,6 +57,7 @@ export const CORE_KEYS = {
   ...ledgerKeys,
   ...eventKeys,
   ...subscriptionKeys,
+  ...relayKeys,
   ...accessKeys,
   ...requestKeys,
   ...blobKeys,

@@ -29,6 +29,7 @@ import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
 import type { OutageWaits } from './runtime/outages/waits.js';
 import type { WorkflowStore } from './runtime/workflows/store.js';
+import { type RelayStore } from './queue/relays/store.js';
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {
@@ -64,6 +65,7 @@ export interface CoreStores extends ModuleReads {
   readonly breakers: BreakerStore;
   readonly locks: LockStore;
   readonly subscriptions: SubscriptionStore;
+  readonly relays: RelayStore;
   readonly letters: DeadLetterStore;
   readonly journal: Journal;
   readonly apiKeys: KeyStore;
@@ -88,7 +90,7 @@ export interface CoreStores extends ModuleReads {
 /** What the core reads from the stores of modules. */
 interface ModuleReads {
   /** With PostgreSQL: the archive of each partition. */
-  readonly archives?: readonly { holds(id: string): Promise<boolean> }[];
+  readonly archives?: readonly { holds(id: string): Promise<boolean>; erase(root: string): Promise<void> }[];
   /** The risk below which the tasks of a capability are approved automatically. */
   readonly risks: { rule(capability: string): Promise<{ readonly threshold: number } | undefined> };
   readonly overviews: { memory(partition?: number): Promise<MemoryUse | undefined> };

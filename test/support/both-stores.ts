@@ -246,6 +246,8 @@ async function carryOut(
       return store.redrive(command);
     case 'setPriority':
       return store.setPriority(command.id, command.priority);
+    case 'deleteRejected':
+      return store.deleteRejected(command.id);
     case 'retire':
       return store.retire(command.id, command.workflow);
     case 'reserveDeadLetters':

@@ -9,7 +9,7 @@ import { checkJson } from '../../base/json/encode.js';
 import { splitTaskId } from '../../base/names.js';
 import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
-import type { BeginTransaction, Database, TransactionOf } from '../../base/postgres/application.js';
+import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -80,7 +80,6 @@ import type { Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import type { Sessions } from '../../modules/collaboration/sessions/client.js';
 import type { Threads } from '../../modules/collaboration/threads/client.js';
 import type { Votes } from '../../modules/collaboration/votes/client.js';
-import type { OutboxOptions } from '../../modules/database/outbox/write.js';
 import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
@@ -218,7 +217,7 @@ export class Client {
     if (this.#artifacts === undefined) {
       const { Artifacts } =
         require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
-      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.callerContext.readTasks);
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.callerContext.readTasks, this.#instance.pendingTasks);
     }
     return this.#artifacts;
   }
@@ -280,6 +279,7 @@ export class Client {
         callerContext: this.callerContext,
         origin: this.#origin,
         sent: (change) => this.#sent(change),
+        sendInTransaction: (...args) => outbox().sendInTransaction(this.#instance, ...args, this.callerContext.tenant),
       });
     }
     return this.#workflows;
@@ -429,6 +429,8 @@ export class Client {
     spec.step ??= step;
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
+    if (transaction === undefined && (parent ?? after ?? options.dependencies) !== undefined)
+      await this.#awaitRelay([parent, ...(after ?? []), ...Object.values(options.dependencies ?? {})]);
     const submit = async (): Promise<TaskHandle> => {
       const carried = this.callerContext.carriedTo({
         parent,
@@ -463,6 +465,7 @@ export class Client {
     const checked = validateRunSpec(spec);
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
+    if (checked.parent !== undefined) await this.#awaitRelay([checked.parent]);
     const { taskCommands, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
@@ -576,8 +579,9 @@ export class Client {
   async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
     const id = runIdOf(run);
+    const { outcomes, pendingTasks } = this.#instance;
     return waitWith(this.#instance, id, options, (signal) =>
-      this.#await(id, (until) => this.#instance.outcomes.waitForRun(id, until), signal),
+      this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.waitForRun(id, until), until), signal),
     );
   }
 
@@ -592,11 +596,13 @@ export class Client {
     const { taskCommands, ports } = this.#instance;
     // Array methods pass an index here, as in tasks.map(cancel).
     if (typeof options === 'object') checkOptions('cancel', options, { tree: true });
-    if (this.callerContext.mark !== undefined)
+    if (this.callerContext.mark !== undefined) {
+      await this.#awaitRelay([task]);
       await requireOwnWork(ports.tasks, this.callerContext, {
         task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
       });
-    return orSurvivor(ports.tasks, String(task), (id) =>
+    }
+    return this.#withTask(String(task), (id) =>
       this.#sent<Cancelled>(
         options.tree === true
           ? taskCommands.trees.cancelTask(id, this.identity)
@@ -611,9 +617,9 @@ export class Client {
    */
   async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
     requireTrusted(this.callerContext.mark, 'setPriority');
-    const { taskCommands, ports } = this.#instance;
+    const { taskCommands } = this.#instance;
     const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
-    return orSurvivor(ports.tasks, String(task), (id) =>
+    return this.#withTask(String(task), (id) =>
       this.#sent(taskCommands.setPriority(id, wanted, this.identity)),
     );
   }
@@ -623,8 +629,10 @@ export class Client {
    * run's own tasks that it cancelled.
    */
   async cancelRun(run: RunHandle | string): Promise<number> {
-    await requireOwnWork(this.#instance.ports.tasks, this.callerContext, { run: runIdOf(run) });
-    return (await this.#sent(this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity))).cancelled;
+    const { ports, taskCommands, pendingTasks } = this.#instance;
+    const id = runIdOf(run);
+    await requireOwnWork(ports.tasks, this.callerContext, { run: id });
+    return (await pendingTasks.orRelayed(id, () => this.#sent(taskCommands.trees.cancelRun(id, this.identity)))).cancelled;
   }
 
   /**
@@ -647,7 +655,7 @@ export class Client {
     const byAgent = this.#participant.isAgent && { isByAgent: true };
     const answer = { by: this.identity, ...options, ...byAgent };
     const approve = (): Promise<boolean> =>
-      orSurvivor(ports.tasks, id, (found) => this.#sent(taskCommands.approvals.approve(found, answer)));
+      this.#withTask(id, (found) => this.#sent(taskCommands.approvals.approve(found, answer)));
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
     if (stored === undefined) return approve();
@@ -663,8 +671,8 @@ export class Client {
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
     requireTrusted(this.callerContext.mark, 'refuse');
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
-    const { taskCommands, ports } = this.#instance;
-    return orSurvivor(ports.tasks, String(task), (id) =>
+    const { taskCommands } = this.#instance;
+    return this.#withTask(String(task), (id) =>
       this.#sent(taskCommands.approvals.refuse(id, { by: this.identity, ...options })),
     );
   }
@@ -689,13 +697,14 @@ export class Client {
   async costs(query: CostQuery = {}): Promise<CostReport> {
     const { queryCosts } =
       require('../../core/queue/costs/client.js') as typeof import('../../core/queue/costs/client.js');
+    await this.#awaitRelay([query.root]);
     return queryCosts(this.#instance, query);
   }
 
   /** The stored record of a task with its own cost, or undefined if it does not exist or has expired. */
   async task(id: TaskHandle | string): Promise<(Task & { readonly cost?: Amounts }) | undefined> {
-    const { ports, values } = this.#instance;
-    const task = await findOrSurvivor(ports.tasks, String(id));
+    const { ports, values, pendingTasks } = this.#instance;
+    const task = await pendingTasks.orRelayed(String(id), () => findOrSurvivor(ports.tasks, String(id)));
     const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
     await this.callerContext.read(task && markOfResult(task));
     return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
@@ -715,6 +724,7 @@ export class Client {
       since: true,
       until: true,
     });
+    await this.#awaitRelay([filter.run, filter.root]);
     const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
     await this.callerContext.read(found.map(markOfResult).find(Boolean));
     return found;
@@ -737,7 +747,8 @@ export class Client {
     const { storeReader } = require('../stores.js') as typeof import('../stores.js');
     const { readTaskTree } =
       require('../../modules/views/tree/read.js') as typeof import('../../modules/views/tree/read.js');
-    const tree = await readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    const read = () => readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    const tree = await this.#instance.pendingTasks.orRelayed(runIdOf(member), read);
     await this.callerContext.readTasks(
       tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? [],
     );
@@ -746,7 +757,8 @@ export class Client {
 
   /** The progress of a run, or undefined if it does not exist or has expired. */
   runState(id: RunHandle | string): Promise<Run | undefined> {
-    return this.#instance.ports.tasks.findRun(runIdOf(id));
+    const { ports, pendingTasks } = this.#instance;
+    return pendingTasks.orRelayed(runIdOf(id), () => ports.tasks.findRun(runIdOf(id)));
   }
 
   /**
@@ -993,6 +1005,16 @@ export class Client {
     const { dispatcher, ports } = this.#instance;
     if (this.#origin !== undefined || ports.bus.hasUnwritten === undefined) return change;
     return change.then((result) => dispatcher.sent().then(() => result));
+  }
+
+  /** Also finds a task that is in the outbox, or into which the id was merged. */
+  #withTask<T>(id: string, act: (id: string) => Promise<T>): Promise<T> {
+    const { ports, pendingTasks } = this.#instance;
+    return pendingTasks.orRelayed(id, () => orSurvivor(ports.tasks, id, act));
+  }
+
+  #awaitRelay(named: readonly (Pick<RunHandle, 'id'> | string | undefined)[]): Promise<void> {
+    return this.#instance.pendingTasks.awaitAll(named.filter((one) => one !== undefined).map(runIdOf));
   }
 
   #checkOpen(): void {

@@ -25,6 +25,14 @@ interface PrismaTransaction {
  */
 export type Transaction = PgClient | DrizzleTransaction | PrismaTransaction;
 
+export interface OutboxOptions {
+  /**
+   * An open transaction of the application's PostgreSQL database. The call only writes a row to the outbox, and takes
+   * effect if and when the transaction commits. See docs/guides/database.md.
+   */
+  readonly transaction?: Transaction | undefined;
+}
+
 /** Calls `work` in a new transaction. Commits if it resolves, and rolls back if it rejects. */
 export type BeginTransaction<Tx> = (work: (transaction: Tx) => Promise<unknown>) => PromiseLike<unknown>;
 

@@ -2,11 +2,13 @@
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskMessage } from '../queue/tasks/contract.js';
 import type { Vote } from './votes/contract.js';
+import { type ReadOutbox } from '../queue/relays/search.js';
 
 export interface Modules {
   /** Of the core and of every module. Applications may not publish under these names. */
   readonly eventNames: readonly string[];
   readonly stepNames: StepNames;
+  readonly readOutbox: ReadOutbox;
   readonly votes: VoteWaits;
   /** Throws if a workflow is part of something that would not know its fork. */
   checkFork(id: string, message: TaskMessage): void;

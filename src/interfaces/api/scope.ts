@@ -9,7 +9,7 @@ import { forbiddenCapability, tenantWithin } from '../../core/queue/access/rules
 import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
-import { areInScope, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
+import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
 import type { TaskStore } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
 import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
@@ -94,12 +94,10 @@ export function scopeGuard({ principal: { scope }, client }: Pick<Call, 'princip
 /** A dead letter may outlast its task. It is then judged as the lists of dead letters judge it. */
 async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): Promise<boolean> {
   const letter = work.kind === 'letter' ? await letters.find(work.id) : undefined;
-  return letter !== undefined && covers(scope, letter.tenant, letter.capability);
+  // An edited row of the outbox can start any task.
+  return letter !== undefined && letter.source !== 'outbox' && covers(scope, letter.tenant, letter.capability);
 }
 
-function covers({ tenants, capabilities }: Scope, tenant: string | undefined, capability: string): boolean {
-  return (tenants?.some((one) => one === tenant) ?? true) && (capabilities?.includes(capability) ?? true);
-}
 
 async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {
   const { reach = 'self', kind = 'task' } = work;

@@ -37,6 +37,7 @@ import type { Services } from './services.js';
 import { streamTokenOf } from './stream-token.js';
 import { admitMarked, ResponseMark } from './untrusted.js';
 import { UpgradeFilter } from './upgrade-requests.js';
+import { handleOnceRelayed } from './committed-ids.js';
 
 export interface ServerDeps {
   readonly client: Client;
@@ -251,7 +252,7 @@ class Server {
           controller.signal,
           marks,
         );
-        const handled = await handleInScope(route, call, (allowed) => handleForSurvivor(route, allowed));
+        const handled = await handleOnceRelayed(route, call, (each) => handleInScope(route, each, (allowed) => handleForSurvivor(route, allowed)));
         const response = marks === undefined ? handled : await marks.addTo(handled, route, call);
         watchDelivery(request, reply, response);
         return sendResponse(

@@ -1,14 +1,15 @@
 // The manager's services for the application's database: the relay of the outbox, and the upkeep of its tables.
 
-import { type FailureEmitter, repeat, reportFailure, type Service } from '../../base/async/service.js';
+import { type FailureEmitter, repeat, type Service } from '../../base/async/service.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { fromEnvironment } from '../../base/process/config.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { outboxRelay } from './outbox/relay.js';
 import { OutboxStore } from './outbox/store.js';
-import { describeFailure, openDatabase, restoreTables } from './tables.js';
+import { databaseName, describeFailure, openDatabase, restoreTables } from './tables.js';
 import { transactionSweeper } from './transactions/sweeper.js';
 import { type Tables } from '../../base/postgres/tables.js';
+import { outboxAnswers } from './outbox/answers.js';
 
 const RESTORE_MS = 2000;
 
@@ -27,12 +28,10 @@ export function databaseServices(instance: CoreInstance): Service[] {
     emit: (event, { loop, error }) => instance.emitter.emit(event, { loop, error: describeFailure(error) }),
   };
   const store = new OutboxStore(tables);
-  const services = [outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter), tableRestorer(instance, tables, emitter)];
+  const services = [outboxAnswers(instance, databaseName(url), store, emitter), outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter), tableRestorer(instance, tables, emitter)];
   return [
     {
       async start() {
-        // Creates the tables. While the database is unavailable, the manager does its other work.
-        await store.hasWork().catch((error) => reportFailure(emitter, 'outbox', error));
         for (const service of services) await service.start();
       },
       async stop() {

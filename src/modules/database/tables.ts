@@ -8,6 +8,8 @@ import { hasState } from '../../base/postgres/application.js';
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import { createSchema, type Feature, lockSchema, type Tables, type Version } from '../../base/postgres/tables.js';
 import type { Config } from '../../base/process/config.js';
+import { digestOf } from '../../base/json/digest.js';
+import { type PostgresAddress, parsePostgresUrl, placeOf } from '../../base/postgres/address.js';
 
 /** `json`, unlike `jsonb`, keeps the order of fields and accepts \u0000. */
 const TABLES: Readonly<Record<'outbox' | 'transactions', Version>> = {
@@ -56,6 +58,9 @@ const APPLICATION_TABLES: Feature = {
 
 /** The schema of the tables, quoted. A prefix has no quotes of its own. */
 export const schemaOf = ({ MUSTER_PREFIX }: Pick<Config, 'MUSTER_PREFIX'>): string => `"${MUSTER_PREFIX}"`;
+
+/** The name of a database in the RelayStore, whatever the login. `url` has been validated as a setting. */
+export const databaseName = (url: string): string => digestOf([placeOf(parsePostgresUrl(url) as PostgresAddress)]);
 
 export interface ApplicationDatabase {
   readonly tables: Tables;

@@ -8,12 +8,12 @@ import { subscriptionQueue } from '../../base/bus/topology.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
-import { errorRecord } from '../../base/errors/record.js';
-import { splitTaskId } from '../../base/names.js';
+import { errorRecord, propertyOf } from '../../base/errors/record.js';
+import { splitTaskId, taskId } from '../../base/names.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import { GRACE_MS } from '../../core/queue/admission/grace.js';
-import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
+import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf } from '../../core/queue/dead-letters/letter.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import { ATTEMPT_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
@@ -64,17 +64,26 @@ export async function replayOne(
   planned: PlannedLetter,
   { to = {}, isForcedByName = false }: PlanOptions,
 ): Promise<ReplayResult> {
-  const id = planned.letter.task ?? '';
+  const { id, position } = workOf(planned);
   const isChecked = id !== '' && !planned.isObsolete && !isForcedByName;
   const attempt = (premises: Redrive['premises']) => carryOut(deps, planned, to, premises);
   // Only a premise can change.
   if (!isChecked) return (await attempt(undefined)) as ReplayResult;
-  const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, positionIn(id, planned.body), attempt);
+  const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, position, attempt);
   if (replay === 'undecided')
     return refused('UNDECIDED', 'a task above it is running and may be handling the failure; retry in a minute');
   return 'result' in replay
     ? replay.result
     : refused('SUPERSEDED', planSuperseded(planned, replay.superseded, false).says);
+}
+
+/** The task that a replay starts, or '' for another message. A handler may have continued without a rejected row too. */
+function workOf({ letter, body }: PlannedLetter): { id: string; position: TreePosition | undefined } {
+  if (letter.task !== undefined) return { id: letter.task, position: positionIn(letter.task, body) };
+  const row = letter.source === 'outbox' ? parametersOf(body) : undefined;
+  const parent = taskId.safeParse(propertyOf(propertyOf(row, 'origin'), 'parent')).data;
+  if (parent === undefined) return { id: '', position: undefined };
+  return { id: letter.message_id ?? '', position: { ancestors: [parent] } };
 }
 
 async function carryOut(
@@ -166,7 +175,7 @@ export function resultOfRedrive(
   task: string,
 ): ReplayResult {
   if (answer.outcome === 'redriven') return { outcome: 'done', task };
-  if (answer.outcome === 'retired') return refused('RETIRED', retiredText(answer.workflow), true);
+  if (answer.outcome === 'retired') return refused('RETIRED', retiredText(task, answer.workflow), true);
   if (answer.outcome === 'deduplicated') return deduplicated(`task '${answer.id}'`);
   if (answer.outcome === 'order_full') return orderFull();
   if (answer.outcome === 'stopping')

@@ -409,7 +409,7 @@ async function retiredAmong(
   for (const id of named) {
     const { retired_by: workflow, deaths = 1, tenant: own } = (await tasks.find(id)) ?? {};
     if (workflow !== undefined && (tenant === undefined || own === tenant))
-      refused.push({ letter: deadLetterIdOf(id, deaths), code: 'RETIRED', why: retiredText(workflow) });
+      refused.push({ letter: deadLetterIdOf(id, deaths), code: 'RETIRED', why: retiredText(id, workflow) });
   }
   return refused;
 }

@@ -3,6 +3,7 @@
 from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
+from ._database import DatabaseAdapter
 from ._durable import Declined
 from ._flow import Flow
 from ._limits import Limit
@@ -42,6 +43,7 @@ __all__ = [
     "Chunk",
     "Client",
     "Context",
+    "DatabaseAdapter",
     "Decision",
     "Declined",
     "Event",

@@ -21,7 +21,7 @@ from .errors import InvalidInput
 _CAPABILITY = re.compile("[a-z0-9][a-z0-9_-]{0,62}")
 _TENANT = re.compile("[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}")
 _TOPIC = re.compile(r"(?=.{1,200}$)[a-z0-9_-]+(\.[a-z0-9_-]+)*")
-_PRIORITY = re.compile(r"p[0-3]|critical|high|medium|normal|low|\d+")
+_PRIORITY = re.compile(r"p[0-3]|critical|high|medium|low|0*(10|[1-9])(\.0)?")
 _NEED_ADAPTERS = ("sqlalchemy.orm", "sqlalchemy.engine", "sqlalchemy.ext", "asyncpg")
 """The classes of these modules have an execute() with other arguments."""
 

@@ -73,7 +73,9 @@ export async function* readOutput(
 ): AsyncGenerator<readonly OutputEntry[], void> {
   const { tasks, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
-  const subject = await findSubject(tasks, given, tree);
+  const { pendingTasks } = instance;
+  const find = () => findSubject(tasks, given, tree);
+  const subject = await (follow ? pendingTasks.onceRelayed(given, find, signal) : pendingTasks.orRelayed(given, find));
   const { id } = subject;
   const awaited = endsWithTask ? { ...subject, root: undefined } : subject;
   const isOver = (): boolean => !follow || instance.closed || signal?.aborted === true;

@@ -62,3 +62,8 @@ export async function isTreeInScope(
   } while (from !== undefined);
   return true;
 }
+
+/** Judges work that has no stored task, and so no ancestors. */
+export function covers({ tenants, capabilities }: Scope, tenant: string | undefined, capability: string): boolean {
+  return (tenants?.some((one) => one === tenant) ?? true) && (capabilities?.includes(capability) ?? true);
+}

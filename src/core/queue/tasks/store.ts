@@ -226,6 +226,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
    * In a race with a redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
    */
   retire(id: string, workflow: string): Promise<RetireAnswer>;
+  /** Deletes a standalone task that is retired under its own id: a rejected row of the outbox. Resolves to whether it did. */
+  deleteRejected(id: string): Promise<boolean>;
   /**
    * Dead tasks whose dead letter is not yet published, oldest first, each reserved for the caller for 2 s. `inHand`
    * lists tasks that the caller is still publishing; their reservations are extended by 2 s.

@@ -9,6 +9,7 @@ import type { OnRead } from '../../queue/tasks/untrusted/marked.js';
 import type { Artifact } from './contract.js';
 import { ArtifactNotFound } from './errors.js';
 import { readRecords } from './records.js';
+import { type PendingTasks } from '../../queue/tasks/pending.js';
 
 type TaskRef = string | { readonly id: string };
 
@@ -25,8 +26,10 @@ export class Artifacts {
   readonly #tasks: TaskStore;
   readonly #blobs: Blobs;
   readonly #onRead: OnRead | undefined;
+  readonly #pending: PendingTasks | undefined;
 
-  constructor(tasks: TaskStore, blobs: Blobs, onRead?: OnRead) {
+  constructor(tasks: TaskStore, blobs: Blobs, onRead?: OnRead, pending?: PendingTasks) {
+    this.#pending = pending;
     this.#tasks = tasks;
     this.#blobs = blobs;
     this.#onRead = onRead;
@@ -34,6 +37,7 @@ export class Artifacts {
 
   /** The artifacts of a task, whether it has ended or not. Rejects with TASK_NOT_FOUND. */
   async list(task: TaskRef): Promise<Artifact[]> {
+    await this.#pending?.awaitAll([idOf(task)]);
     const found = await listArtifacts(this.#tasks, task);
     await this.#onRead?.([idOf(task)]);
     return found;
@@ -44,6 +48,7 @@ export class Artifacts {
    * ARTIFACT_NOT_FOUND.
    */
   async get(task: TaskRef, name: string, sha256?: string): Promise<Artifact> {
+    await this.#pending?.awaitAll([idOf(task)]);
     const records = await readRecords(this.#tasks, idOf(task));
     const found = records.findLast((one) => one.name === name && one.sha256 === (sha256 ?? one.sha256));
     if (found === undefined) throw ArtifactNotFound(idOf(task), name);

@@ -24,13 +24,14 @@ import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
 import { tenantWorkflows } from './list.js';
-import { hasAccepted, sendMessage } from './outside.js';
+import { hasAccepted, type NewMessage, sendMessage } from './outside.js';
 import { readReceipt, writeReceipt } from './receipts.js';
 import { restore } from './restore.js';
 import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from './view.js';
+import { type OutboxOptions, type Transaction } from '../../../base/postgres/application.js';
 
 export interface NewWorkflow {
   /** Default: a generated id. */
@@ -82,6 +83,7 @@ export interface WorkflowsDeps extends Participant {
   /** Also waits until the messages of the tasks that `change` has made ready have left this process. */
   readonly sent: <T>(change: Promise<T>) => Promise<T>;
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
+  readonly sendInTransaction: (transaction: Transaction, workflow: string, message: NewMessage) => Promise<void>;
   readonly callerContext: CallerContext;
   /** Set for an HTTP caller. */
   readonly origin?: Omit<Forker, 'identity'> | undefined;
@@ -103,10 +105,12 @@ export class Workflows {
   readonly #submit: WorkflowsDeps['submit'];
   readonly #callerContext: CallerContext;
   readonly #origin: WorkflowsDeps['origin'];
+  readonly #sendInTransaction: WorkflowsDeps['sendInTransaction'];
   readonly #sent: WorkflowsDeps['sent'];
 
   /** Use client.workflows. */
-  constructor(instance: CoreInstance, { identity, isAgent, submit, callerContext, origin, sent }: WorkflowsDeps) {
+  constructor(instance: CoreInstance, { identity, isAgent, submit, callerContext, origin, sent, sendInTransaction }: WorkflowsDeps) {
+    this.#sendInTransaction = sendInTransaction;
     this.#sent = sent;
     this.#instance = instance;
     this.#identity = identity;
@@ -314,28 +318,34 @@ export class Workflows {
 
   /**
    * Sends an event to a workflow, which receives it with flow.event() now or later. Resolves to false if the workflow
-   * already has an event with this name. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
+   * already has an event with this name, except in a transaction. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
-  async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
+  async send(workflow: WorkflowRef, event: string, data: unknown = null, options: OutboxOptions = {}): Promise<boolean> {
+    checkOptions('workflows.send', options, { transaction: true });
     const topic = checkedTopic(event, 'The event');
-    await this.#requireOwnTask(idOf(workflow));
-    return this.#sent(sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender }));
+    return this.#deliver(idOf(workflow), { to: 'event', topic, data, ...this.#sender }, options.transaction);
   }
 
   /**
    * Appends a message to an inbox of a workflow, which reads it with flow.inbox(). Resolves to false if a message with
-   * this `idempotencyKey` was already posted. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
+   * this `idempotencyKey` was already posted, except in a transaction. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
-  async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
-    await this.#requireOwnTask(idOf(workflow));
-    return this.#post(workflow, inbox, data, options);
-  }
-
-  async #post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
-    checkOptions('workflows.post', options, { idempotencyKey: true });
+  async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions & OutboxOptions = {}): Promise<boolean> {
+    checkOptions('workflows.post', options, { idempotencyKey: true, transaction: true });
     const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
     const topic = checkedTopic(inbox, 'The inbox');
-    return this.#sent(sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key }));
+    return this.#deliver(idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key }, options.transaction);
+  }
+
+  async #deliver(id: string, message: NewMessage, transaction: Transaction | undefined): Promise<boolean> {
+    if (transaction !== undefined) {
+      await this.#sendInTransaction(transaction, id, message);
+      return true;
+    }
+    return this.#instance.pendingTasks.orRelayed(id, async () => {
+      await this.#requireOwnTask(id);
+      return this.#sent(sendMessage(this.#instance, id, message));
+    });
   }
 
   /**
@@ -345,7 +355,8 @@ export class Workflows {
    */
   async postOrStart(conversation: Conversation, inbox: string, data?: unknown, options?: PostOptions): Promise<string> {
     const { workflow, key, input, ...submitOptions } = conversation;
-    checkedTopic(inbox, 'The inbox');
+    checkOptions('workflows.postOrStart', options ?? {}, { idempotencyKey: true });
+    const topic = checkedTopic(inbox, 'The inbox');
     const unique = { key: `conversation ${validate(conversationKey, key, 'The key of the conversation')}` };
     const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
     const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
@@ -358,7 +369,7 @@ export class Workflows {
     };
     const hasMessage = async (id: string): Promise<boolean> => {
       await this.#requireOwnTask(id, namer);
-      return hasAccepted(this.#instance, id, inbox, once!);
+      return hasAccepted(this.#instance, id, { to: 'inbox', topic, key: once });
     };
     for (let tries = 1; ; tries++) {
       const receipt =
@@ -372,7 +383,8 @@ export class Workflows {
         if (!(await writeReceipt(store, receipt, task.id))) continue;
       }
       try {
-        await this.#post(task, inbox, data, options);
+        const message = { to: 'inbox', topic, data: data ?? null, ...this.#sender, key: once } as const;
+        await this.#sent(sendMessage(this.#instance, task.id, message));
         return task.id;
       } catch (error) {
         // The workflow ended between the two calls. If this call started it, a new one would end just as early.

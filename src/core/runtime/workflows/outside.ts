@@ -33,16 +33,21 @@ export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' |
 /** The `once` key of an event. A digest, since PostgreSQL cannot store every character of a name. */
 export const eventKey = (name: string): string => digestOf(['event', name]);
 
-const inboxKey = (inbox: string, key: string): string => digestOf(['inbox', inbox, key]);
+type Address = Pick<NewMessage, 'to' | 'topic' | 'key'>;
 
-/** Whether an inbox has accepted the message with this key, even if the workflow has ended since. */
-export async function hasAccepted(instance: CoreInstance, id: string, inbox: string, key: string): Promise<boolean> {
+const onceKey = ({ to, topic, key }: Address): string | undefined =>
+  to === 'event' ? eventKey(topic) : key && digestOf(['inbox', topic, key]);
+
+const targetOf = ({ to, topic }: Address): string => `${to === 'event' ? EVENT : INBOX}:${topic}`;
+
+/** Whether a workflow has accepted this event, or the message with this key, even if it has ended since. */
+export async function hasAccepted(instance: CoreInstance, id: string, address: Address): Promise<boolean> {
   const { ports, taskCommands } = instance;
   // No state has this version, so nothing is written. The store checks the key first.
-  const { outcome } = await ports.workflows.write(id, { once: inboxKey(inbox, key), version: -1 });
+  const { outcome } = await ports.workflows.write(id, { once: onceKey(address), version: -1 });
   if (outcome !== 'repeated') return false;
   // The call that posted it may have failed before it woke the task.
-  taskCommands.release(await ports.tasks.wake(id, `${INBOX}:${inbox}`));
+  taskCommands.release(await ports.tasks.wake(id, targetOf(address)));
   return true;
 }
 
@@ -62,7 +67,7 @@ export async function sendMessage(
   const text = encodeResult(message.data, what);
   const isLarge = values.isLarge(text);
   if (isLarge) await values.checkSize(what, text);
-  const target = `${to === 'event' ? EVENT : INBOX}:${topic}`;
+  const target = targetOf(message);
   // Format 1 stores events among the effects of the task.
   let task = await ports.tasks.observe({ id, keys: [target] });
   if (task.outcome !== 'seen' && instance.backup !== undefined) {
@@ -76,7 +81,7 @@ export async function sendMessage(
   await requireStoreOf(instance, id);
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
   if (isLarge) entry = await values.offloadFields(id, entry);
-  const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);
+  const once = onceKey({ to, topic, key });
   const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
     entries: [JSON.stringify(entry)],

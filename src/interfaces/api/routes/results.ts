@@ -49,6 +49,8 @@ export const taskResult = route({
     const { client, params, query } = call;
     const waiter = await recordWait(call, params.task_id);
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
+    // The task may have been in the outbox at first.
+    if (waiter === undefined && ended?.status !== 'completed') await recordWait(call, params.task_id);
     if (waiter !== undefined && ended?.status === 'completed')
       await forgetWait(client.instance.ports.tasks, waiter, params.task_id);
     return ended === undefined ? currentState(call, params.task_id) : ok(ended);

@@ -1,7 +1,7 @@
 // Delivers one batch of the outbox, and decides what happens to each row.
 //
-// Invariant: a row is deleted only once its task is stored, or RabbitMQ has confirmed its event or its dead letter. A
-// task does not overtake an earlier row with the same order key or debounce key.
+// Invariant: a row is deleted only once its task or message is stored, or RabbitMQ has confirmed its event or its dead
+// letter. A task does not overtake an earlier row with the same order key or debounce key.
 
 import { Turns } from '../../../base/async/turns.js';
 import { PayloadTooLarge } from '../../../base/errors/errors.js';
@@ -13,10 +13,14 @@ import { malformedLetter } from '../../../core/queue/tasks/attempts/dead-letter.
 import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-message.js';
 import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
-import type { OutboxRow } from './contract.js';
+import { isMessage, type Row } from './contract.js';
 import { deliverRow, readRow } from './deliver.js';
 import { MayHaveRun, RowParked } from './errors.js';
-import { type ClaimedRow, LANES, type Verdict } from './store.js';
+import { type ClaimedRow, LANES, type OutboxStore, type Verdict } from './store.js';
+import { taskKey } from '../../../base/bus/topology.js';
+import { toClass } from '../../../base/priority.js';
+import { isNotFound } from '../../../core/queue/tasks/pending.js';
+import { storeRejected, taskOfRow } from './rejected.js';
 
 const DELETE: Verdict = { kind: 'delete' };
 const RELEASE: Verdict = { kind: 'release' };
@@ -27,13 +31,15 @@ export class Batch {
   /** The first error that has deferred a row. */
   failure: string | undefined;
   readonly #instance: CoreInstance;
+  readonly #store: OutboxStore;
   readonly #mayContinue: () => boolean;
   readonly #turns = new Turns();
   /** The subjects of the rows that stay in the outbox. */
   readonly #held = new Set<string>();
 
   /** `mayContinue`: whether the claim leaves time to begin another row. */
-  constructor(instance: CoreInstance, mayContinue: () => boolean) {
+  constructor(instance: CoreInstance, store: OutboxStore, mayContinue: () => boolean) {
+    this.#store = store;
     this.#instance = instance;
     this.#mayContinue = mayContinue;
   }
@@ -44,7 +50,7 @@ export class Batch {
   }
 
   async #inTurn(claimed: ClaimedRow): Promise<Verdict> {
-    let row: OutboxRow;
+    let row: Row;
     try {
       if (claimed.body === null)
         throw PayloadTooLarge('The row of the outbox', claimed.bytes, this.#instance.config.MUSTER_MAX_VALUE);
@@ -54,8 +60,7 @@ export class Batch {
     }
     // Events need no turn: they are sent in the order of the calls, without waiting for each confirm.
     if (typeof row.topic === 'string') return this.#mayContinue() ? this.#attempt(claimed, row) : RELEASE;
-    const keys = { capability: '', order_key: row.order_key ?? undefined, unique: row.options?.unique };
-    const subjects = [`id ${row.id}`, ...orderedBy(keys)];
+    const subjects = subjectsOf(row);
     return this.#turns.run(subjects, async () => {
       const mayStart = this.#mayContinue() && !subjects.some((subject) => this.#held.has(subject));
       const verdict = mayStart ? await this.#attempt(claimed, row) : RELEASE;
@@ -65,11 +70,12 @@ export class Batch {
     });
   }
 
-  async #attempt(claimed: ClaimedRow, row: OutboxRow): Promise<Verdict> {
+  async #attempt(claimed: ClaimedRow, row: Row): Promise<Verdict> {
     try {
-      const isRepeat = claimed.unsureMs !== null && typeof row.topic !== 'string';
-      if (!isRepeat || !(await this.#mayBeForgotten(claimed.unsureMs))) await deliverRow(this.#instance, row);
-      else if ((await findOrSurvivor(this.#instance.ports.tasks, row.id)) === undefined) throw MayHaveRun(row.id);
+      const isRepeat = claimed.unsureMs !== null && typeof row.capability === 'string';
+      if (!isRepeat || !(await this.#mayBeForgotten(claimed.unsureMs))) return await this.#deliver(claimed, row);
+      const task = await findOrSurvivor(this.#instance.ports.tasks, row.id);
+      if (task === undefined || task.retired_by === row.id) throw MayHaveRun(row.id);
       return DELETE;
     } catch (error) {
       const code = propertyOf(error, 'code');
@@ -80,20 +86,37 @@ export class Batch {
     }
   }
 
+  /** A row waits for the task that it names, if that is still in the outbox. */
+  async #deliver({ seq }: ClaimedRow, row: Row): Promise<Verdict> {
+    const named = isMessage(row) ? row.options.workflow : row.origin?.parent;
+    try {
+      await deliverRow(this.#instance, row);
+      return DELETE;
+    } catch (error) {
+      if (named === undefined || !isNotFound(error)) throw error;
+      // Only an earlier row counts, so that rows cannot wait for each other.
+      if (!(await this.#store.precedes(named, seq))) throw error;
+      return { kind: 'defer', blocks: lanesOf(row, undefined), isUnsure: false };
+    }
+  }
+
   /** Whether the store may have deleted the task of an earlier claim, and so would not recognize a repetition. */
   async #mayBeForgotten(unsureMs: number): Promise<boolean> {
     const { ports, config } = this.#instance;
     return unsureMs + config.MUSTER_LEASE_MS >= (await ports.retention.policy()).tasksMs;
   }
 
-  /** Publishes the dead letter of a row that can never be delivered. */
-  async #reject({ seq, body, createdAt }: ClaimedRow, cause: unknown): Promise<Verdict> {
+  /** Publishes the dead letter of a row that can never be delivered, and stores its task as dead. */
+  async #reject(claimed: ClaimedRow, cause: unknown): Promise<Verdict> {
+    const { seq, body, createdAt } = claimed;
+    const task = taskOfRow(this.#instance, claimed);
     const { ports, config, emitter, id: by } = this.#instance;
     const fits = body !== null && Buffer.byteLength(body) <= config.MUSTER_MAX_PAYLOAD;
     const error = fits ? cause : RowParked(seq, errorMessage(cause));
     const message = {
       exchange: '',
-      routingKey: '',
+      routingKey: task === undefined ? '' : taskKey(task.capability, toClass(undefined)),
+      messageId: task?.id,
       body: Buffer.from(fits ? body : JSON.stringify({ seq })),
       contentType: 'application/json',
       headers: {},
@@ -103,6 +126,7 @@ export class Batch {
     const deps = { prefix: config.MUSTER_PREFIX, by, clock: ports.clock, names: ports.names };
     const letter = malformedLetter(deps, message, 'outbox', error);
     try {
+      if (task !== undefined) await storeRejected(this.#instance, task, error);
       await ports.bus.publish({ ...letter, headers: { ...letter.headers, 'x-muster-letter': id } });
     } catch (refusal) {
       this.failure ??= errorMessage(refusal);
@@ -113,12 +137,17 @@ export class Batch {
   }
 }
 
+/** The rows of a batch that share a subject are delivered in order. */
+function subjectsOf(row: Row): string[] {
+  const [id, unique] = isMessage(row) ? [row.options.workflow] : [row.id, row.options?.unique];
+  return [`id ${id}`, ...orderedBy({ capability: '', order_key: row.order_key ?? undefined, unique })];
+}
+
 /** The rows that must wait for a deferred one. Its debounce key is in JSON, so its whole capability waits for that. */
-function lanesOf({ capability, order_key, options }: OutboxRow, code: unknown): string[] {
-  if (typeof capability !== 'string') return [LANES.events];
-  const isDebounced = options?.unique?.debounce_ms !== undefined && code !== 'ORDER_KEY_FULL';
-  return [
-    ...(typeof order_key === 'string' ? [LANES.ofKey(order_key)] : []),
-    ...(isDebounced ? [LANES.ofCapability(capability)] : []),
-  ];
+function lanesOf(row: Row, code: unknown): string[] {
+  const ofKey = typeof row.order_key === 'string' ? [LANES.ofKey(row.order_key)] : [];
+  if (isMessage(row)) return ofKey;
+  if (typeof row.capability !== 'string') return [LANES.events];
+  const isDebounced = row.options?.unique?.debounce_ms !== undefined && code !== 'ORDER_KEY_FULL';
+  return isDebounced ? [...ofKey, LANES.ofCapability(row.capability)] : ofKey;
 }

@@ -7,6 +7,8 @@ import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { propertyOf } from '../../../base/errors/record.js';
+import { messageKey, stepName } from '../../../core/runtime/workflows/contract.js';
 
 /** What the writer passes on to the work. Unknown fields are refused, since one might restrict the work. */
 const origin = z.strictObject({
@@ -41,6 +43,38 @@ export const outboxRow = z
     error: "an event has no 'order_key' or 'options'",
   });
 export type OutboxRow = z.infer<typeof outboxRow>;
+
+const messageName = stepName.refine((name) => !name.startsWith('#'), { error: "it begins with '#'" });
+
+/** An event or a message for a workflow. It uses the existing columns, so that their privileges still suffice. */
+export const messageRow = z.strictObject({
+  id: runId,
+  capability: z.null().optional(),
+  topic: z.null().optional(),
+  parameters: z.unknown().optional(),
+  order_key: z.string().nullish(),
+  options: z
+    .strictObject({
+      workflow: taskId,
+      event: messageName.optional(),
+      inbox: messageName.optional(),
+      key: messageKey.optional(),
+      by: z.string().max(500).optional(),
+    })
+    .refine(({ event, inbox }) => (event === undefined) !== (inbox === undefined), { error: "set either 'event' or 'inbox'" }),
+  origin: origin.nullish(),
+});
+export type MessageRow = z.infer<typeof messageRow>;
+export type Row = OutboxRow | MessageRow;
+
+export const isMessage = (row: unknown): row is MessageRow =>
+  typeof propertyOf(row, 'capability') !== 'string' && ['options', 'workflow'].reduce(propertyOf, row) !== undefined;
+
+/** Also of an invalid row. PostgreSQL cannot extract it from JSON that contains \u0000. */
+export function tenantOfRow(row: unknown): string | undefined {
+  const [stated, inherited] = ['options', 'origin'].map((column) => propertyOf(propertyOf(row, column), 'tenant'));
+  return limitKey.safeParse(stated ?? inherited).data;
+}
 
 export const outboxState = z.strictObject({
   rows: z.int().meta({ description: 'The committed rows that wait for the relay, counted up to 100,000.' }),

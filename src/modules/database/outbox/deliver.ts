@@ -1,31 +1,36 @@
-// Submits the task of a row, or publishes its event: for the relay, and for the replay of a dead letter.
+// Delivers the task, event or message of a row: for the relay, and for the replay of a dead letter.
 
 import { Malformed } from '../../../base/errors/errors.js';
-import { errorMessage } from '../../../base/errors/record.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { submitTask } from '../../../core/queue/tasks/client.js';
 import { singleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { type OutboxRow, outboxRow } from './contract.js';
+import { isMessage, type MessageRow, messageRow, outboxRow, type Row } from './contract.js';
+import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
+import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
+import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
+import { replaceRejected } from './rejected.js';
 
 /** Throws MALFORMED or INVALID_INPUT. */
-export function readRow(body: string): OutboxRow {
-  let fields: unknown;
-  try {
-    fields = JSON.parse(body);
-  } catch (error) {
-    throw Malformed('The row of the outbox', errorMessage(error));
-  }
-  return validate(outboxRow, fields, 'The row of the outbox');
+export function readRow(body: string): Row {
+  const what = 'The row of the outbox';
+  const read = readJson(body);
+  if ('problem' in read) throw Malformed(what, read.problem);
+  const danger = unsafeKeyIn(read.value);
+  if (danger !== undefined) throw Malformed(what, danger);
+  return isMessage(read.value) ? validate(messageRow, read.value, what) : validate(outboxRow, read.value, what);
 }
 
 /**
- * Resolves to the id of the task, or to undefined for an event. Safe to repeat: the row's id is the task's idempotency
+ * Resolves to the id of the task, if the row has one. Safe to repeat: the row's id is the task's idempotency
  * key, and determines the id of the event. Events are published in the order of the calls.
  */
-export async function deliverRow(instance: CoreInstance, row: OutboxRow): Promise<string | undefined> {
+export async function deliverRow(instance: CoreInstance, row: Row): Promise<string | undefined> {
+  if (isMessage(row)) return deliverMessage(instance, row);
   const { id, topic, capability, parameters, order_key, options } = row;
   const { traceparent, root, parent, tenant, untrusted, defaults, payer } = row.origin ?? {};
   if (typeof topic === 'string') {
@@ -42,5 +47,22 @@ export async function deliverRow(instance: CoreInstance, row: OutboxRow): Promis
       warnOnce(`'${option}' has no effect in the outbox; use a workflow for tasks that depend on others`);
   const caller = traceparent === undefined ? undefined : { traceparent };
   const how = { id, parent, tenant, untrusted, defaults, payer, isAccepted: parent !== undefined };
-  return (await submitTask(instance, spec, caller, how)).id;
+  const submit = async (): Promise<string> => (await submitTask(instance, spec, caller, how)).id;
+  return submit().catch((error) => replaceRejected(instance, id, submit, error));
+}
+
+async function deliverMessage(instance: CoreInstance, row: MessageRow): Promise<undefined> {
+  const { workflow, event, inbox, key = row.id, by: agent = 'outbox' } = row.options;
+  const { tenant, untrusted } = row.origin ?? {};
+  const address = event === undefined ? ({ to: 'inbox', topic: inbox!, key } as const) : ({ to: 'event', topic: event } as const);
+  // The writer cannot know whether its submission was merged into another task.
+  const task = await findOrSurvivor(instance.ports.tasks, workflow);
+  requireOwn('workflow', workflow, task, { tenant });
+  const id = task?.id ?? workflow;
+  try {
+    await sendMessage(instance, id, { ...address, data: row.parameters ?? null, agent, untrusted });
+  } catch (error) {
+    // An earlier delivery of this row may have let the workflow end.
+    if (propertyOf(error, 'code') !== 'WORKFLOW_ENDED' || !(await hasAccepted(instance, id, address))) throw error;
+  }
 }

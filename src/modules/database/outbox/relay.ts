@@ -37,7 +37,7 @@ export function outboxRelay(instance: CoreInstance, store: OutboxStore, emitter:
     const until = clock.monotonic() + leaseMs / 2;
     const rows = await store.claim(claim, leaseMs, maxBytes);
     if (rows.length === 0) return idleMs;
-    const batch = new Batch(instance, () => !signal.aborted && clock.monotonic() < until);
+    const batch = new Batch(instance, store, () => !signal.aborted && clock.monotonic() < until);
     const verdicts = await batch.deliver(rows);
     await store.settle(claim, verdicts);
     activeUntil = clock.monotonic() + ACTIVE_MS;

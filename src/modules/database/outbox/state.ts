@@ -1,11 +1,15 @@
-// Reads the lag of the outbox from the database itself, so that it is also known while no manager runs.
+// Reads the outbox from the database itself, so that its lag and its tasks are also known while no manager runs.
 
 import { StoreUnreachable } from '../../../base/errors/errors.js';
 import type { Config } from '../../../base/process/config.js';
 import { type Cancel, systemClock } from '../../../base/time/clock.js';
-import { describeFailure, openDatabase } from '../tables.js';
+import { databaseName, describeFailure, openDatabase } from '../tables.js';
 import type { OutboxState } from './contract.js';
 import { OutboxStore } from './store.js';
+import { warnOnce } from '../../../base/errors/warn-once.js';
+import { type ReadOutbox } from '../../../core/queue/relays/search.js';
+import { PendingTasks } from '../../../core/queue/tasks/pending.js';
+import { type CoreReader } from '../../../core/stores.js';
 
 const TIMEOUT_MS = 4000;
 
@@ -19,22 +23,35 @@ export interface OutboxReading {
 /** Never rejects. It opens a connection, so a frequent caller caches the result. */
 export async function readOutbox(config: Config): Promise<OutboxReading> {
   if (config.MUSTER_OUTBOX_URL === undefined) return {};
+  try {
+    const state = await read(config, config.MUSTER_OUTBOX_URL, (store) => store.state());
+    return state === undefined ? { failure: 'No manager has created the outbox in this database.' } : { state };
+  } catch (error) {
+    return { failure: describeFailure(error) };
+  }
+}
+
+export function outboxReader(config: Config): ReadOutbox {
+  const url = config.MUSTER_OUTBOX_URL;
+  return async ({ database, isOnly }, ids) => {
+    // The managers may reach the same database at another address.
+    if (url === undefined || !(isOnly || database === databaseName(url))) return undefined;
+    return read(config, url, (store) => store.waiting(ids)).catch((error): undefined => {
+      warnOnce(`The outbox cannot be searched for a task: ${describeFailure(error)}`);
+    });
+  };
+}
+
+/** For a process that only reads the stores, and so has no instance. */
+export const pendingTasksOf = ({ tasks, relays, config }: CoreReader): PendingTasks =>
+  new PendingTasks({ tasks, relays, clock: systemClock, readOutbox: outboxReader(config) });
+
+async function read<T>(config: Config, url: string, query: (store: OutboxStore) => Promise<T>): Promise<T> {
+  const { tables, close } = openDatabase(config, url, { onlyReads: true });
   let cancel: Cancel | undefined;
   const late = new Promise<never>((_, reject) => {
     const problem = `The application's database has not responded for ${TIMEOUT_MS / 1000} s`;
     cancel = systemClock.after(TIMEOUT_MS, () => reject(StoreUnreachable(problem, 'check its load and the network')));
   });
-  try {
-    const state = await Promise.race([read(config, config.MUSTER_OUTBOX_URL), late]);
-    return state === undefined ? { failure: 'No manager has created the outbox in this database.' } : { state };
-  } catch (error) {
-    return { failure: describeFailure(error) };
-  } finally {
-    cancel?.();
-  }
-}
-
-async function read(config: Config, url: string): Promise<OutboxState | undefined> {
-  const { tables, close } = openDatabase(config, url, { onlyReads: true });
-  return new OutboxStore(tables).state().finally(close);
+  return Promise.race([query(new OutboxStore(tables)).finally(close), late]).finally(cancel);
 }

@@ -5,7 +5,8 @@
 // stays open during a submission, and nothing depends on a session.
 
 import type { Tables } from '../../../base/postgres/tables.js';
-import type { OutboxState } from './contract.js';
+import { type OutboxState, tenantOfRow } from './contract.js';
+import { type WaitingTask } from '../../../core/queue/relays/store.js';
 
 const MAX_ROWS = 250;
 /** The first row of a batch may be larger. */
@@ -17,6 +18,8 @@ export interface ClaimedRow {
   readonly seq: string;
   /** The columns that its writer sets, as JSON. null if they exceed the claim's `maxBytes`. */
   readonly body: string | null;
+  /** The columns that identify its task, even if the row is invalid or too large. */
+  readonly task: { readonly id: string; readonly capability: string | null; readonly options: unknown; readonly origin: unknown };
   readonly bytes: number;
   readonly createdAt: Date;
   /** The time since an earlier claim that may have delivered the row. null if there was none. */
@@ -65,6 +68,22 @@ export class OutboxStore {
     return (await this.#tables.query(`SELECT seq ${this.#claimable} LIMIT 1`)).length > 0;
   }
 
+  /** Those of these tasks that the relay has yet to deliver. */
+  async waiting(ids: readonly string[]): Promise<WaitingTask[]> {
+    const rows = await this.#tables.query<{ id: string; capability: string }>(
+      `SELECT id, capability, options, origin FROM ${this.#table}
+       WHERE id = ANY($1::text[]) AND capability IS NOT NULL AND retry_at IS DISTINCT FROM 'infinity'`,
+      [ids],
+    );
+    return rows.map((row) => ({ id: row.id, capability: row.capability, tenant: tenantOfRow(row) }));
+  }
+
+  /** Whether the row of this task comes before the row `seq`, and is not parked. */
+  async precedes(id: string, seq: string): Promise<boolean> {
+    const text = `SELECT FROM ${this.#table} WHERE id = $1 AND seq < $2 AND retry_at IS DISTINCT FROM 'infinity' LIMIT 1`;
+    return (await this.#tables.query(text, [id, seq])).length > 0;
+  }
+
   /** `claim`: a new name. Resolves to the rows in their order, or to none while another claim lasts. */
   claim(claim: string, leaseMs: number, maxBytes: number): Promise<ClaimedRow[]> {
     return this.#tables.transaction(async (query) => {
@@ -82,7 +101,10 @@ export class OutboxStore {
            RETURNING own.seq, bytes::float8 AS bytes, created_at AS "createdAt",
              (extract(epoch FROM ${NOW} - batch.unsure_since) * 1000)::float8 AS "unsureMs",
              CASE WHEN bytes <= $3 THEN json_build_object('id', id, 'capability', capability, 'topic', topic,
-               'parameters', parameters, 'order_key', order_key, 'options', options, 'origin', origin)::text END AS body
+               'parameters', parameters, 'order_key', order_key, 'options', options, 'origin', origin)::text END AS body,
+             json_build_object('id', left(id, 100), 'capability', left(capability, 100),
+               'options', CASE WHEN octet_length(options::text) <= $3 THEN options END,
+               'origin', CASE WHEN octet_length(origin::text) <= $3 THEN origin END) AS task
          )
          SELECT * FROM claimed ORDER BY seq`,
         [claim, leaseMs, maxBytes],

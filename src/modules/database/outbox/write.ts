@@ -1,8 +1,8 @@
-// Writes a task or event to the outbox, in the caller's transaction. It needs neither RabbitMQ nor Redis, so their
+// Writes a task, event or message to the outbox, in the caller's transaction. It needs neither RabbitMQ nor Redis, so their
 // outages do not fail the transaction, and their latency does not extend its locks.
 
 import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
-import { encodeBody } from '../../../base/json/encode.js';
+import { checkJson, encodeBody } from '../../../base/json/encode.js';
 import { taskId } from '../../../base/names.js';
 import { checkColocated, colocatedId } from '../../../base/partitions.js';
 import { hasState, isAdapter, outsideTransaction, statementsIn, type Transaction } from '../../../base/postgres/application.js';
@@ -19,18 +19,11 @@ import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-tim
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
 import { schemaOf, setupError } from '../tables.js';
-import type { OutboxRow } from './contract.js';
+import type { Row } from './contract.js';
+import { type NewMessage } from '../../../core/runtime/workflows/outside.js';
 
 /** A NULL id, or the unbound parameters of an object such as Sequelize's, whose query() is not that of an adapter. */
 const NOT_IN_TRANSACTION = ['23502', '42P02'];
-
-export interface OutboxOptions {
-  /**
-   * An open transaction of the application's PostgreSQL database. The call only writes a row to the outbox, and takes
-   * effect if and when the transaction commits. See docs/guides/database.md.
-   */
-  readonly transaction?: Transaction | undefined;
-}
 
 /** `caller`: the origin of the client. `carried`: what the running work passes on. */
 export async function submitInTransaction(
@@ -84,9 +77,27 @@ export async function publishInTransaction(
   await insert(instance, transaction, { id: instance.ports.names.runId(), topic, parameters: data, origin });
 }
 
-async function insert({ config, values }: CoreInstance, transaction: Transaction, row: OutboxRow): Promise<void> {
+/** The messages of one workflow keep their order. */
+export async function sendInTransaction(
+  instance: CoreInstance,
+  transaction: Transaction,
+  workflow: string,
+  { to, topic, key, data, agent: by, untrusted }: NewMessage,
+  tenant: string | undefined,
+): Promise<void> {
+  checkJson(data, 'The message');
+  await insert(instance, transaction, {
+    id: instance.ports.names.runId(),
+    parameters: data,
+    order_key: `workflow ${workflow}`,
+    options: { workflow, [to]: topic, key, by },
+    origin: { tenant, untrusted },
+  });
+}
+
+async function insert({ config, values }: CoreInstance, transaction: Transaction, row: Row): Promise<void> {
   const run = statementsIn(transaction);
-  const what = row.topic === undefined ? 'The task' : 'The event';
+  const what = row.capability === undefined ? 'The event' : 'The task';
   const bytes = encodeBody(row, what).length;
   if (bytes > config.MUSTER_MAX_PAYLOAD) {
     const limit = row.topic === undefined ? await values.maxBytes() : config.MUSTER_MAX_PAYLOAD;

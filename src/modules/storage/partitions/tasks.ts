@@ -54,6 +54,7 @@ const BY_ID = [
   'rejectInput',
   'requireVersion',
   'retire',
+  'deleteRejected',
   'runningAttempt',
   'runTasks',
   'setPriority',

@@ -27,6 +27,7 @@ import { positionOf } from './position.js';
 import { budgetWaitOf } from './rules/budget.js';
 import type { Relative, Why, WhySnapshot } from './rules/snapshot.js';
 import { why } from './rules/why.js';
+import { pendingTasksOf } from '../../database/outbox/state.js';
 
 const MAX_RELATIVES = 100;
 /** How many dependencies to follow in search of the root cause of a failure. */
@@ -42,7 +43,10 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
     if (whole !== undefined) return why(await snapshotOf(stores, whole.id, whole));
   }
   if (task !== undefined) return why(await snapshotOf(stores, task.id, task));
-  return why({ ...(await readFleet(stores)), id, open: run?.status === 'open', dependencies: [], ...NONE_AHEAD });
+  const whereabouts = run === undefined ? await pendingTasksOf(stores).locate(id) : undefined;
+  const relayed = whereabouts === 'stored' ? await findOrSurvivor(stores.tasks, id) : undefined;
+  if (relayed !== undefined) return why(await snapshotOf(stores, relayed.id, relayed));
+  return why({ ...(await readFleet(stores)), id, whereabouts, open: run?.status === 'open', dependencies: [], ...NONE_AHEAD });
 }
 
 const NONE_AHEAD = { ahead: { byClass: [0, 0, 0, 0], atLeast: false }, paused: false, broker: 'ready' } as const;

@@ -46,7 +46,8 @@ export class Budgets {
 
   /** The budget of the tree that a task or run belongs to. Rejects with TASK_NOT_FOUND. */
   async get(member: Member): Promise<Budget> {
-    return readBudget(this.#instance.ports, idOf(member));
+    const { ports, pendingTasks } = this.#instance;
+    return pendingTasks.orRelayed(idOf(member), () => readBudget(ports, idOf(member)));
   }
 
   /**

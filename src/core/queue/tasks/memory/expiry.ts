@@ -81,6 +81,14 @@ export function review(model: TaskModel, { purge }: { purge?: Purge | undefined 
   return { deleted, kept };
 }
 
+/** The model of delete-rejected.lua. */
+export function deleteRejected(model: TaskModel, { id }: { id: string }): boolean {
+  if (model.runs.has(id) || model.tasks.get(id)?.retiredBy !== id) return false;
+  deleteRun(model, id, 1);
+  model.burying.delete(id);
+  return true;
+}
+
 /** The first of these tasks of a run that has a dead letter, or is about to get one. */
 const withLetter = (model: TaskModel, run: string, keys: readonly string[]): string | undefined =>
   keys.map((key) => joinTaskId(run, key)).find((task) => model.burying.has(task) || isRetainedByLetter(model, task));

@@ -36,7 +36,7 @@ import { claim, overdue, rescue, settle } from './attempts.js';
 import { resumeCached } from './cached.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
-import { expire, review } from './expiry.js';
+import { deleteRejected, expire, review } from './expiry.js';
 import { follow } from './follow.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
@@ -119,6 +119,7 @@ const commands = {
   markDeadLettersPublished: (model: TaskModel, c: { deaths: readonly TaskDeath[] }) =>
     markDeadLettersPublished(model, c.deaths),
   popFinishedRuns: (model: TaskModel, c: { limit: number }): readonly EndedRun[] => model.endings.splice(0, c.limit),
+  deleteRejected,
   expire: (model: TaskModel, c: { limit: number }) => expire(model, c.limit),
   review,
   watch: (model: TaskModel, c: { id: string; watcher: string }) => watch(model, c.id, c.watcher),

@@ -459,6 +459,10 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'popFinishedRuns', limit });
   }
 
+  async deleteRejected(id: string): Promise<boolean> {
+    return this.#world.carryOut({ do: 'deleteRejected', id });
+  }
+
   async expire(limit: number): Promise<number> {
     return this.#world.carryOut({ do: 'expire', limit });
   }

@@ -491,6 +491,10 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return ((await call('popFinishedRuns', [limit])) as string[]).map((ending) => JSON.parse(ending));
     },
 
+    async deleteRejected(id: string): Promise<boolean> {
+      return (await call('deleteRejected', [1, Number(hasPostgres), id])) === 1;
+    },
+
     async expire(limit: number): Promise<number> {
       return (await call('expire', [limit, Number(hasPostgres)])) as number;
     },

@@ -55,6 +55,7 @@ export const scripts = {
   uniqueHolder: taskReader('read-unique-holder'),
   survivorOf: taskReader('read-survivor'),
   redrive: taskScript('redrive'),
+  deleteRejected: taskScript('delete-rejected'),
   retire: taskScript('retire'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
   markDeadLettersPublished: taskScript('dead-letters-published'),

@@ -16,7 +16,9 @@ export const hasUndoKey = (id: string): boolean => /\.(?:.*-)?undo-\d+$/.test(id
 export const isCompensation = (id: string, input: unknown): boolean => hasUndoKey(id) && undoneBy(input) !== undefined;
 
 /** Why a retired task cannot be replayed. */
-export function retiredText(workflow: string): string {
+export function retiredText(task: string, workflow: string): string {
+  if (workflow === task)
+    return "it stands for a rejected row of the outbox. Find the row in 'muster dlq list', correct it with 'muster dlq edit', and replay that dead letter";
   return `workflow '${workflow}' repeats this step with a new task, so a replay would do the work twice`;
 }
 

@@ -267,6 +267,8 @@ export class Registrar {
     const { target } = step;
     if ('id' in target) {
       if (step.kind !== 'task' || (await view.reserve(target.id)) !== undefined) return target.id;
+      const isStored = await host.client.instance.pendingTasks.untilRelayed(target.id, host.signal);
+      if (isStored) await view.reserve(target.id);
       const survivor = await view.survivorOf(target.id);
       if (survivor !== undefined) await view.reserve(survivor);
       return survivor ?? target.id;

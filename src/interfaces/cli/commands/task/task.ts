@@ -54,6 +54,7 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 
 type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;
@@ -137,6 +138,7 @@ function row(task: Task, nowMs: number): string[] {
 export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
   const named = readTaskId(word ?? '');
   return withStores(async (stores) => {
+    await pendingTasksOf(stores).awaitAll([named]);
     const id = (await stores.tasks.survivorOf(named)) ?? named;
     if (options.trace === true) return trace(output, stores, id);
     if (options.summary === true) return summary(output, stores, id);

@@ -7,6 +7,7 @@ import type { Options } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 import { treeText } from './tree-text.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 
 export async function taskTree(
   output: Output,
@@ -14,7 +15,7 @@ export async function taskTree(
   options: Options,
 ): Promise<number> {
   const id = readTaskId(word ?? '');
-  const tree = await withStores((stores) => readTaskTree(stores, id, { fold: options.all !== true && !output.json }));
+  const tree = await withStores((stores) => pendingTasksOf(stores).orRelayed(id, () => readTaskTree(stores, id, { fold: options.all !== true && !output.json })));
   if (tree === undefined) throw TaskNotFound(id);
   output.redactedResult(tree, (shown) => treeText(shown, id));
   return EXITS.ok.code;

@@ -18,6 +18,7 @@ import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import type { OutageWait } from '../../../../core/runtime/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
 import type { OpenApproval } from './approval.js';
+import { type Whereabouts } from '../../../../core/queue/tasks/pending.js';
 
 /** `facts`: the numbers and names in the sentence, for programs. */
 export interface Why {
@@ -48,6 +49,8 @@ export interface Relative {
 }
 
 export interface WhySnapshot {
+  /** Only for an id that is not stored. */
+  readonly whereabouts?: Whereabouts | undefined;
   readonly id: string;
   readonly nowMs: number;
   readonly task?: Task;

@@ -35,6 +35,7 @@ import {
 } from './snapshot.js';
 import { explainSuspect } from './suspect.js';
 import { explainUnfit } from './unfit.js';
+import { RELAY_ADVICE } from '../../../../core/queue/tasks/pending.js';
 
 /** If a timer is this late, no manager has handled it. */
 const LATE_MS = 3000;
@@ -69,7 +70,15 @@ function answer(snapshot: WhySnapshot): Explained {
   };
 }
 
-function explainMissing({ id, open }: WhySnapshot): Explained {
+function explainMissing({ id, open, whereabouts }: WhySnapshot): Explained {
+  if (whereabouts === 'outbox') {
+    const sentence = `Committed, and waiting in the outbox of the application. If that lasts, ${RELAY_ADVICE}`;
+    return { reason: 'submission_unfinished', sentence, facts: {} };
+  }
+  if (whereabouts === 'undecided') {
+    const sentence = `No task '${id}' is stored, but it may wait in an outbox whose relay is down: ${RELAY_ADVICE}`;
+    return { reason: 'unknown_id', sentence, facts: {} };
+  }
   if (open === true) {
     return {
       reason: 'submission_unfinished',

@@ -1,0 +1,17 @@
+#!lua flags=allow-oom
+-- Deletes the task of a rejected row of the outbox, which is retired under its own id. The model is memory/expiry.ts.
+--
+-- ARGV[4..]: 1, 1 with PostgreSQL | 0, id
+-- Reply: 1 | 0: there is no such task
+
+-- @include prelude
+-- @include core/ports/archive/marks
+-- @include run-indexes
+-- @include expiry
+
+local id = ARGV[6]
+local run = read_run(id)
+if run.state or redis.call('HGET', key_of('task', id), TASK.retired_by) ~= id then return 0 end
+delete_run(id, run)
+redis.call('ZREM', burying, id)
+return 1
