@@ -21,7 +21,13 @@ export {
   type RetryErrorOptions,
 } from './base/errors/retry-errors.js';
 export type { HandlerCall, HandlerOutcome, Middleware } from './base/middleware.js';
-export type { BeginTransaction, Database, OutboxOptions, Transaction, TransactionOf } from './base/postgres/application.js';
+export type {
+  BeginTransaction,
+  Database,
+  OutboxOptions,
+  Transaction,
+  TransactionOf,
+} from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
 export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
 export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
@@ -146,3 +152,5 @@ if (typeof jest !== 'undefined') {
   require('./core/runtime/agent/durable/task-steps.js');
   require('./core/runtime/agent/workflow/run.js');
 }
+
+export type { PublishOptions } from './app/client/client.js';

@@ -21,6 +21,8 @@ import { MemoryLockStore, MemoryLockWorld } from '../core/queue/locks/memory-sto
 import { MemoryOutputStore } from '../core/queue/output/memory-store.js';
 import { MemoryAgentStore } from '../core/queue/registry/memory-store.js';
 import { MemoryRegistryWorld } from '../core/queue/registry/memory-world.js';
+import { memoryRelayStore } from '../core/queue/relays/memory-store.js';
+import type { RelayStore } from '../core/queue/relays/store.js';
 import { MemoryReleaseStore } from '../core/queue/releases/memory-store.js';
 import { MemoryScheduleStore } from '../core/queue/schedules/memory-store.js';
 import { MemorySubscriptionStore } from '../core/queue/subscriptions/memory-store.js';
@@ -56,8 +58,6 @@ import { MemoryOverviewStore } from '../modules/views/overview/memory-store.js';
 import { MemoryThroughputStore } from '../modules/views/throughput/memory-store.js';
 import type { Ports } from './instance.js';
 import type { Stores } from './stores.js';
-import { type RelayStore } from '../core/queue/relays/store.js';
-import { memoryRelayStore } from '../core/queue/relays/memory-store.js';
 
 /**
  * Shared tasks, queues and agents. Each `new MemoryWorld()` is separate from all others. Its stores are internal: a test

@@ -28,6 +28,7 @@ import { lockKeys } from './queue/locks/keys.js';
 import { outputKeys } from './queue/output/keys.js';
 import { registryEvents } from './queue/registry/events.js';
 import { registryKeys } from './queue/registry/keys.js';
+import { relayKeys } from './queue/relays/keys.js';
 import { releaseKeys } from './queue/releases/keys.js';
 import { requestEvents } from './queue/requests/events.js';
 import { requestKeys } from './queue/requests/keys.js';
@@ -41,7 +42,6 @@ import { mismatchKeys } from './runtime/mismatches/keys.js';
 import { outageKeys } from './runtime/outages/keys.js';
 import { workflowEvents } from './runtime/workflows/events.js';
 import { workflowKeys } from './runtime/workflows/keys.js';
-import { relayKeys } from './queue/relays/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,

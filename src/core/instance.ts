@@ -189,7 +189,13 @@ export abstract class CoreInstance {
       this.#detachRecovery = ports.recovery?.attach(this);
     }
     this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
-    this.pendingTasks = new PendingTasks({ tasks, clock, relays: ports.relays, readOutbox: modules.readOutbox, ending: this.ending });
+    this.pendingTasks = new PendingTasks({
+      tasks,
+      clock,
+      relays: ports.relays,
+      readOutbox: modules.readOutbox,
+      ending: this.ending,
+    });
     this.outcomes = new Outcomes({
       values: this.values,
       backup: this.backup,

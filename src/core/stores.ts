@@ -21,6 +21,7 @@ import type { LockStore } from './queue/locks/store.js';
 import type { OutputStore } from './queue/output/store.js';
 import type { PendingWork } from './queue/pending-work/indexes.js';
 import type { AgentStore } from './queue/registry/store.js';
+import type { RelayStore } from './queue/relays/store.js';
 import type { ReleaseStore } from './queue/releases/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
 import type { SubscriptionStore } from './queue/subscriptions/store.js';
@@ -29,7 +30,6 @@ import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
 import type { OutageWaits } from './runtime/outages/waits.js';
 import type { WorkflowStore } from './runtime/workflows/store.js';
-import { type RelayStore } from './queue/relays/store.js';
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {

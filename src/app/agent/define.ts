@@ -1,7 +1,8 @@
 // agent(): defines an agent and starts it.
 
 import { defaultsLevel } from '../../base/defaults.js';
-import { errorMessage } from '../../base/errors/record.js';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -10,6 +11,7 @@ import { outsideWork } from '../../core/context/running-work.js';
 import { brokerUserOf, isPoolUser, poolUser } from '../../core/queue/access/identity.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
+import { warnOfOptions } from '../client/arguments.js';
 import type { Client } from '../client/client.js';
 import {
   CONNECT_OPTIONS,
@@ -53,7 +55,13 @@ export function agent(
       throw error;
     }
   };
-  const start = async (over: Client | ConnectOptions): Promise<RunningAgent> => {
+  const start = async (over: Client | ConnectOptions, surplus: unknown): Promise<RunningAgent> => {
+    if (propertyOf(surplus, 'hooks') !== undefined)
+      throw InvalidInput(
+        "The option 'hooks'",
+        'an agent that starts on a client has the hooks of that client; pass them to connect()',
+      );
+    warnOfOptions('start', surplus);
     // The id becomes part of queue, key and connection names.
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {
@@ -80,7 +88,7 @@ export function agent(
       throw error;
     }
   };
-  return { id, offers: list, start: (over = {}) => outsideWork(() => start(over)) };
+  return { id, offers: list, start: (over = {}, surplus?: unknown) => outsideWork(() => start(over, surplus)) };
 }
 
 /** The pool whose RabbitMQ login the process uses, if any. */

@@ -6,7 +6,7 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { type Calls, directCalls } from '../../base/calls.js';
 import { Closed, InvalidInput } from '../../base/errors/errors.js';
 import { checkJson } from '../../base/json/encode.js';
-import { splitTaskId } from '../../base/names.js';
+import { limitKey, splitTaskId } from '../../base/names.js';
 import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
 import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
@@ -84,6 +84,7 @@ import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
+import { checkClientArguments, withCheckedArguments } from './arguments.js';
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
@@ -99,6 +100,12 @@ const withoutTransaction = ({ transaction: _, ...options }: SubmitOptions & Outb
 
 const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
+
+/** The options of Client.publish(). */
+export interface PublishOptions extends OutboxOptions {
+  /** The tenant of the event, and so of the work that it causes. Default: that of the running work, which cannot name another. */
+  readonly tenant?: string | undefined;
+}
 
 /** Submits and manages work. Get one from connect(), or use `context.client` in a handler. See docs/guides/tasks.md. */
 export class Client {
@@ -165,13 +172,13 @@ export class Client {
       const schedules = new Schedules(this.#instance, this.#origin, this.callerContext);
       this.#schedules = forOperators('schedules', schedules, this.callerContext, ['get', 'list', 'moments']);
     }
-    return this.#schedules;
+    return withCheckedArguments('schedules', this.#schedules);
   }
 
   /** Concurrency and rate limits, by key. */
   get limits(): Limits {
     this.#limits ??= forOperators('limits', new Limits(this.#instance), this.callerContext, ['get', 'list']);
-    return this.#limits;
+    return withCheckedArguments('limits', this.#limits);
   }
 
   /** Named locks, shared by the whole fleet. */
@@ -183,7 +190,7 @@ export class Client {
       const locks = new Locks(this.#instance, this.#holder);
       this.#locks = forOperators('locks', locks, this.callerContext, ['acquire', 'get', 'list']);
     }
-    return this.#locks;
+    return withCheckedArguments('locks', this.#locks);
   }
 
   /** Conversations between agents and people. */
@@ -198,7 +205,7 @@ export class Client {
         callerContext: this.callerContext,
       });
     }
-    return this.#threads;
+    return withCheckedArguments('threads', this.#threads);
   }
 
   /** The conversations of chats with their end users. */
@@ -209,7 +216,7 @@ export class Client {
       const conversations = new Conversations(this.#instance, this.identity, this.callerContext);
       this.#conversations = forOperators('conversations', conversations, this.callerContext, ['get', 'list']);
     }
-    return this.#conversations;
+    return withCheckedArguments('conversations', this.#conversations);
   }
 
   /** The files that tasks have stored with `context.artifact()`. */
@@ -217,9 +224,14 @@ export class Client {
     if (this.#artifacts === undefined) {
       const { Artifacts } =
         require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
-      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.callerContext.readTasks, this.#instance.pendingTasks);
+      this.#artifacts = new Artifacts(
+        this.#instance.ports.tasks,
+        this.#instance.blobs,
+        this.callerContext.readTasks,
+        this.#instance.pendingTasks,
+      );
     }
-    return this.#artifacts;
+    return withCheckedArguments('artifacts', this.#artifacts);
   }
 
   /** Triggers, which start work when something fails, a webhook arrives or an event is published. */
@@ -230,7 +242,7 @@ export class Client {
       const triggers = new Triggers(this.#instance, this.identity, this.callerContext);
       this.#triggers = forOperators('triggers', triggers, this.callerContext, ['get', 'list']);
     }
-    return this.#triggers;
+    return withCheckedArguments('triggers', this.#triggers);
   }
 
   /** Rules that report approvals and failures to Slack or a webhook. */
@@ -241,7 +253,7 @@ export class Client {
       const notifications = new Notifications(this.#instance, this.identity);
       this.#notifications = forOperators('notifications', notifications, this.callerContext, ['list']);
     }
-    return this.#notifications;
+    return withCheckedArguments('notifications', this.#notifications);
   }
 
   /** The releases of the fleet's code: canaries, rollbacks, and moving work between them. */
@@ -254,7 +266,7 @@ export class Client {
         'get',
       ]);
     }
-    return this.#releases;
+    return withCheckedArguments('releases', this.#releases);
   }
 
   /** Autonomy settings: what the fleet may do without human approval. */
@@ -265,7 +277,7 @@ export class Client {
       const autonomy = new Autonomy(this.#instance, this.identity);
       this.#autonomy = forOperators('autonomy', autonomy, this.callerContext, ['shares', 'rules', 'routing']);
     }
-    return this.#autonomy;
+    return withCheckedArguments('autonomy', this.#autonomy);
   }
 
   /** Workflow state and timelines. */
@@ -282,7 +294,7 @@ export class Client {
         sendInTransaction: (...args) => outbox().sendInTransaction(this.#instance, ...args, this.callerContext.tenant),
       });
     }
-    return this.#workflows;
+    return withCheckedArguments('workflows', this.#workflows);
   }
 
   /** Barriers between agents, and splitting, joining and merging work. */
@@ -299,7 +311,7 @@ export class Client {
         run: (spec) => this.run(spec),
       });
     }
-    return this.#coordination;
+    return withCheckedArguments('coordination', this.#coordination);
   }
 
   /** Customers or teams, with their budgets, limits and keys. */
@@ -312,7 +324,7 @@ export class Client {
         'list',
       ]);
     }
-    return this.#tenants;
+    return withCheckedArguments('tenants', this.#tenants);
   }
 
   /** The budgets of task trees. */
@@ -322,7 +334,7 @@ export class Client {
         require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
       this.#budgets = forOperators('budgets', new Budgets(this.#instance, this.identity), this.callerContext, ['get']);
     }
-    return this.#budgets;
+    return withCheckedArguments('budgets', this.#budgets);
   }
 
   /** Handoffs of tasks from one agent to another. */
@@ -332,7 +344,7 @@ export class Client {
         require('../../modules/collaboration/handoffs/client.js') as typeof import('../../modules/collaboration/handoffs/client.js');
       this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls, this.callerContext);
     }
-    return this.#handoffs;
+    return withCheckedArguments('handoffs', this.#handoffs);
   }
 
   /** Decisions by several agents or people. */
@@ -349,7 +361,7 @@ export class Client {
           waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
     }
-    return this.#votes;
+    return withCheckedArguments('votes', this.#votes);
   }
 
   /**
@@ -380,7 +392,7 @@ export class Client {
         this.#calls,
       );
     }
-    return this.#sessions;
+    return withCheckedArguments('sessions', this.#sessions);
   }
 
   /**
@@ -619,9 +631,7 @@ export class Client {
     requireTrusted(this.callerContext.mark, 'setPriority');
     const { taskCommands } = this.#instance;
     const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
-    return this.#withTask(String(task), (id) =>
-      this.#sent(taskCommands.setPriority(id, wanted, this.identity)),
-    );
+    return this.#withTask(String(task), (id) => this.#sent(taskCommands.setPriority(id, wanted, this.identity)));
   }
 
   /**
@@ -632,7 +642,8 @@ export class Client {
     const { ports, taskCommands, pendingTasks } = this.#instance;
     const id = runIdOf(run);
     await requireOwnWork(ports.tasks, this.callerContext, { run: id });
-    return (await pendingTasks.orRelayed(id, () => this.#sent(taskCommands.trees.cancelRun(id, this.identity)))).cancelled;
+    return (await pendingTasks.orRelayed(id, () => this.#sent(taskCommands.trees.cancelRun(id, this.identity))))
+      .cancelled;
   }
 
   /**
@@ -905,14 +916,18 @@ export class Client {
    * Publishes an event to a topic, such as 'build.finished', or to one declared with topic(). Resolves once RabbitMQ has
    * confirmed it, even if there are no subscribers. After CONFIRM_TIMEOUT it is unknown whether it was published.
    */
-  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>, options?: OutboxOptions): Promise<void>;
-  publish(topic: string, data: unknown, options?: OutboxOptions): Promise<void>;
-  async publish(topic: string | Topic, data: unknown, options?: OutboxOptions): Promise<void> {
+  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>, options?: PublishOptions): Promise<void>;
+  publish(topic: string, data: unknown, options?: PublishOptions): Promise<void>;
+  async publish(topic: string | Topic, data: unknown, options?: PublishOptions): Promise<void> {
     this.#checkOpen();
     // Array methods pass an index here.
-    if (typeof options === 'object') checkOptions('publish', options, { transaction: true });
+    if (typeof options === 'object')
+      checkOptions('publish', options, { transaction: true, tenant: true }, ['transaction']);
     if (typeof topic === 'object') checkData(topic, data);
-    const { mark: untrusted, tenant } = this.callerContext;
+    const stated = validate(limitKey.optional(), options?.tenant, 'The tenant');
+    const { mark: untrusted, tenant = stated } = this.callerContext;
+    if (stated !== undefined && stated !== tenant)
+      throw InvalidInput('The tenant', `work of '${tenant}' cannot publish for '${stated}'`);
     const { root, traceparent } = this.#origin ?? {};
     const name = typeof topic === 'object' ? topic.name : topic;
     const from = { root, tenant, untrusted, traceparent };
@@ -1021,3 +1036,5 @@ export class Client {
     if (this.#instance.closed) throw Closed('The client');
   }
 }
+
+checkClientArguments(Client.prototype);

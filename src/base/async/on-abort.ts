@@ -29,3 +29,11 @@ function listenTo(signal: AbortSignal): Set<Listener> {
   });
   return all;
 }
+
+/** Settles like `promise`, or rejects with the signal's reason if that aborts first. */
+export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const off = onAbort(signal, reject);
+    void promise.then(resolve, reject).finally(off);
+  });
+}

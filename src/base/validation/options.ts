@@ -4,6 +4,7 @@
 import { InvalidInput } from '../errors/errors.js';
 import { warnOnce } from '../errors/warn-once.js';
 import { type Alternatives, closest, unknownName } from './closest.js';
+import { refuseTransaction } from './transaction.js';
 
 /** Every field of T, so that the compiler reports a missing one. */
 export type NamesOf<T> = Readonly<Record<keyof T, true>>;
@@ -32,5 +33,6 @@ export function checkOptions<T extends object>(
       `The options of ${of}`,
       refused.map((name) => unknownName(name, known, alternatives)).join('; '),
     );
-  warnOnce(`${of} ignores unknown options: ${unknown.join(', ')}. Valid options are ${known.join(', ')}`);
+  if (unknown.includes('transaction')) refuseTransaction(of, given);
+  warnOnce(`${of} ignores unknown options: ${unknown.join(', ')}. Valid options are ${known.join(', ') || 'none'}`);
 }

@@ -1,8 +1,8 @@
 // What the core asks of the modules and integrations, which it may not import.
 import type { Cancel } from '../../base/time/clock.js';
+import type { ReadOutbox } from '../queue/relays/search.js';
 import type { TaskMessage } from '../queue/tasks/contract.js';
 import type { Vote } from './votes/contract.js';
-import { type ReadOutbox } from '../queue/relays/search.js';
 
 export interface Modules {
   /** Of the core and of every module. Applications may not publish under these names. */

@@ -30,10 +30,13 @@ export async function handleOnceRelayed(route: Route, call: AnyCall, handle: Han
       if (isFinal || !(await pendingTasks.hasArrived(id, scope))) throw error;
       return handle(call);
     }
-    const secondsLeft = (): number => Math.max(0, Number(propertyOf(call.query, 'wait')) - (ports.clock.monotonic() - began) / 1000);
+    const secondsLeft = (): number =>
+      Math.max(0, Number(propertyOf(call.query, 'wait')) - (ports.clock.monotonic() - began) / 1000);
     const where = await pendingTasks.locate(id, scope);
     if (where === 'nowhere') throw error;
-    const isStored = where === 'stored' || (await longPoll(call, secondsLeft(), (signal) => pendingTasks.untilRelayed(id, signal, scope)));
+    const isStored =
+      where === 'stored' ||
+      (await longPoll(call, secondsLeft(), (signal) => pendingTasks.untilRelayed(id, signal, scope)));
     if (isStored === undefined) return { status: 202, body: pending(id) };
     return handle({ ...call, query: { wait: secondsLeft() } as never });
   }

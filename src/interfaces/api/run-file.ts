@@ -14,6 +14,7 @@ import type { ExecutionNode } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
 import { operations } from '../operations/details.js';
 import { exportedPart } from './dashboard-files.js';
+import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 
 export interface FileLimits {
   /** The number of tasks and steps whose details are included. */
@@ -96,7 +97,7 @@ class Responses {
     if (query !== undefined) return query.run(this.#stores, input as never);
     const { task_id: id, ...page } = input as { task_id: string; limit: number };
     const read = operation === 'listLogs' ? readLogPage : readChunkPage;
-    return read(polledSource(this.#stores, systemClock), id, page);
+    return read(polledSource(this.#stores, systemClock, pendingTasksOf(this.#stores)), id, page);
   }
 }
 

@@ -98,7 +98,6 @@ async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): 
   return letter !== undefined && letter.source !== 'outbox' && covers(scope, letter.tenant, letter.capability);
 }
 
-
 async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {
   const { reach = 'self', kind = 'task' } = work;
   const named = kind === 'letter' ? work.id.split(':', 1)[0]! : work.id;

@@ -21,6 +21,7 @@ import { translateRequest, translateResponse } from './aliases.js';
 import { authorizeHead, authorizeInput, requireNamedAgent } from './authorize.js';
 import { type BodyAccount, BodyMemory, defaultCapacity } from './body-memory.js';
 import { ANY_TYPE, addBodyParsers, addRawRoute, JSON_TYPE } from './body-parsers.js';
+import { handleOnceRelayed } from './committed-ids.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
 import { handleForSurvivor } from './merged-ids.js';
@@ -37,7 +38,6 @@ import type { Services } from './services.js';
 import { streamTokenOf } from './stream-token.js';
 import { admitMarked, ResponseMark } from './untrusted.js';
 import { UpgradeFilter } from './upgrade-requests.js';
-import { handleOnceRelayed } from './committed-ids.js';
 
 export interface ServerDeps {
   readonly client: Client;
@@ -252,7 +252,9 @@ class Server {
           controller.signal,
           marks,
         );
-        const handled = await handleOnceRelayed(route, call, (each) => handleInScope(route, each, (allowed) => handleForSurvivor(route, allowed)));
+        const handled = await handleOnceRelayed(route, call, (each) =>
+          handleInScope(route, each, (allowed) => handleForSurvivor(route, allowed)),
+        );
         const response = marks === undefined ? handled : await marks.addTo(handled, route, call);
         watchDelivery(request, reply, response);
         return sendResponse(

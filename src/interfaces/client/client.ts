@@ -40,6 +40,19 @@ function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest 
   return `/${kind}/${encodeURIComponent(id)}${rest}`;
 }
 
+/** These methods have no options, and would ignore any that follow their parameters. The others refuse unknown ones. */
+function refuseSurplus<T extends object>(target: T, arities: { readonly [Name in keyof T]?: number }): void {
+  for (const name in arities) {
+    const method = target[name] as (...args: unknown[]) => unknown;
+    target[name] = (async (...args: object[]) => {
+      const surplus = args[arities[name]!];
+      // Array methods pass an index and the array here.
+      if (surplus?.constructor?.name === 'Object') checkOptions<object>(name, surplus, {});
+      return method.apply(target, args);
+    }) as never;
+  }
+}
+
 /** Creates a client of the HTTP API. It opens no connection, and needs no closing. Throws INVALID_CONFIG. */
 export function createClient(options: HttpClientOptions): HttpClient {
   return new HttpClient(options);
@@ -52,6 +65,8 @@ export class HttpClient {
   /** Use createClient(). */
   constructor(options: HttpClientOptions) {
     this.#api = new Transport(options);
+    refuseSurplus(this, { run: 1, task: 1, runState: 1, cancelRun: 1, setPriority: 2, publish: 2 });
+    refuseSurplus(this.workflows, { send: 3 });
   }
 
   /**
@@ -237,6 +252,8 @@ export class HttpClient {
   publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>): Promise<void>;
   publish(topic: string, data: unknown): Promise<void>;
   async publish(topic: string | Topic, data: unknown): Promise<void> {
+    const invalid = typeof topic === 'object' && topic.data?.safeParse(data).error;
+    if (invalid) throw InvalidInput('The event', invalid.message);
     const path = pathOf('topics', typeof topic === 'object' ? topic.name : topic, '/events');
     await this.#api.call({ path, body: { data } });
   }

@@ -22,9 +22,8 @@ export async function* readStream(
         for (const event of events) {
           // Not `.`, which stops at U+2028.
           const data = /(?:^|\n)data: ([^\n]*)/.exec(event)?.[1];
-          // An entry or a keep-alive shows that the outage is over.
-          if (data !== undefined || event.startsWith(': keep'))
-            pause = transport.backoff({ path, waits: true, signal });
+          // Even the opening event shows that the API is healthy. A proxy may end the stream before its first keep-alive.
+          pause = transport.backoff({ path, waits: true, signal });
           if (data === undefined) continue;
           if (event.startsWith('event: ended')) {
             const { code, message } = transport.parse<MusterError>(data);

@@ -73,10 +73,13 @@ export class Transport {
   async call<T>(request: ApiRequest): Promise<T> {
     const pause = this.backoff(request);
     let uncertain: MusterError | undefined;
-    for (;;) {
+    // A proxy may end a long poll although the API is healthy. So a retry asks without waiting, and its response shows
+    // whether there is an outage.
+    const retry = request.waits ? { ...request, query: {} } : request;
+    for (let next = request; ; next = retry) {
       try {
         let text = '';
-        for await (const part of this.read(request)) text += part;
+        for await (const part of this.read(next)) text += part;
         return text === '' ? (undefined as T) : this.parse(text);
       } catch (error) {
         if (request.body !== undefined && error instanceof MusterError && MAY_HAVE_APPLIED.includes(error.code))

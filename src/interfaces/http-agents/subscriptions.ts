@@ -8,11 +8,13 @@ import { Cache } from '../../base/cache.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { readJson } from '../../base/json/parse.js';
 import { parseTraceparent } from '../../base/telemetry/tracing.js';
+import { sleep } from '../../base/time/clock.js';
 import { SubscriptionNotFound } from '../../core/queue/subscriptions/errors.js';
 import { idOf } from '../../core/queue/subscriptions/handler.js';
 import { HeldEvent } from '../../core/queue/subscriptions/held-event.js';
 import { CLAIM_EVERY_MS } from '../../core/queue/subscriptions/operate.js';
 import { keyOf, mayRepeat } from '../../core/queue/subscriptions/repeats.js';
+import { EventScreen, type Taker } from '../../core/queue/subscriptions/screen.js';
 import { declareSubscription, SubscriptionQueue } from '../../core/queue/subscriptions/subscription-queue.js';
 import type { HeldDeliveries } from './held-deliveries.js';
 import { takeTurn } from './ordered-turn.js';
@@ -26,6 +28,8 @@ export interface SubscriptionRef {
   readonly name: string;
   /** The name belongs to the whole fleet, like the SDK's `durable`, and not to the agent. */
   readonly shared: boolean;
+  /** In a claim: the patterns for which the agent's handler was written. */
+  readonly patterns?: readonly string[] | undefined;
 }
 
 export interface EventContext {
@@ -46,13 +50,15 @@ export class HttpSubscriptions {
   readonly #instance: Instance;
   readonly #polls: QueuePolls;
   readonly #held: HeldDeliveries;
-  /** By name: the subscriptions whose latest claim is in the index. */
+  readonly #screen: EventScreen;
+  /** By name and patterns: the subscriptions whose latest claim is in the index. */
   readonly #recent: Cache<SubscriptionQueue>;
 
   constructor(instance: Instance, polls: QueuePolls, held: HeldDeliveries) {
     this.#instance = instance;
     this.#polls = polls;
     this.#held = held;
+    this.#screen = new EventScreen(instance);
     this.#recent = new Cache(instance.ports.clock, { maxBytes: 1024 * 1024, maxAgeMs: CLAIM_EVERY_MS });
   }
 
@@ -62,10 +68,11 @@ export class HttpSubscriptions {
     const subscription = new SubscriptionQueue(this.#instance, nameOf(ref));
     const { name, queue } = subscription;
     const topology = subscription.topology([pattern], ref.shared ? undefined : EXPIRES_MS);
+    await subscription.recordRelease([pattern], replace);
     await declareSubscription(this.#instance, topology, 'once');
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(queue)) === undefined)
       throw TopologyMissing(`queue '${queue}'`);
-    this.#recent.take(name);
+    for (const patterns of [undefined, [pattern]]) this.#recent.take(claimerOf({ ...ref, patterns }));
     if (replace) await subscription.replacePatterns([pattern]);
     else inBackground(emitter, `index of subscription ${name}`, ports.subscriptions.change(name, { bound: [pattern] }));
   }
@@ -96,7 +103,11 @@ export class HttpSubscriptions {
     const { emitter } = this.#instance;
     const batch = await this.#polls.take(ref.agent, new SubscriptionQueue(this.#instance, nameOf(ref)).queue, options);
     if (batch === undefined) throw SubscriptionNotFound(ref.name, 'Create it again');
-    const subscription = this.#recordClaim(nameOf(ref));
+    const subscription = this.#recordClaim(ref);
+    const interest = ref.patterns && { patterns: ref.patterns, isExact: !ref.shared };
+    const takers = await Promise.all(
+      batch.deliveries.map(({ message }) => this.#screen.takerOf(subscription, interest, message)),
+    );
     const claimed: ClaimedEvents = { events: [], deliveries: {} };
     let unsettled = 0;
     const release = (): void => {
@@ -106,7 +117,7 @@ export class HttpSubscriptions {
     const onSettled = (): void => {
       if (--unsettled === 0) release();
     };
-    for (const delivery of batch.deliveries) {
+    for (const [i, delivery] of batch.deliveries.entries()) {
       const read = readJson(Buffer.from(delivery.message.body), undefined);
       const event = eventRecord.safeParse('value' in read ? read.value : undefined).data;
       if (event === undefined) {
@@ -115,9 +126,14 @@ export class HttpSubscriptions {
         continue;
       }
       const held = new HeldEvent(this.#instance, subscription, delivery);
+      const taker = takers[i]!;
+      unsettled += 1;
+      if (taker !== 'self') {
+        void this.#leave(held, taker, onEnd !== undefined).then(onSettled);
+        continue;
+      }
       const context = contextOf(delivery, held.attempt);
       const receipt = this.#held.hold({ agent: ref.agent, delivery, event: held, ackMs, onSettled });
-      unsettled += 1;
       claimed.events.push({ receipt, event });
       claimed.deliveries[receipt] = context;
     }
@@ -125,17 +141,29 @@ export class HttpSubscriptions {
     return claimed;
   }
 
-  #recordClaim(name: string): SubscriptionQueue {
-    const known = this.#recent.get(name);
+  /** An event that keeps its position returns to the queue after a wait, for the next claim. Never rejects. */
+  async #leave(event: HeldEvent, taker: Exclude<Taker, 'self'>, isOrdered: boolean): Promise<void> {
+    const waitMs = await event.leave(taker, isOrdered);
+    if (waitMs === undefined) return;
+    await sleep(this.#instance.ports.clock, waitMs);
+    event.delivery.requeue('failed');
+  }
+
+  #recordClaim(ref: SubscriptionRef): SubscriptionQueue {
+    const name = nameOf(ref);
+    const known = this.#recent.get(claimerOf(ref));
     if (known !== undefined) return known;
     const { ports, emitter } = this.#instance;
     const subscription = new SubscriptionQueue(this.#instance, name);
-    this.#recent.set(name, subscription, 0);
+    this.#recent.set(claimerOf(ref), subscription, 0);
     if (!this.#instance.closed)
       inBackground(
         emitter,
         `index of subscription ${name}`,
-        ports.subscriptions.change(name, { claimedAt: ports.clock.now() }),
+        Promise.all([
+          ports.subscriptions.change(name, { claimedAt: ports.clock.now() }),
+          ref.patterns && subscription.recordUse(ref.patterns),
+        ]),
       );
     return subscription;
   }
@@ -143,6 +171,8 @@ export class HttpSubscriptions {
 
 /** Shared names contain no dot, so they cannot collide with an agent's own. */
 const nameOf = ({ agent, name, shared }: SubscriptionRef): string => (shared ? name : `${agent}.${name}`);
+
+const claimerOf = (ref: SubscriptionRef): string => [nameOf(ref), ...(ref.patterns ?? [])].join(' ');
 
 function contextOf({ message }: Delivery, attempt: number): EventContext {
   const { traceparent } = message.headers;

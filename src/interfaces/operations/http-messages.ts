@@ -168,6 +168,9 @@ const claimEvents = operation({
       ack_seconds: z.number().min(1).max(600).default(60).meta({
         description: 'An event that is not acknowledged within this time counts as failed, and is delivered again.',
       }),
+      patterns: z.array(z.string().max(200)).min(1).max(100).optional().meta({
+        description: "The patterns of this agent's handler. The claim then leaves out the events of other releases.",
+      }),
       ordered: z.boolean().default(false).meta({
         description: 'Claim one event, and only when no other ordered claim holds one.',
       }),

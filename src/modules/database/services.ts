@@ -2,14 +2,14 @@
 
 import { type FailureEmitter, repeat, type Service } from '../../base/async/service.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
+import type { Tables } from '../../base/postgres/tables.js';
 import { fromEnvironment } from '../../base/process/config.js';
 import type { CoreInstance } from '../../core/instance.js';
+import { outboxAnswers } from './outbox/answers.js';
 import { outboxRelay } from './outbox/relay.js';
 import { OutboxStore } from './outbox/store.js';
 import { databaseName, describeFailure, openDatabase, restoreTables } from './tables.js';
 import { transactionSweeper } from './transactions/sweeper.js';
-import { type Tables } from '../../base/postgres/tables.js';
-import { outboxAnswers } from './outbox/answers.js';
 
 const RESTORE_MS = 2000;
 
@@ -28,7 +28,12 @@ export function databaseServices(instance: CoreInstance): Service[] {
     emit: (event, { loop, error }) => instance.emitter.emit(event, { loop, error: describeFailure(error) }),
   };
   const store = new OutboxStore(tables);
-  const services = [outboxAnswers(instance, databaseName(url), store, emitter), outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter), tableRestorer(instance, tables, emitter)];
+  const services = [
+    outboxAnswers(instance, databaseName(url), store, emitter),
+    outboxRelay(instance, store, emitter),
+    transactionSweeper(instance, tables, emitter),
+    tableRestorer(instance, tables, emitter),
+  ];
   return [
     {
       async start() {

@@ -3,13 +3,13 @@
 
 import { NotSupported } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { digestOf } from '../../base/json/digest.js';
 import { clientTls } from '../../base/net/tls.js';
+import { type PostgresAddress, parsePostgresUrl, placeOf } from '../../base/postgres/address.js';
 import { hasState } from '../../base/postgres/application.js';
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import { createSchema, type Feature, lockSchema, type Tables, type Version } from '../../base/postgres/tables.js';
 import type { Config } from '../../base/process/config.js';
-import { digestOf } from '../../base/json/digest.js';
-import { type PostgresAddress, parsePostgresUrl, placeOf } from '../../base/postgres/address.js';
 
 /** `json`, unlike `jsonb`, keeps the order of fields and accepts \u0000. */
 const TABLES: Readonly<Record<'outbox' | 'transactions', Version>> = {

@@ -16,7 +16,7 @@ import { GRACE_MS } from '../../core/queue/admission/grace.js';
 import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf } from '../../core/queue/dead-letters/letter.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
-import { ATTEMPT_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
+import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
 import { publishedTask, type TaskMessage } from '../../core/queue/tasks/contract.js';
 import {
   decodeRun,
@@ -357,7 +357,7 @@ async function redeliver(
   if (name === undefined) throw Malformed('The dead letter', 'it names no subscription');
   if ((to.capability ?? to.agent) !== undefined)
     return refused('NOT_SUPPORTED', `it is an event, and can only return to the subscription '${name}'`);
-  const { [ATTEMPT_HEADER]: _, ...own } = message.headers;
+  const { [ATTEMPT_HEADER]: _attempt, [PASSES_HEADER]: _passes, ...own } = message.headers;
   const address = { 'x-muster-exchange': message.exchange, 'x-muster-key': message.routingKey };
   const headers = { ...own, ...address, [REPLAY_HEADER]: letter.id };
   try {

@@ -262,3 +262,37 @@ describe('over a faulty network', () => {
     await fc.assert(property, { numRuns: 10 });
   });
 });
+
+describe('behind a proxy that ends every long request', () => {
+  /** The task ends after three cuts, whose pauses would exceed `retryForMs` in an outage. */
+  async function proxied(cut: () => Response) {
+    const task = await client.submit(speak, ['a'], { requiresApproval: true });
+    let cuts = 0;
+    const through = clientWith({
+      retryForMs: 300,
+      async fetch(url: string, init: RequestInit) {
+        if (!/wait=|stream/.test(url) || cuts === 3) return fetch(url, init);
+        if (++cuts === 3) await client.approve(task);
+        return cut();
+      },
+    });
+    return { task, through };
+  }
+
+  it('result() keeps waiting', async () => {
+    const { task, through } = await proxied(() => new Response('', { status: 504 }));
+    expect(await through.result(task)).toBeNull();
+  });
+
+  it('stream() keeps reading', async () => {
+    const { task, through } = await proxied(() => new Response('retry: 1000\n\n'));
+    const types: string[] = [];
+    for await (const { type } of through.stream(task)) types.push(type);
+    expect(types).toEqual(['chunk', 'end']);
+  });
+});
+
+it('refuses invalid data for a declared topic', async () => {
+  const published = client.publish(topic('order.paid', { data: z.int() }), 1.5);
+  await expect(published).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+});

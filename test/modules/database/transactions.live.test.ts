@@ -1,6 +1,6 @@
 // Transactions of the application commit once per key, whatever fails around their commit.
 import fc from 'fast-check';
-import type { PoolClient } from 'pg';
+import { Pool, type PoolClient } from 'pg';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
 import { openDatabase } from '../../../src/modules/database/tables.js';
@@ -83,6 +83,101 @@ describeWithPostgres('a transaction with a key', () => {
     await expect(app.w.client.transaction(app.pool, key, work)).rejects.toThrow(message);
     expect(await app.entries(key)).toEqual([]);
     expect(await app.w.client.transaction(app.pool, key, () => 'again')).toBe('again');
+  });
+
+  const inTransaction = (begin: string) => async (work: (client: PoolClient) => Promise<unknown>) => {
+    const client = await app.pool.connect();
+    try {
+      await client.query(begin);
+      await work(client);
+      await client.query('COMMIT');
+    } finally {
+      await client.query('ROLLBACK');
+      client.release();
+    }
+  };
+
+  test.each(['returns', 'throws'])('after its work %s, the handle refuses statements and submissions', async (end) => {
+    const { client } = app.w;
+    const late: (() => unknown)[] = [];
+    const keep = (transaction: PoolClient): void => {
+      const bound = transaction.query.bind(transaction);
+      late.push(
+        () => transaction.query(ENTER, ['late']),
+        () => bound(ENTER, ['late']),
+        () => client.submit('late', 1, { transaction }),
+        () => client.publish('late', 1, { transaction }),
+        () => client.workflows.send('order', 'late', 1, { transaction }),
+      );
+      if (end === 'throws') throw new Error('sold out');
+    };
+    const adapted = (work: (adapter: { own: PoolClient; query: PoolClient['query'] }) => Promise<unknown>) =>
+      inTransaction('BEGIN')((own) => work({ own, query: own.query.bind(own) }));
+    await Promise.allSettled([
+      client.transaction(app.pool, `pool ${end}`, keep),
+      client.transaction(adapted, `adapter ${end}`, ({ own }) => keep(own)),
+    ]);
+    expect(late).toHaveLength(10);
+    for (const call of late) await expect(async () => call()).rejects.toThrow('has ended');
+    expect(await app.entries('late')).toEqual([]);
+  });
+
+  test('an adapter commits a key once, or is refused and leaves it unused', async () => {
+    const forms = {
+      rows: (rows: object[]) => rows,
+      tuple: (rows: object[]) => [rows, rows.length],
+      arrays: (rows: object[]) => rows.map(Object.values),
+      first: (rows: object[]) => rows[0],
+      nothing: () => undefined,
+    };
+    const bindings = { ordered: (values: unknown[]) => values, reversed: (values: unknown[]) => values.toReversed(), none: () => [] };
+    for (const [form, shape] of Object.entries(forms))
+      for (const [binding, bind] of Object.entries(bindings))
+        for (const mistake of ['none', 'no BEGIN', 'the pool', 'no await']) {
+          const key = `${form}, ${binding}, ${mistake}.`;
+          const database = (work: (adapter: { own: PoolClient; query: unknown }) => Promise<unknown>) =>
+            inTransaction(mistake === 'no BEGIN' ? 'SELECT' : 'BEGIN')(async (own) => {
+              const on = mistake === 'the pool' ? app.pool : own;
+              const query = async (text: string, values: unknown[]) => shape((await on.query(text, bind(values))).rows);
+              const working = work({ own, query });
+              if (mistake !== 'no await') await working;
+            });
+          const write = (own: PoolClient) => own.query(ENTER, [key]).then(() => 'written');
+          const call = () => app.w.client.transaction(database, key, ({ own }) => write(own)).catch(({ code }) => code);
+          const expected = key === 'rows, ordered, none.' ? 'written' : 'INVALID_INPUT';
+          expect([key, await call(), await call()]).toEqual([key, expected, expected]);
+          await app.w.client.transaction(app.pool, key, write);
+          expect(await app.entries(key)).toEqual([key]);
+        }
+  });
+
+  test('the outbox refuses an adapter that is not in a transaction', async () => {
+    const transaction = { query: (text: string, values: unknown[]) => app.pool.query(text, values) };
+    await expect(app.w.client.submit('mail', {}, { transaction })).rejects.toThrow('one open transaction');
+  });
+
+  test('a database that does not exist, or a bug in its function, is no outage', async () => {
+    const pool = new Pool({ connectionString: `${app.url}_typo` });
+    for (const database of [pool, () => Object(undefined).begin()])
+      await expect(app.w.client.transaction(database as Pool, 'key', () => 1)).rejects.toMatchObject({ code: 'NOT_SUPPORTED', retryable: false });
+    await pool.end();
+  });
+
+  test.each([
+    ['do not conflict in the table of keys', 'SELECT', false],
+    ['run again after a conflict of their own', 'SELECT count(*) FROM entries', true],
+  ])('serializable transactions %s', async (title, read, conflicts) => {
+    // Without an index scan, every search of the table locks all of it.
+    const serializable = inTransaction('BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL random_page_cost = 10000');
+    let runs = 0;
+    const work = async (client: PoolClient): Promise<void> => {
+      await client.query(read);
+      runs += 1;
+      await eventually(() => runs >= 3, Boolean);
+      await client.query(ENTER, [title]);
+    };
+    await Promise.all([1, 2, 3].map((n) => app.w.client.transaction(serializable, `${title} ${n}`, work)));
+    expect([(await app.entries(title)).length, runs > 3]).toEqual([3, conflicts]);
   });
 
   test('a step outlasts a restart of the database', async () => {

@@ -22,7 +22,7 @@ from ._time import parse_instant
 from ._tracing import span
 from ._transport import log, segment
 from ._untrusted import Delivery
-from .errors import MusterError
+from .errors import InvalidInput, MusterError
 
 T = TypeVar("T")
 
@@ -103,13 +103,21 @@ class Subscription:
                 continue
             body = {"shared": self._shared, "max": free, "wait_seconds": _WAIT, "ack_seconds": _ACK, **self._order}
             try:
-                answer = await session.transport.call("POST", f"{self._path(session)}/claim", body, wait=_WAIT)
+                answer = await self._request_events(session, body)
             except MusterError as error:
                 await (self.create(session) if error.code == "SUBSCRIPTION_NOT_FOUND" else survive(error))
                 continue
             for claimed in answer["events"]:
                 delivery = {**claimed, **answer["deliveries"][claimed["receipt"]]}
                 running.add(jobs.start(self._deliver(session, delivery, stopping)))
+
+    async def _request_events(self, session: Session, body: Mapping[str, Any]) -> Any:
+        path = f"{self._path(session)}/claim"
+        try:
+            return await session.transport.call("POST", path, {**body, "patterns": [self._pattern]}, wait=_WAIT)
+        except InvalidInput:
+            # The API of release 0.4 does not know that field.
+            return await session.transport.call("POST", path, body, wait=_WAIT)
 
     async def _deliver(self, session: Session, delivery: Mapping[str, Any], stopping: asyncio.Event) -> None:
         async def acknowledge(outcome: str, retry_for: float = _ACK / 3) -> None:
@@ -169,10 +177,10 @@ class Subscription:
         # Some of Muster's own events have other names.
         names = (event.get("event_type"), f"agent.{event.get('event_type')}")
         topic = self._pattern if self._pattern in names else event["event"]
-        # The broker may keep the patterns of earlier versions of the handler.
+        # The API of release 0.4 also delivers the events of other releases of this handler.
         if not self._shared and not self._topics.fullmatch(f".{topic}"):
-            log.info("'%s' skips the event '%s', which no longer matches its pattern.", self._handler.name, topic)
-            return None
+            problem = f"The topic '{topic}' does not match '{self._pattern}'. Next: add it, or discard the event."
+            return {"error": {"code": "INVALID_INPUT", "message": problem}, "retryable": True}
         fields = {name: value for name, value in event.items() if name not in ("event", "at", "source")}
         is_published = "data" in fields or fields.keys() <= {"root"}
         value = None

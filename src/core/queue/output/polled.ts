@@ -2,11 +2,12 @@
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { createEmitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
+import type { PendingTasks } from '../tasks/pending.js';
 import type { OutputSource } from './reader.js';
 
 const POLL_MS = 200;
 
-export function polledSource(stores: CoreStores, clock: Clock): OutputSource {
+export function polledSource(stores: CoreStores, clock: Clock, pendingTasks: PendingTasks): OutputSource {
   const id = 'reader';
   const listen = async (_topic: string, wake: (isPoll: boolean) => void): Promise<Cancel> => {
     let cancel: Cancel;
@@ -20,6 +21,7 @@ export function polledSource(stores: CoreStores, clock: Clock): OutputSource {
     return () => cancel();
   };
   return {
+    pendingTasks,
     id,
     ports: { ...stores, clock },
     emitter: createEmitter(id, clock),

@@ -7,6 +7,7 @@ import type { Await } from '../../../base/waiting.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
 import type { Outcomes } from '../tasks/outcomes.js';
+import type { PendingTasks } from '../tasks/pending.js';
 import type { OnRead } from '../tasks/untrusted/marked.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
@@ -20,6 +21,7 @@ import { News, type Wakeups } from './wakeups.js';
 export interface OutputSource {
   readonly id: string;
   readonly ports: Pick<CoreStores, 'tasks' | 'output' | 'workflows' | 'partitions'> & { readonly clock: Clock };
+  readonly pendingTasks: PendingTasks;
   readonly emitter: Emitter;
   readonly closed: boolean;
   readonly ending: AbortSignal;

@@ -19,12 +19,11 @@ import { HeldEvent } from './held-event.js';
 import { Leader } from './leader.js';
 import { keyOf, Repeats } from './repeats.js';
 import { judgeEvent } from './rules.js';
-import { declareSubscription, SubscriptionQueue } from './subscription-queue.js';
+import { EventScreen } from './screen.js';
+import { declareSubscription, STORE_WAIT_MS, SubscriptionQueue } from './subscription-queue.js';
 
 /** How often the entry in the index is written again, in case Redis has lost it. */
 const INDEX_EVERY_MS = 30_000;
-/** Events flow without the index, so a start or stop does not wait for long if Redis is unavailable. */
-const STORE_WAIT_MS = 1000;
 /** Of the 20 returns after which the broker makes an event a dead letter. */
 const SUSPECT_RETURNS = 5;
 const SHUFFLE_MS = 500;
@@ -46,6 +45,7 @@ export class DurableSubscriber implements Listener {
   readonly #options: DurableOptions;
   readonly #queue: SubscriptionQueue;
   readonly #topology: Topology;
+  readonly #screen: EventScreen;
   readonly #repeats: Repeats;
   readonly #leader: Leader | undefined;
   readonly #indexing: Loop;
@@ -71,6 +71,7 @@ export class DurableSubscriber implements Listener {
     this.#options = options;
     this.#queue = new SubscriptionQueue(instance, name);
     this.#topology = this.#queue.topology(options.patterns);
+    this.#screen = new EventScreen(instance);
     this.#repeats = new Repeats(clock);
     const loop = { clock, emitter: instance.emitter, everyMs: INDEX_EVERY_MS, startsWithWait: true, reportsOnce: true };
     this.#indexing = repeat(`index of subscription ${name}`, () => this.#index(), loop);
@@ -98,6 +99,8 @@ export class DurableSubscriber implements Listener {
 
   /** If it rejects, call stop(). */
   async start(): Promise<void> {
+    await this.#queue.recordRelease(this.#options.patterns, this.#options.replace);
+    if (this.#isStopping) return;
     const { ports, emitter } = this.#instance;
     await declareSubscription(this.#instance, this.#topology);
     if (this.#options.replace) await this.#queue.replacePatterns(this.#options.patterns);
@@ -119,6 +122,7 @@ export class DurableSubscriber implements Listener {
     if (this.#hasBound || (await subscriptions.change(name, {})))
       await subscriptions.change(name, { bound: this.#options.patterns });
     this.#hasBound = false;
+    await this.#queue.recordUse(this.#options.patterns);
   }
 
   #onState(isLost: boolean): void {
@@ -198,17 +202,23 @@ export class DurableSubscriber implements Listener {
     const { signal } = this.#abandoned;
     const event = new HeldEvent(this.#instance, this.#queue, delivery);
     const isOrdered = this.#leader !== undefined;
+    const interest = { patterns: this.#options.patterns, isExact: this.#subscriber.topics.length > 0 };
     do {
+      const taker = await this.#screen.takerOf(this.#queue, interest, delivery.message);
+      if (taker !== 'self') {
+        const waitMs = await event.leave(taker, isOrdered);
+        // No handler has had the event, so its next delivery is no repeat.
+        if (waitMs === undefined) return false;
+        await this.#pause(waitMs);
+        continue;
+      }
       const failure = await callHandler(this.#subscriber, delivery.message, event.attempt, signal, () => clock.now());
       if (failure === undefined) {
         event.complete();
         return true;
       }
       if (signal.aborted) break;
-      // During a deployment, another release may have added the topic.
-      const isForOthers = failure.undeclared !== undefined && (await this.#queue.mayHave(failure.undeclared));
-      const judged = isForOthers ? { ...failure, retryable: true } : failure;
-      const verdict = judgeEvent(judged, this.#options.retry, event.attempt, random());
+      const verdict = judgeEvent(failure, this.#options.retry, event.attempt, random());
       if (await event.fail(verdict, isOrdered)) return !event.isReturned;
       if (verdict.do === 'retry') await this.#pause(verdict.afterMs);
     } while (this.#mayRetry(delivery));

@@ -6,22 +6,42 @@ type Field = readonly [name: string, value: string];
 
 export const knownField = (name: string): string => `${name} known`;
 export const isFieldOf = (name: string, field: string): boolean => field.startsWith(`${name} `);
-const patternField = (name: string, pattern: string): string => `${name} pattern ${pattern}`;
 
-export function fieldChanges(name: string, { bound = [], unbound = [], claimedAt, failure }: SubscriptionChange) {
-  const set = bound.map((pattern): Field => [patternField(name, pattern), '1']);
+export function fieldChanges(name: string, change: SubscriptionChange) {
+  const { bound = [], unbound = [], added = [], used, unwanted = [], claimedAt, failure } = change;
+  const field = (kind: string, pattern: string): string => `${name} ${kind} ${pattern}`;
+  const set = bound.map((pattern): Field => [field('pattern', pattern), '1']);
+  for (const [pattern, earlier] of added) set.push([field('added', pattern), earlier.join(' ')]);
+  for (const pattern of used?.patterns ?? []) set.push([field('used', pattern), String(used!.at)]);
+  for (const pattern of unwanted) set.push([field('unwanted', pattern), '1']);
   if (claimedAt !== undefined) set.push([`${name} claimed`, String(claimedAt)]);
   if (failure !== undefined) set.push([`${name} failure`, JSON.stringify(failure)]);
-  return { set, deleted: unbound.map((pattern) => patternField(name, pattern)) };
+  const deleted = [
+    ...unbound.flatMap((pattern) => ['pattern', 'used', 'unwanted'].map((kind) => field(kind, pattern))),
+    ...bound.map((pattern) => field('unwanted', pattern)),
+  ];
+  return { set, deleted };
+}
+
+interface Entry {
+  patterns: string[];
+  added?: Map<string, string[]>;
+  usedAt?: Map<string, number>;
+  unwanted?: string[];
+  claimedAt?: number;
+  failure?: SubscriptionFailure;
 }
 
 export function readFields(fields: Iterable<Field>): StoredSubscription[] {
-  const found = new Map<string, { patterns: string[]; claimedAt?: number; failure?: SubscriptionFailure }>();
+  const found = new Map<string, Entry>();
   for (const [field, value] of fields) {
     const [name = '', kind, pattern = ''] = field.split(' ');
     const entry = found.get(name) ?? { patterns: [] };
     found.set(name, entry);
     if (kind === 'pattern') entry.patterns.push(pattern);
+    if (kind === 'added') entry.added = (entry.added ?? new Map()).set(pattern, value.split(' '));
+    if (kind === 'used') entry.usedAt = (entry.usedAt ?? new Map()).set(pattern, Number(value));
+    if (kind === 'unwanted') entry.unwanted = [...(entry.unwanted ?? []), pattern].sort();
     if (kind === 'claimed') entry.claimedAt = Number(value);
     if (kind === 'failure') entry.failure = JSON.parse(value) as SubscriptionFailure;
   }

@@ -21,8 +21,11 @@ export interface EventDelivery {
   readonly signal: AbortSignal;
 }
 
-const UNDECLARED =
-  "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones";
+export const unhandledEvent = (): Error =>
+  InvalidInput(
+    'The event',
+    "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones",
+  );
 
 const deliveries = new WeakMap<object, { message: IncomingMessage; attempt: number; signal: AbortSignal }>();
 
@@ -66,9 +69,6 @@ export interface Subscriber {
   readonly topics: readonly Topic[];
 }
 
-/** `undeclared`: the event's topic, if the subscriber lacks it. */
-export type EventFailure = Failure & { readonly undeclared?: string | undefined };
-
 /** Resolves to the failure, if there is one. Never rejects. */
 export async function callHandler(
   { name, handler, topics }: Subscriber,
@@ -76,17 +76,13 @@ export async function callHandler(
   attempt: number,
   signal: AbortSignal,
   now: () => number,
-): Promise<EventFailure | undefined> {
+): Promise<Failure | undefined> {
   let isRead = false;
-  let undeclared: string | undefined;
   try {
     await deliverySpan(name, message, attempt, () => {
       const parsed = parseEvent(message);
       const declared = topics.find((topic) => topic.name === parsed?.event);
-      if (topics.length > 0 && declared === undefined) {
-        undeclared = String(parsed?.event);
-        throw InvalidInput('The event', UNDECLARED);
-      }
+      if (topics.length > 0 && declared === undefined) throw unhandledEvent();
       const event = declared === undefined ? parsed : { ...parsed, data: readData(declared, parsed.data) };
       isRead = true;
       if (typeof event === 'object' && event !== null) deliveries.set(event, { message, attempt, signal });
@@ -95,7 +91,7 @@ export async function callHandler(
     return undefined;
   } catch (error) {
     const failure = failureOf(error, now());
-    if (!isRead) return { error: failure.error, retryable: false, undeclared };
+    if (!isRead) return { error: failure.error, retryable: false };
     // That a call of the handler must not be repeated says nothing about the event.
     return propertyOf(error, 'name') === 'MusterError' ? { ...failure, retryable: true } : failure;
   }

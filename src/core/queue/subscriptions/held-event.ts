@@ -1,25 +1,34 @@
 // An event of a durable subscription, from its delivery until it is settled. The SDK and the API share it.
 //
 // Invariant: the event is acknowledged only after its handler has returned, or after the broker has confirmed its copy
-// in the delay ladder or among the dead letters.
+// in the delay ladder or among the dead letters, or if its tenant has been erased.
 import { reportFailure } from '../../../base/async/service.js';
+import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue } from '../../../base/bus/port.js';
 import { ladderEntrance, subscriptionKey } from '../../../base/bus/topology.js';
-import type { ErrorRecord } from '../../../base/errors/record.js';
+import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { deadEventMessage, historyIn, shortHistory } from '../tasks/attempts/dead-letter.js';
 import type { PastAttempt } from '../tasks/contract.js';
 import { copyOf } from '../tasks/recovery/left-inboxes.js';
+import { unhandledEvent } from './handler.js';
 import type { EventVerdict } from './rules.js';
+import type { Taker } from './screen.js';
 import type { SubscriptionQueue } from './subscription-queue.js';
 
 /** The number of the attempt for which a retry was published. */
 export const ATTEMPT_HEADER = 'x-muster-event-attempt';
 /** The dead letter from which the event was replayed. */
 export const REPLAY_HEADER = 'x-muster-replay';
+/** How often subscribers have left the event to another release. */
+export const PASSES_HEADER = 'x-muster-event-passes';
 const HISTORY_BYTES = 2000;
+const FIRST_PASS_MS = 100;
+const MAX_PASS_MS = 6400;
+/** About 20 minutes, which is less than RabbitMQ lets a consumer hold a message. */
+const MAX_PASSES = 200;
 
 export class HeldEvent {
   readonly delivery: Delivery;
@@ -34,6 +43,7 @@ export class HeldEvent {
   readonly #replayOf: HeaderValue | undefined;
   #history: readonly PastAttempt[] | undefined;
   #startedAt: number;
+  #passes: number;
 
   constructor(instance: CoreInstance, queue: SubscriptionQueue, delivery: Delivery) {
     this.#instance = instance;
@@ -44,6 +54,7 @@ export class HeldEvent {
     this.#replayOf = headers[REPLAY_HEADER];
     const stated = headers[ATTEMPT_HEADER];
     this.attempt = Number.isSafeInteger(stated) ? Math.max(1, stated as number) : 1;
+    this.#passes = (Number(headers[PASSES_HEADER]) || 0) + (Number(headers['x-delivery-count']) || 0);
     this.#startedAt = instance.ports.clock.now();
   }
 
@@ -76,6 +87,25 @@ export class HeldEvent {
     return !keeps && this.#defer(verdict.afterMs, history);
   }
 
+  /**
+   * For an event that this subscriber's handler must not get. It costs no attempt. Resolves to the time to wait if the
+   * caller still holds the event, as in fail(). Never rejects.
+   */
+  async leave(taker: Exclude<Taker, 'self'>, keeps: boolean): Promise<number | undefined> {
+    if (taker === 'erased') {
+      this.delivery.ack();
+      return undefined;
+    }
+    if (taker === 'nobody' || this.#passes >= MAX_PASSES) {
+      await this.fail({ do: 'die', reason: 'invalid_input', error: errorRecord(unhandledEvent()) }, keeps);
+      return undefined;
+    }
+    const afterMs = ladderAtLeastMs(Math.min(FIRST_PASS_MS * 2 ** this.#passes, MAX_PASS_MS));
+    this.#passes += 1;
+    const history = this.#history ?? historyIn(this.delivery.message.headers);
+    return !keeps && (await this.#defer(afterMs, history)) ? undefined : afterMs;
+  }
+
   #report(status: 'completed' | 'retrying' | 'dead', error?: ErrorRecord): void {
     const { emitter, ports } = this.#instance;
     const { name: subscription } = this.#queue;
@@ -96,6 +126,7 @@ export class HeldEvent {
       'x-muster-key': message.routingKey,
       ...own,
       [ATTEMPT_HEADER]: this.attempt,
+      ...(this.#passes > 0 && { [PASSES_HEADER]: this.#passes }),
       'x-muster-history': shortHistory(history, HISTORY_BYTES),
     };
     try {

@@ -6,6 +6,7 @@ import type { StoredSubscription, SubscriptionChange, SubscriptionStore } from '
 export class MemorySubscriptionStore implements SubscriptionStore {
   readonly #clock: Clock;
   readonly #fields = new Map<string, string>();
+  readonly #erased = new Map<string, number>();
   readonly #leaders = new Map<string, { readonly subscriber: string; readonly until: number }>();
 
   constructor(clock: Clock) {
@@ -27,6 +28,14 @@ export class MemorySubscriptionStore implements SubscriptionStore {
 
   async remove(name: string): Promise<void> {
     for (const field of this.#fields.keys()) if (isFieldOf(name, field)) this.#fields.delete(field);
+  }
+
+  async markErased(tenant: string, at: number): Promise<void> {
+    this.#erased.set(tenant, at);
+  }
+
+  async erasedAt(tenant: string): Promise<number | undefined> {
+    return this.#erased.get(tenant);
   }
 
   async lead(name: string, subscriber: string, leaseMs: number): Promise<boolean> {

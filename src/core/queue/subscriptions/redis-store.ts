@@ -42,6 +42,15 @@ export class RedisSubscriptionStore implements SubscriptionStore {
     if (own.length > 0) await writeAll(this.#redis, this.#keys.prefix, [['HDEL', this.#keys.subscriptions, ...own]]);
   }
 
+  async markErased(tenant: string, at: number): Promise<void> {
+    await writeAll(this.#redis, this.#keys.prefix, [['HSET', this.#keys.erasedEvents, tenant, at]]);
+  }
+
+  async erasedAt(tenant: string): Promise<number | undefined> {
+    const at = await withStoreErrors(() => this.#redis.hget(this.#keys.erasedEvents, tenant), 'subscriptions');
+    return at === null ? undefined : Number(at);
+  }
+
   async lead(name: string, subscriber: string, leaseMs: number): Promise<boolean> {
     return (await runScript(this.#redis, lead, [this.#keys.prefix, name, subscriber, leaseMs])) === 1;
   }

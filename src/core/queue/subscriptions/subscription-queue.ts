@@ -1,7 +1,8 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
-import { inBackground, reportFailure } from '../../../base/async/service.js';
+import { inBackground } from '../../../base/async/service.js';
 import type { Topology } from '../../../base/bus/port.js';
 import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
+import { within } from '../../../base/bus/within.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { isTopicPattern } from '../../../base/names.js';
@@ -9,10 +10,16 @@ import { primaryNamesOf } from '../../../base/wire/events.js';
 import type { CoreInstance } from '../../instance.js';
 import { announceSubscriber } from '../events/publish.js';
 import type { SubscriptionFailure } from './contract.js';
+import { additions, isLater } from './releases.js';
+import type { StoredSubscription } from './store.js';
 
 /** The binding for retries goes with the queue, which another process may delete and create again. */
 const RETURNS_KNOWN_MS = 5000;
 const FAILURE_EVERY_MS = 1000;
+/** After this long without recordUse(), a pattern has no subscriber. */
+const UNUSED_MS = 120_000;
+/** Events flow without the index, so a start or stop does not wait for long if Redis is unavailable. */
+export const STORE_WAIT_MS = 1000;
 
 /** The patterns to bind for these, which include the primary names of aliases. Throws INVALID_INPUT. */
 export function boundPatterns({ config }: Pick<CoreInstance, 'config'>, patterns: readonly string[]): string[] {
@@ -56,26 +63,62 @@ export class SubscriptionQueue {
     return subscriptionTopology(this.#instance.config.MUSTER_PREFIX, this.name, bound, expiresMs);
   }
 
-  /** Records patterns that are bound, and unbinds all others. */
-  async replacePatterns(patterns: readonly string[]): Promise<void> {
-    const { subscriptions } = this.#instance.ports;
-    await subscriptions.change(this.name, { bound: patterns });
-    const known = (await subscriptions.list()).find(({ name }) => name === this.name)?.patterns ?? [];
-    const stale = known.filter((pattern) => !patterns.includes(pattern));
-    if (stale.length > 0) await this.unbind(stale, patterns);
+  async indexed(): Promise<StoredSubscription> {
+    const { name } = this;
+    return (await this.#instance.ports.subscriptions.list()).find((one) => one.name === name) ?? { name, patterns: [] };
   }
 
-  /** Whether the index lists exactly this pattern, or cannot be read. Never rejects. */
-  async mayHave(pattern: string): Promise<boolean> {
+  /** Call before binding the patterns, so that earlier releases recognize their first event. Never rejects. */
+  async recordRelease(patterns: readonly string[], replace: boolean): Promise<void> {
     const { ports, emitter } = this.#instance;
-    try {
-      return (await ports.subscriptions.list()).some(
-        ({ name, patterns }) => name === this.name && patterns.includes(pattern),
-      );
-    } catch (error) {
-      reportFailure(emitter, `index of subscription ${this.name}`, error);
-      return true;
-    }
+    const record = async (): Promise<void> => {
+      const added = additions(await this.indexed(), patterns, replace);
+      const used = { patterns, at: ports.clock.now() };
+      if (added.size > 0) await ports.subscriptions.change(this.name, { added, used });
+    };
+    const recorded = record();
+    inBackground(emitter, `index of subscription ${this.name}`, recorded);
+    await within(ports.clock, STORE_WAIT_MS, recorded);
+  }
+
+  /**
+   * Records patterns that are bound, and unbinds all others. Those of a later release stay while it runs, since a replica
+   * of the earlier release may restart during a deployment.
+   */
+  async replacePatterns(patterns: readonly string[]): Promise<void> {
+    const { subscriptions, bus } = this.#instance.ports;
+    await subscriptions.change(this.name, { bound: patterns });
+    const known = await this.indexed();
+    const others = known.patterns.filter((pattern) => !patterns.includes(pattern));
+    if (others.length === 0) return;
+    const isAttended = known.claimedAt !== undefined || ((await bus.inspect(this.queue))?.consumers ?? 0) > 0;
+    const unwanted = others.filter(
+      (pattern) => isAttended && isLater(known, pattern, patterns) && this.#isUsed(known, pattern),
+    );
+    await subscriptions.change(this.name, { unwanted });
+    await this.#unbindFrom(
+      known,
+      others.filter((pattern) => !unwanted.includes(pattern)),
+    );
+  }
+
+  /** A running subscriber calls this at least once a minute. It also completes a replacement that had to wait. */
+  async recordUse(patterns: readonly string[]): Promise<void> {
+    const { subscriptions, clock } = this.#instance.ports;
+    const known = await this.indexed();
+    const bound = patterns.filter((pattern) => known.patterns.includes(pattern));
+    if (bound.length > 0) await subscriptions.change(this.name, { used: { patterns: bound, at: clock.now() } });
+    const isStale = (pattern: string): boolean => !patterns.includes(pattern) && !this.#isUsed(known, pattern);
+    await this.#unbindFrom(known, known.unwanted?.filter(isStale) ?? []);
+  }
+
+  #isUsed({ usedAt }: StoredSubscription, pattern: string): boolean {
+    return this.#instance.ports.clock.now() - (usedAt?.get(pattern) ?? Number.NEGATIVE_INFINITY) < UNUSED_MS;
+  }
+
+  async #unbindFrom({ patterns }: StoredSubscription, stale: readonly string[]): Promise<void> {
+    const kept = patterns.filter((pattern) => !stale.includes(pattern));
+    if (stale.length > 0) await this.unbind(stale, kept);
   }
 
   /** The events that are already in the queue stay there. `kept`: the other patterns, which may share a binding. */

@@ -378,7 +378,7 @@ export const task = z.strictObject({
   }),
   retired_by: taskId.optional().meta({
     description:
-      'For a dead task: the workflow that retried its step with a new task. A retired task cannot be replayed.',
+      'For a dead task: the workflow that retried its step with a new task, or its own id for a rejected row of the outbox. A retired task cannot be replayed.',
   }),
   submitted_priority: z
     .enum(PRIORITIES)

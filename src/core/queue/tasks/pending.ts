@@ -3,6 +3,7 @@
 // Invariant: an id is reported as unknown only after the outboxes, and then the store, have been searched for it. The
 // relay deletes a row after it has stored the task, so that order cannot miss a task. Stored tasks cost no extra read.
 
+import { untilAborted } from '../../../base/async/on-abort.js';
 import { StoreUnreachable } from '../../../base/errors/errors.js';
 import { defineError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';

@@ -4,12 +4,12 @@ import { taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Blobs } from '../../queue/blobs/blobs.js';
 import type { BlobRef } from '../../queue/blobs/contract.js';
+import type { PendingTasks } from '../../queue/tasks/pending.js';
 import type { TaskStore } from '../../queue/tasks/store.js';
 import type { OnRead } from '../../queue/tasks/untrusted/marked.js';
 import type { Artifact } from './contract.js';
 import { ArtifactNotFound } from './errors.js';
 import { readRecords } from './records.js';
-import { type PendingTasks } from '../../queue/tasks/pending.js';
 
 type TaskRef = string | { readonly id: string };
 

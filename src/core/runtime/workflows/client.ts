@@ -6,6 +6,7 @@ import { errorRecord } from '../../../base/errors/record.js';
 import { name as nameSchema, taskId } from '../../../base/names.js';
 import { listLimit, listTenant } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
+import type { OutboxOptions, Transaction } from '../../../base/postgres/application.js';
 import { sleep } from '../../../base/time/clock.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -31,7 +32,6 @@ import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from './view.js';
-import { type OutboxOptions, type Transaction } from '../../../base/postgres/application.js';
 
 export interface NewWorkflow {
   /** Default: a generated id. */
@@ -109,7 +109,10 @@ export class Workflows {
   readonly #sent: WorkflowsDeps['sent'];
 
   /** Use client.workflows. */
-  constructor(instance: CoreInstance, { identity, isAgent, submit, callerContext, origin, sent, sendInTransaction }: WorkflowsDeps) {
+  constructor(
+    instance: CoreInstance,
+    { identity, isAgent, submit, callerContext, origin, sent, sendInTransaction }: WorkflowsDeps,
+  ) {
     this.#sendInTransaction = sendInTransaction;
     this.#sent = sent;
     this.#instance = instance;
@@ -320,7 +323,12 @@ export class Workflows {
    * Sends an event to a workflow, which receives it with flow.event() now or later. Resolves to false if the workflow
    * already has an event with this name, except in a transaction. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
-  async send(workflow: WorkflowRef, event: string, data: unknown = null, options: OutboxOptions = {}): Promise<boolean> {
+  async send(
+    workflow: WorkflowRef,
+    event: string,
+    data: unknown = null,
+    options: OutboxOptions = {},
+  ): Promise<boolean> {
     checkOptions('workflows.send', options, { transaction: true });
     const topic = checkedTopic(event, 'The event');
     return this.#deliver(idOf(workflow), { to: 'event', topic, data, ...this.#sender }, options.transaction);
@@ -330,7 +338,12 @@ export class Workflows {
    * Appends a message to an inbox of a workflow, which reads it with flow.inbox(). Resolves to false if a message with
    * this `idempotencyKey` was already posted, except in a transaction. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
-  async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions & OutboxOptions = {}): Promise<boolean> {
+  async post(
+    workflow: WorkflowRef,
+    inbox: string,
+    data: unknown = null,
+    options: PostOptions & OutboxOptions = {},
+  ): Promise<boolean> {
     checkOptions('workflows.post', options, { idempotencyKey: true, transaction: true });
     const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
     const topic = checkedTopic(inbox, 'The inbox');

@@ -109,7 +109,12 @@ const tokenOptions = z.strictObject({
 });
 
 /** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
-export async function streamToken({ ports, pendingTasks }: CoreInstance, id: string, options: StreamTokenOptions, scope?: Scope) {
+export async function streamToken(
+  { ports, pendingTasks }: CoreInstance,
+  id: string,
+  options: StreamTokenOptions,
+  scope?: Scope,
+) {
   const { tree, hide, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
   const { since } = await pendingTasks.orRelayed(id, () => findSubject(ports.tasks, id, tree));
   return issueStreamToken(

@@ -10,7 +10,12 @@ const POLL_MS = 25;
 const ANNOUNCE_MS = 1000;
 const MAX_QUESTIONS = 200;
 
-export function outboxAnswers({ ports }: CoreInstance, database: string, store: OutboxStore, emitter: FailureEmitter): Service {
+export function outboxAnswers(
+  { ports }: CoreInstance,
+  database: string,
+  store: OutboxStore,
+  emitter: FailureEmitter,
+): Service {
   const { clock, relays } = ports;
   let announcedAt = Number.NEGATIVE_INFINITY;
 
@@ -20,7 +25,14 @@ export function outboxAnswers({ ports }: CoreInstance, database: string, store: 
     if (questions.length === 0 && !isDue) return POLL_MS;
     // Also without questions: a relay that cannot read its database must fall silent.
     const waiting = await store.waiting(questions.flatMap(({ ids }) => ids));
-    await Promise.all(questions.map(({ name, ids }) => relays.answer(name, waiting.filter(({ id }) => ids.includes(id)))));
+    await Promise.all(
+      questions.map(({ name, ids }) =>
+        relays.answer(
+          name,
+          waiting.filter(({ id }) => ids.includes(id)),
+        ),
+      ),
+    );
     if (isDue) {
       await relays.announce(database);
       announcedAt = clock.monotonic();

@@ -4,23 +4,23 @@
 // letter. A task does not overtake an earlier row with the same order key or debounce key.
 
 import { Turns } from '../../../base/async/turns.js';
+import { taskKey } from '../../../base/bus/topology.js';
 import { PayloadTooLarge } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { toClass } from '../../../base/priority.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { malformedLetter } from '../../../core/queue/tasks/attempts/dead-letter.js';
 import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-message.js';
 import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
+import { isNotFound } from '../../../core/queue/tasks/pending.js';
 import { isMessage, type Row } from './contract.js';
 import { deliverRow, readRow } from './deliver.js';
 import { MayHaveRun, RowParked } from './errors.js';
-import { type ClaimedRow, LANES, type OutboxStore, type Verdict } from './store.js';
-import { taskKey } from '../../../base/bus/topology.js';
-import { toClass } from '../../../base/priority.js';
-import { isNotFound } from '../../../core/queue/tasks/pending.js';
 import { storeRejected, taskOfRow } from './rejected.js';
+import { type ClaimedRow, LANES, type OutboxStore, type Verdict } from './store.js';
 
 const DELETE: Verdict = { kind: 'delete' };
 const RELEASE: Verdict = { kind: 'release' };

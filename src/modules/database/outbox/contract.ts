@@ -2,12 +2,12 @@
 
 import { z } from 'zod';
 import { defaultsLevel } from '../../../base/defaults.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { limitKey, runId, taskId } from '../../../base/names.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import { propertyOf } from '../../../base/errors/record.js';
 import { messageKey, stepName } from '../../../core/runtime/workflows/contract.js';
 
 /** What the writer passes on to the work. Unknown fields are refused, since one might restrict the work. */
@@ -61,7 +61,9 @@ export const messageRow = z.strictObject({
       key: messageKey.optional(),
       by: z.string().max(500).optional(),
     })
-    .refine(({ event, inbox }) => (event === undefined) !== (inbox === undefined), { error: "set either 'event' or 'inbox'" }),
+    .refine(({ event, inbox }) => (event === undefined) !== (inbox === undefined), {
+      error: "set either 'event' or 'inbox'",
+    }),
   origin: origin.nullish(),
 });
 export type MessageRow = z.infer<typeof messageRow>;

@@ -4,15 +4,15 @@ import { Malformed } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { submitTask } from '../../../core/queue/tasks/client.js';
 import { singleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { isMessage, type MessageRow, messageRow, outboxRow, type Row } from './contract.js';
-import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
+import { isMessage, type MessageRow, messageRow, outboxRow, type Row } from './contract.js';
 import { replaceRejected } from './rejected.js';
 
 /** Throws MALFORMED or INVALID_INPUT. */
@@ -54,7 +54,8 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
 async function deliverMessage(instance: CoreInstance, row: MessageRow): Promise<undefined> {
   const { workflow, event, inbox, key = row.id, by: agent = 'outbox' } = row.options;
   const { tenant, untrusted } = row.origin ?? {};
-  const address = event === undefined ? ({ to: 'inbox', topic: inbox!, key } as const) : ({ to: 'event', topic: event } as const);
+  const address =
+    event === undefined ? ({ to: 'inbox', topic: inbox!, key } as const) : ({ to: 'event', topic: event } as const);
   // The writer cannot know whether its submission was merged into another task.
   const task = await findOrSurvivor(instance.ports.tasks, workflow);
   requireOwn('workflow', workflow, task, { tenant });

@@ -1,15 +1,15 @@
 // Reads the outbox from the database itself, so that its lag and its tasks are also known while no manager runs.
 
 import { StoreUnreachable } from '../../../base/errors/errors.js';
+import { warnOnce } from '../../../base/errors/warn-once.js';
 import type { Config } from '../../../base/process/config.js';
 import { type Cancel, systemClock } from '../../../base/time/clock.js';
+import type { ReadOutbox } from '../../../core/queue/relays/search.js';
+import { PendingTasks } from '../../../core/queue/tasks/pending.js';
+import type { CoreReader } from '../../../core/stores.js';
 import { databaseName, describeFailure, openDatabase } from '../tables.js';
 import type { OutboxState } from './contract.js';
 import { OutboxStore } from './store.js';
-import { warnOnce } from '../../../base/errors/warn-once.js';
-import { type ReadOutbox } from '../../../core/queue/relays/search.js';
-import { PendingTasks } from '../../../core/queue/tasks/pending.js';
-import { type CoreReader } from '../../../core/stores.js';
 
 const TIMEOUT_MS = 4000;
 

@@ -5,8 +5,8 @@
 // stays open during a submission, and nothing depends on a session.
 
 import type { Tables } from '../../../base/postgres/tables.js';
+import type { WaitingTask } from '../../../core/queue/relays/store.js';
 import { type OutboxState, tenantOfRow } from './contract.js';
-import { type WaitingTask } from '../../../core/queue/relays/store.js';
 
 const MAX_ROWS = 250;
 /** The first row of a batch may be larger. */
@@ -19,7 +19,12 @@ export interface ClaimedRow {
   /** The columns that its writer sets, as JSON. null if they exceed the claim's `maxBytes`. */
   readonly body: string | null;
   /** The columns that identify its task, even if the row is invalid or too large. */
-  readonly task: { readonly id: string; readonly capability: string | null; readonly options: unknown; readonly origin: unknown };
+  readonly task: {
+    readonly id: string;
+    readonly capability: string | null;
+    readonly options: unknown;
+    readonly origin: unknown;
+  };
   readonly bytes: number;
   readonly createdAt: Date;
   /** The time since an earlier claim that may have delivered the row. null if there was none. */

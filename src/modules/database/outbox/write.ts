@@ -5,7 +5,13 @@ import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
 import { checkJson, encodeBody } from '../../../base/json/encode.js';
 import { taskId } from '../../../base/names.js';
 import { checkColocated, colocatedId } from '../../../base/partitions.js';
-import { hasState, isAdapter, outsideTransaction, statementsIn, type Transaction } from '../../../base/postgres/application.js';
+import {
+  hasState,
+  isAdapter,
+  outsideTransaction,
+  statementsIn,
+  type Transaction,
+} from '../../../base/postgres/application.js';
 import { currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -18,9 +24,9 @@ import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
 import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
+import type { NewMessage } from '../../../core/runtime/workflows/outside.js';
 import { schemaOf, setupError } from '../tables.js';
 import type { Row } from './contract.js';
-import { type NewMessage } from '../../../core/runtime/workflows/outside.js';
 
 /** A NULL id, or the unbound parameters of an object such as Sequelize's, whose query() is not that of an adapter. */
 const NOT_IN_TRANSACTION = ['23502', '42P02'];

@@ -4,6 +4,8 @@
 // call waits for the outcome of this one. A call rejects with the application's error only if it knows that the key has
 // not committed. During an outage it rejects with STORE_UNAVAILABLE, after which a step runs again with the same key.
 
+import { markHandled } from '../../../base/async/mark-handled.js';
+import { backoffMs } from '../../../base/async/retry.js';
 import { InvalidInput, NotSupported, StoreUnreachable } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import {
@@ -13,11 +15,9 @@ import {
   transactionsOf,
 } from '../../../base/postgres/application.js';
 import type { Config } from '../../../base/process/config.js';
+import { sleep, systemClock } from '../../../base/time/clock.js';
 import { decodeValue, encodeValue } from '../../../core/runtime/agent/durable/values.js';
 import { schemaOf, setupError } from '../tables.js';
-import { markHandled } from '../../../base/async/mark-handled.js';
-import { backoffMs } from '../../../base/async/retry.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
 import { isConflict, isShutdown, isTransient } from './failures.js';
 import { withHandle } from './handle.js';
 import { KeyRow, type TransactionKey } from './key-row.js';

@@ -20,6 +20,7 @@ import { quotedFailure } from '../../../core/queue/tasks/rules/error-line.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../core/queue/tasks/rules/reserved-keys.js';
 import type { CoreReader } from '../../../core/stores.js';
+import { pendingTasksOf } from '../../database/outbox/state.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import { tasksWithPaths } from '../tree/paths.js';
 import { approvalBelow } from './approval-below.js';
@@ -27,7 +28,6 @@ import { positionOf } from './position.js';
 import { budgetWaitOf } from './rules/budget.js';
 import type { Relative, Why, WhySnapshot } from './rules/snapshot.js';
 import { why } from './rules/why.js';
-import { pendingTasksOf } from '../../database/outbox/state.js';
 
 const MAX_RELATIVES = 100;
 /** How many dependencies to follow in search of the root cause of a failure. */
@@ -46,7 +46,14 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
   const whereabouts = run === undefined ? await pendingTasksOf(stores).locate(id) : undefined;
   const relayed = whereabouts === 'stored' ? await findOrSurvivor(stores.tasks, id) : undefined;
   if (relayed !== undefined) return why(await snapshotOf(stores, relayed.id, relayed));
-  return why({ ...(await readFleet(stores)), id, whereabouts, open: run?.status === 'open', dependencies: [], ...NONE_AHEAD });
+  return why({
+    ...(await readFleet(stores)),
+    id,
+    whereabouts,
+    open: run?.status === 'open',
+    dependencies: [],
+    ...NONE_AHEAD,
+  });
 }
 
 const NONE_AHEAD = { ahead: { byClass: [0, 0, 0, 0], atLeast: false }, paused: false, broker: 'ready' } as const;

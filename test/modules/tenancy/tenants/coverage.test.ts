@@ -31,6 +31,7 @@ const REDIS = {
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
+    'relays relayQuestions relayAnswer erasedEvents',
     'releases releaseCapabilities pinned traits kinds routes',
   ),
   expiringWithinAMinute: words('outageWait'),
@@ -49,12 +50,10 @@ const POSTGRES = {
   erased: words(
     'journal charges budgets configuration graph_threads graph_checkpoints graph_values graph_writes',
     'workflows workflow_log workflow_submissions workflow_keys workflow_results',
-    'conversations conversation_turns',
+    'conversations conversation_turns outbox transactions',
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
   ofTheInstallation: words('journal_head versions installation archived_pieces'),
-  /** In the application's database. docs/guides/database.md says that an erasure does not cover them. */
-  ofTheApplication: words('outbox transactions'),
 };
 
 it('accounts for every Redis key', () => {

@@ -9,6 +9,7 @@ import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 
 export async function taskLogs(
   output: Output,
@@ -23,7 +24,7 @@ export async function taskLogs(
     const format = logFormatter(tree);
     let isEmpty = true;
     const query = { tree, level, follow: options.follow === true, after: text(options, 'after') };
-    for await (const line of readLogs(polledSource(stores, systemClock), id, query)) {
+    for await (const line of readLogs(polledSource(stores, systemClock, pendingTasksOf(stores)), id, query)) {
       output.item(line, () => format(line));
       isEmpty = false;
     }

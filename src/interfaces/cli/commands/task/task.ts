@@ -23,6 +23,7 @@ import { findTasks } from '../../../../core/queue/tasks/views/list.js';
 import { MAX_READY, readyForWork } from '../../../../core/queue/tasks/views/ready.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../../../core/queue/values/rules.js';
 import { approvalReason } from '../../../../modules/automation/autonomy/risk/rules.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import type { ShownTask } from '../../../../modules/views/tasks/contract.js';
 import { renderWaterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
 import { summarize } from '../../../../modules/views/tasks/runs.js';
@@ -54,7 +55,6 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
-import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 
 type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;

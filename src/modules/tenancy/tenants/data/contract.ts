@@ -28,6 +28,9 @@ const counts = z.strictObject({
   histories: count('Workflow histories whose task is no longer stored.'),
   tasks: count('Tasks, each with its input, result, errors, logs, chunks, history and checkpoints.'),
   blobs: count('Large values, artifacts and workspace files.'),
+  database_rows: count(
+    "Rows of the outbox and of transactional steps in the application's database. Absent if release 0.4 has run the erasure.",
+  ).optional(),
   settings: count('Its record, with its budget and limits.'),
 });
 export type Counts = z.infer<typeof counts>;

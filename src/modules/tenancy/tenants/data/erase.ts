@@ -84,7 +84,7 @@ async function walkUntilClean(instance: TenantHost, erasure: Erasure, options: E
     async found(kind, { count, erase }) {
       instance.ending.throwIfAborted();
       if (!dryRun) await erase?.();
-      erasure.counts[kind] += count;
+      erasure.counts[kind] = (erasure.counts[kind] ?? 0) + count;
       total += count;
       onProgress?.(erasure);
     },

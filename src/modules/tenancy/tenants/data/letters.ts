@@ -8,7 +8,9 @@ import type { DeadLetter } from '../../../../core/queue/dead-letters/contract.js
 import { keyOf } from '../../../../core/queue/dead-letters/store.js';
 import { workflowOfReceipt } from '../../../../core/runtime/workflows/receipts.js';
 import { submissionOf } from '../../../../core/runtime/workflows/recovery.js';
+import { isRowOf } from '../../../database/tenant-rows.js';
 import { indexSyncOf } from '../../../dead-letters/dead-letters.js';
+import { parametersOf } from '../../../dead-letters/large-input.js';
 import { nameOf } from '../../../dead-letters/scan-queue.js';
 import { type QueuedLetter, walkQueue } from '../../../dead-letters/walk.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
@@ -26,7 +28,9 @@ export async function visitLetters(visit: Visit): Promise<void> {
   // A queue may have copies of a dead letter, and a disturbed walk starts again.
   const seen = new Set<string>();
   const isOwn = async ({ letter, message }: QueuedLetter): Promise<boolean> =>
-    (await owns.message(fieldsOf(message))) || owns.task(letter.task ?? letter.message_id);
+    letter.source === 'outbox'
+      ? isRowOf(parametersOf(message.body), visit.tenant, (id) => owns.task(id))
+      : (await owns.message(fieldsOf(message))) || owns.task(letter.task ?? letter.message_id);
   for (const queue of queues) {
     const { isWhole } = await walkQueue(instance.ports, queue, async (some) => {
       const own = await selected(some, isOwn);

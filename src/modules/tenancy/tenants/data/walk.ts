@@ -7,6 +7,7 @@ import { sleep } from '../../../../base/time/clock.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import type { TenantHost } from '../ports.js';
 import { removeTenant } from '../remove.js';
+import { visitTransactions, visitUndelivered } from './application.js';
 import { visitGraphThreads, visitPlainWorkflows } from './belongings.js';
 import { visitChats } from './chats.js';
 import type { Problem } from './contract.js';
@@ -38,6 +39,7 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   await visitKeys(visit);
   await visitSchedules(visit);
   await visitTriggers(visit);
+  await visitUndelivered(visit);
   const survey = purpose === 'export' ? undefined : await visitUnfinished(visit);
   // Before the tasks: a manager submits the task of an open turn that has none.
   await visitChats(visit);
@@ -55,6 +57,7 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   await visitGraphThreads(visit);
   await visitPlainWorkflows(visit);
   await visitLetters(visit);
+  await visitTransactions(visit);
   await visitCosts(visit);
   for await (const some of data[0].answers(tenant)) await found('answers', some);
   for (const store of data)

@@ -39,7 +39,8 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
   const state = task.status === 'dead' ? 'dead' : 'cancelled';
   const word = state === 'dead' ? 'Failed' : 'Cancelled';
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
-  const retired = task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.id, task.retired_by)}`;
+  const retired =
+    task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.id, task.retired_by)}`;
   const superseded = snapshot.superseded ? `. It is superseded: ${snapshot.superseded.why}` : '';
   const awaited = snapshot.awaitsSuperseded ? `. ${supersededAdvice(task.id)}` : '';
   return {

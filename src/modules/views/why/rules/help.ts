@@ -20,7 +20,8 @@ interface Help {
 
 export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
   const { task } = snapshot;
-  if (task !== undefined && task.retired_by === task.id) return { hint: `muster dlq list --capability ${task.capability}` };
+  if (task !== undefined && task.retired_by === task.id)
+    return { hint: `muster dlq list --capability ${task.capability}` };
   if (task?.retired_by !== undefined) return { hint: `muster workflow show ${task.retired_by}` };
   if (snapshot.superseded !== undefined) return { hint: `muster task tree ${snapshot.id}` };
   if (snapshot.mark !== undefined) return reason === 'cancelling' && snapshot.managers === 0 ? startManager() : {};

@@ -14,11 +14,11 @@ import type { Pause } from '../../../../core/queue/registry/store.js';
 import type { DataTerms } from '../../../../core/queue/tasks/approvals/contract.js';
 import type { CancelMark } from '../../../../core/queue/tasks/cancellation/store.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
+import type { Whereabouts } from '../../../../core/queue/tasks/pending.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import type { OutageWait } from '../../../../core/runtime/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
 import type { OpenApproval } from './approval.js';
-import { type Whereabouts } from '../../../../core/queue/tasks/pending.js';
 
 /** `facts`: the numbers and names in the sentence, for programs. */
 export interface Why {

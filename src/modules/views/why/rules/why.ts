@@ -7,6 +7,7 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count, endSentence, list, shorten } from '../../../../base/wording.js';
 import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
+import { RELAY_ADVICE } from '../../../../core/queue/tasks/pending.js';
 import { attemptsBegun, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../../core/queue/tasks/rules/reserved-keys.js';
@@ -35,7 +36,6 @@ import {
 } from './snapshot.js';
 import { explainSuspect } from './suspect.js';
 import { explainUnfit } from './unfit.js';
-import { RELAY_ADVICE } from '../../../../core/queue/tasks/pending.js';
 
 /** If a timer is this late, no manager has handled it. */
 const LATE_MS = 3000;

@@ -1,0 +1,127 @@
+// Checks the arguments of every method of the client and its features.
+//
+// Invariant: no method silently ignores an object of options. A `transaction` is joined or refused, and options behind
+// the last parameter cause a warning. The compiler requires each method, with its number of parameters, in the tables.
+
+import { types } from 'node:util';
+import { warnOnce } from '../../base/errors/warn-once.js';
+import { refuseTransaction } from '../../base/validation/transaction.js';
+import type { Client } from './client.js';
+
+type Method = (...args: never[]) => unknown;
+type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T];
+type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Last): unknown } ? Required<First | Last>['length'] : never;
+type Arities<T> = { readonly [Name in MethodName<T>]: Arity<T[Name]> };
+type Feature = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'identity' | 'instance'>;
+
+/** These take a `transaction` in their last parameter. */
+const JOINING = ['client.submit', 'client.publish', 'workflows.send', 'workflows.post'];
+
+const CLIENT: Arities<Client> = {
+  onBehalfOf: 4,
+  submit: 3,
+  run: 1,
+  result: 2,
+  outcome: 2,
+  stream: 2,
+  logs: 2,
+  streamToken: 2,
+  streamResponse: 2,
+  runOutcome: 2,
+  cancel: 2,
+  setPriority: 2,
+  cancelRun: 1,
+  approve: 2,
+  refuse: 2,
+  approvals: 1,
+  costs: 1,
+  task: 1,
+  tasks: 1,
+  getReadyTasks: 1,
+  tree: 1,
+  runState: 1,
+  agents: 1,
+  request: 4,
+  ask: 4,
+  gather: 4,
+  broadcast: 3,
+  publish: 3,
+  transaction: 3,
+  subscribe: 3,
+  breaker: 3,
+  close: 0,
+};
+
+const FEATURES: { readonly [Name in Feature]: Arities<Client[Name]> } = {
+  schedules: { add: 2, get: 1, moments: 2, list: 1, pause: 1, resume: 1, run: 2, remove: 1 },
+  limits: { set: 2, get: 1, list: 0, clear: 1, pause: 2, resume: 1 },
+  locks: { acquire: 3, get: 1, list: 1, free: 2 },
+  threads: { open: 2, get: 1, list: 1, unread: 1, listen: 1, send: 3, read: 1, close: 1 },
+  conversations: { list: 1, get: 2, delete: 2 },
+  artifacts: { list: 1, get: 3, read: 1, bytes: 1 },
+  triggers: { set: 2, get: 1, list: 0, test: 2, resume: 2, remove: 2 },
+  notifications: { set: 2, list: 0, remove: 2, test: 1 },
+  releases: { list: 0, get: 1, promote: 2, rollback: 2, move: 2 },
+  autonomy: { shares: 1, allow: 2, forbid: 1, rules: 0, routing: 0, route: 2, wrong: 2 },
+  workflows: {
+    createWorkflow: 2,
+    getState: 1,
+    list: 1,
+    steps: 2,
+    step: 2,
+    updateState: 3,
+    checkpoint: 2,
+    restoreCheckpoint: 2,
+    fork: 3,
+    pause: 1,
+    resume: 1,
+    send: 4,
+    post: 4,
+    postOrStart: 4,
+  },
+  coordination: { sync: 2, split: 3, merge: 2 },
+  tenants: { create: 2, set: 2, get: 1, list: 0 },
+  budgets: { get: 1, raise: 3 },
+  handoffs: { list: 1, accept: 1, decline: 2, closeExpired: 1, give: 2, ask: 2 },
+  votes: { open: 2, cast: 2, get: 1, answer: 1, result: 2, list: 1, waiting: 1 },
+  sessions: { start: 2, join: 2, get: 1, list: 1, at: 1 },
+};
+
+const checked = new WeakSet<object>();
+
+export const checkClientArguments = (prototype: Client): void => addChecks('client', prototype, CLIENT);
+
+/** Returns the same object. */
+export function withCheckedArguments<T extends object>(name: Feature, feature: T): T {
+  if (!checked.has(feature)) addChecks(name, feature, FEATURES[name]);
+  checked.add(feature);
+  return feature;
+}
+
+function addChecks(owner: string, target: object, arities: Readonly<Record<string, number>>): void {
+  for (const [name, arity] of Object.entries(arities)) {
+    const of = `${owner}.${name}`;
+    const joinsAt = JOINING.includes(of) ? arity - 1 : undefined;
+    const value = new Proxy(Reflect.get(target, name) as Method, {
+      apply(method, self, args) {
+        try {
+          for (const [i, argument] of args.entries()) {
+            if (i !== joinsAt) refuseTransaction(of, argument);
+            if (i >= arity) warnOfOptions(of, argument);
+          }
+        } catch (error) {
+          if (types.isAsyncFunction(method)) return Promise.reject(error);
+          throw error;
+        }
+        return Reflect.apply(method, self, args);
+      },
+    });
+    Object.defineProperty(target, name, { value, writable: true, configurable: true });
+  }
+}
+
+/** Array methods and event emitters pass further arguments too, so only an object literal counts. */
+export function warnOfOptions(of: string, argument: unknown): void {
+  const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];
+  if (names.length > 0) warnOnce(`${of} takes no options in this position, and ignores: ${names.join(', ')}`);
+}

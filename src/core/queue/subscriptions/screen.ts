@@ -1,0 +1,68 @@
+// Decides whether a subscriber's handler gets an event of its durable subscription. The SDK and the API share it.
+//
+// Invariant: a handler gets no event that is meant for another release, and no event of an erased tenant. Only the latter
+// is acknowledged without a handler.
+import { reportFailure } from '../../../base/async/service.js';
+import type { IncomingMessage } from '../../../base/bus/port.js';
+import { within } from '../../../base/bus/within.js';
+import { readJson } from '../../../base/json/parse.js';
+import type { CoreInstance } from '../../instance.js';
+import { tenantPassedOn } from '../events/topics.js';
+import { type Interest, matchesAny, takerOf } from './releases.js';
+import type { SubscriptionQueue } from './subscription-queue.js';
+
+/** Events flow while Redis is unavailable: a check waits this long for it, and none follows for SKIP_MS. */
+const STORE_WAIT_MS = 2000;
+const SKIP_MS = 10_000;
+
+export type Taker = ReturnType<typeof takerOf> | 'erased';
+
+export class EventScreen {
+  readonly #instance: CoreInstance;
+  #skipsUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(instance: CoreInstance) {
+    this.#instance = instance;
+  }
+
+  /** `interest`: undefined if the subscriber has not stated its patterns. Never rejects. */
+  async takerOf(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
+    if (message.body.includes('"tenant":') && (await this.#isErased(message))) return 'erased';
+    // The type of the message is usually its topic, which saves parsing the body.
+    if (interest === undefined || matchesAny(interest.patterns, message.type ?? '')) return 'self';
+    const { event: topic } = fieldsOf(message);
+    if (typeof topic !== 'string' || matchesAny(interest.patterns, topic)) return 'self';
+    const known = await this.#read(() => queue.indexed());
+    return known === undefined ? 'other' : takerOf(known, interest, topic);
+  }
+
+  async #isErased(message: IncomingMessage): Promise<boolean> {
+    const { ports, modules } = this.#instance;
+    const fields = fieldsOf(message);
+    const tenant = tenantPassedOn(fields, modules.eventNames);
+    const erasedAt = tenant === undefined ? undefined : await this.#read(() => ports.subscriptions.erasedAt(tenant));
+    return erasedAt !== undefined && Date.parse(String(fields.at)) <= erasedAt;
+  }
+
+  /** Resolves to undefined while the store is unavailable. */
+  async #read<T>(read: () => Promise<T>): Promise<T | undefined> {
+    const { ports, emitter } = this.#instance;
+    if (ports.clock.monotonic() < this.#skipsUntil) return undefined;
+    let answer: { readonly value: T } | undefined;
+    const reading = read().then(
+      (value) => {
+        answer = { value };
+        this.#skipsUntil = Number.NEGATIVE_INFINITY;
+      },
+      (error) => reportFailure(emitter, 'index of subscriptions', error),
+    );
+    await within(ports.clock, STORE_WAIT_MS, reading);
+    if (answer === undefined) this.#skipsUntil = ports.clock.monotonic() + SKIP_MS;
+    return answer?.value;
+  }
+}
+
+function fieldsOf({ body }: IncomingMessage): Record<string, unknown> {
+  const read = readJson(body);
+  return Object('value' in read ? read.value : undefined);
+}

@@ -1,0 +1,52 @@
+// The stages of a walk for Muster's tables in the application's database, and for events that wait for a subscriber.
+
+import { StoreUnreachable } from '../../../../base/errors/errors.js';
+import { isStoreOutage } from '../../../../base/errors/store-outage.js';
+import type { Tables } from '../../../../base/postgres/tables.js';
+import { describeFailure, openDatabase } from '../../../database/tables.js';
+import { outboxRowsOf, type TenantRows, transactionsOfTenant } from '../../../database/tenant-rows.js';
+import type { Visit } from './visit.js';
+
+/** Call before the tenant's tasks are cancelled, since these rows and events would start new ones. */
+export async function visitUndelivered(visit: Visit): Promise<void> {
+  const { instance, tenant, owns, purpose, problem } = visit;
+  const { relays, subscriptions, schedules } = instance.ports;
+  if (instance.config.MUSTER_OUTBOX_URL === undefined && (await relays.list()).length > 0)
+    problem({
+      what: "This installation has tables in the application's database, which this process cannot reach",
+      next: 'Set MUSTER_OUTBOX_URL, and repeat this',
+    });
+  await visitRows(visit, (tables) => outboxRowsOf(tables, tenant, (id) => owns.task(id)));
+  // Reading the queues instead would miss the events that subscribers hold, and disturb the order of the others.
+  if (purpose === 'erase') await subscriptions.markErased(tenant, await schedules.now());
+}
+
+/** Call once no task of the tenant can run again, since its steps would write again without their keys. */
+export const visitTransactions = (visit: Visit): Promise<void> =>
+  visitRows(visit, (tables) => transactionsOfTenant(tables, visit.tenant));
+
+async function visitRows(
+  { instance: { config }, found }: Visit,
+  find: (tables: Tables) => AsyncIterable<TenantRows>,
+): Promise<void> {
+  if (config.MUSTER_OUTBOX_URL === undefined) return;
+  // Only a manager creates the tables.
+  const { tables, close } = openDatabase(config, config.MUSTER_OUTBOX_URL, { onlyReads: true });
+  try {
+    for await (const { table, rows, remove } of find(tables))
+      await found('database_rows', {
+        count: rows.length,
+        lines: () => rows.map((row) => ({ kind: 'database_row', table, row })),
+        erase: remove,
+      });
+  } catch (error) {
+    if (!isStoreOutage(error)) throw error;
+    throw StoreUnreachable(
+      `The application's database cannot be used (${describeFailure(error)})`,
+      'use the MUSTER_OUTBOX_URL of a manager',
+      { cause: error },
+    );
+  } finally {
+    await close();
+  }
+}

@@ -1,0 +1,29 @@
+// The RelayStore on Redis agrees with the one in memory.
+import fc from 'fast-check';
+import { systemClock } from '../../../../src/base/time/clock.js';
+import { memoryRelayStore } from '../../../../src/core/queue/relays/memory-store.js';
+import { redisRelayStore } from '../../../../src/core/queue/relays/redis-store.js';
+import type { RelayStore } from '../../../../src/core/queue/relays/store.js';
+import { liveTasks } from '../../../support/live-tasks.js';
+
+const name = fc.constantFrom('a', 'b');
+const ids = fc.subarray(['x', 'y']);
+const call = fc.oneof(
+  name.map((one) => (store: RelayStore) => store.announce(one)),
+  fc.constant(async (store: RelayStore) => (await store.list()).map(({ database }) => database).sort()),
+  fc.tuple(name, fc.record({ name, ids })).map((args) => (store: RelayStore) => store.ask(...args)),
+  fc.tuple(name, fc.constantFrom(1, 5)).map((args) => (store: RelayStore) => store.takeQuestions(...args)),
+  fc.tuple(name, fc.array(fc.record({ id: name, capability: name }))).map((args) => (store: RelayStore) => store.answer(...args)),
+  name.map((one) => (store: RelayStore) => store.findAnswer(one)),
+);
+
+it('gives the same results for random calls', async () => {
+  const { keys, connect, close } = await liveTasks();
+  const redis = redisRelayStore(await connect('relays'), keys);
+  const memory = memoryRelayStore(systemClock);
+  try {
+    for (const one of fc.sample(call, 200)) expect(await one(redis)).toEqual(await one(memory));
+  } finally {
+    await close();
+  }
+});
