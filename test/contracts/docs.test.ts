@@ -102,6 +102,8 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     breakerWindow: 'capability:deploy',
     breakerReporters: 'capability:deploy',
     schedule: 'nightly',
+    relayQuestions: 'x7k2p9m4d8c1v5t3',
+    relayAnswer: 'x7k2p9m4d8c1v5t3',
     subscriptionLeader: 'billing',
     pulse: 'manager-x7k2p9',
     limit: 'model:large',

@@ -1,4 +1,4 @@
-// The outbox and transactional steps in Python, with psycopg.
+// An application in Python: the outbox and transactional steps with psycopg, and the deployment of a listener.
 import { join } from 'node:path';
 import type { TopicEvent } from '../../src/core/queue/events/topics.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
@@ -7,6 +7,9 @@ import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres } from '../support/postgres.js';
 import { killPythons, runPython, startAgent } from './support.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { explain } from '../../src/modules/views/why/read.js';
+import { storeReader } from '../../src/app/stores.js';
 
 describeWithPostgres("Python and the application's database", () => {
   let app: Application;
@@ -19,7 +22,7 @@ describeWithPostgres("Python and the application's database", () => {
 
   beforeAll(async () => {
     app = await application();
-    app.w.note('shop', ['book', 'decline', 'delegate']);
+    app.w.note('shop', ['book', 'decline', 'delegate', 'misspelled']);
     await app.w.manager();
     await app.w.join(
       'worker',
@@ -45,6 +48,23 @@ describeWithPostgres("Python and the application's database", () => {
     await Promise.all((await client.tasks()).map(({ id }) => client.outcome(id)));
     expect(ran.sort()).toEqual(['100% \0', 'async', 'keyed']);
     expect(await app.entries('client')).toEqual(['client']);
+  });
+
+  test('every method joins or refuses a transaction, and a committed event reaches its workflow', async () => {
+    await app.w.join('orders', workflow('await-payment', (_, flow) => flow.event('paid')));
+    expect(await runPython([join(__dirname, 'agents/transaction_guards.py')], options())).toBe('500\n');
+  });
+
+  test('a step that waits for its database shows the error', async () => {
+    const { client } = app.w;
+    const { id } = await client.submit('misspelled');
+    await eventually(() => explain(storeReader(client.instance), id), ({ sentence }) => sentence.includes('_typo'));
+    expect(await client.cancel(id)).toMatchObject({ cancelled: true });
+  });
+
+  test.each(['', 'ledger'])('an old listener leaves a new topic to the next release, with the group %p', async (group) => {
+    const heard = await runPython([join(__dirname, 'agents/rollout.py'), group], options());
+    expect(JSON.parse(heard)).toEqual([[], [0, 1, 2, 3, 4, 5]]);
   });
 
   test('a step is undone in a transaction', async () => {

@@ -35,6 +35,16 @@ export const SCENARIOS: readonly Scenario[] = [
     result: 'reserved',
   },
   {
+    title: 'an unknown id stays unknown while the relays cannot be listed',
+    stores: ['relays'],
+    async handle({ client }) {
+      const codes = new Set<unknown>();
+      for (let n = 0; n < 5; n++) codes.add(await client.result(`unknown-${n}`).catch(({ code }) => code));
+      return [...codes];
+    },
+    result: ['TASK_NOT_FOUND'],
+  },
+  {
     title: 'a session records each change once',
     stores: ['sessions'],
     async handle({ client }) {

@@ -14,6 +14,7 @@ const EXTENDED = [
   'chaos/cluster.test.ts',
   '*/mutants.test.ts',
   // The database of the application: killed processes, its libraries, and PgBouncer.
+  'modules/database/adapters.live.test.ts',
   'modules/database/killed.live.test.ts',
   'modules/database/libraries.live.test.ts',
   'modules/database/pgbouncer.live.test.ts',
@@ -157,6 +158,7 @@ const SLOW_UNIT = [
   'core/queue/limits/memory-store.test.ts',
   'core/queue/output/stream.test.ts',
   'core/queue/schedules/overlap.test.ts',
+  'core/queue/subscriptions/releases.test.ts',
   'core/queue/subscriptions/subscriptions.test.ts',
   'core/queue/tasks/addressed.test.ts',
   'core/queue/tasks/amqp-agents.test.ts',

@@ -19,6 +19,7 @@ import type { StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import { readStream } from './stream.js';
 import { type HttpClientOptions, limited, Transport } from './transport.js';
+import { refuseTransaction } from '../../base/validation/transaction.js';
 
 /** The options of the SDK's submit(), except `dependencies` and `transaction`. */
 export type HttpSubmitOptions = Omit<SubmitOptions, 'dependencies'>;
@@ -40,11 +41,12 @@ function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest 
   return `/${kind}/${encodeURIComponent(id)}${rest}`;
 }
 
-/** These methods have no options, and would ignore any that follow their parameters. The others refuse unknown ones. */
-function refuseSurplus<T extends object>(target: T, arities: { readonly [Name in keyof T]?: number }): void {
+/** For the methods that do not check their own options, with their numbers of parameters. */
+function checkArguments<T extends object>(target: T, arities: { readonly [Name in keyof T]?: number }): void {
   for (const name in arities) {
     const method = target[name] as (...args: unknown[]) => unknown;
     target[name] = (async (...args: object[]) => {
+      for (const argument of args) refuseTransaction(name, argument);
       const surplus = args[arities[name]!];
       // Array methods pass an index and the array here.
       if (surplus?.constructor?.name === 'Object') checkOptions<object>(name, surplus, {});
@@ -65,8 +67,8 @@ export class HttpClient {
   /** Use createClient(). */
   constructor(options: HttpClientOptions) {
     this.#api = new Transport(options);
-    refuseSurplus(this, { run: 1, task: 1, runState: 1, cancelRun: 1, setPriority: 2, publish: 2 });
-    refuseSurplus(this.workflows, { send: 3 });
+    checkArguments(this, { run: 1, task: 1, runState: 1, cancelRun: 1, setPriority: 2, publish: 2, streamToken: 2, approve: 2, refuse: 2, approvals: 1 });
+    checkArguments(this.workflows, { send: 3 });
   }
 
   /**

@@ -52,6 +52,7 @@ import { Replicas } from './replicas.js';
 import type { RelayedRequest } from './request-relay.js';
 import { HttpRequests, type RequestClaim } from './requests.js';
 import { HttpSubscriptions } from './subscriptions.js';
+import { storeWait } from '../../core/runtime/outages/waits.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -207,6 +208,14 @@ export class HttpAgents {
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
+  }
+
+  /** Without `error`, the wait has ended. Rejects with LEASE_LOST. */
+  async outage(attempt: AttemptRef, error: string | undefined, waitedMs: number): Promise<void> {
+    const { task, holder } = await this.#held(attempt);
+    const { outageWaits } = this.#instance.ports;
+    if (error === undefined) await outageWaits.delete(task.id);
+    else await storeWait(outageWaits, { task: task.id, holder, error, waitedMs });
   }
 
   /** Stores chunks and log lines. Safe to repeat. Rejects with LEASE_LOST or OUTPUT_TOO_LARGE. */

@@ -40,6 +40,15 @@ const progress = takes(
   'Progress',
   fence.extend({ fraction: z.number().min(0).max(1), note: z.string().max(500).optional() }),
 );
+const outage = takes(
+  'OutageReport',
+  fence.extend({
+    error: z.string().max(2000).optional().meta({
+      description: 'The last error, which `muster task why` shows for 40 s. Omit it when the wait has ended.',
+    }),
+    waited_ms: z.int().min(0).default(0),
+  }),
+);
 const output = takes(
   'OutputBatch',
   fence.extend({
@@ -323,6 +332,7 @@ export const operations = [
     progress,
     (agents, attempt, { fraction, note }) => agents.progress(attempt, fraction, note),
   ),
+  report('outage', 'reportOutage', 'Report that an attempt waits for a server', outage, (agents, attempt, { error, waited_ms }) => agents.outage(attempt, error, waited_ms)),
   report(
     'output',
     'writeOutput',

@@ -199,6 +199,7 @@ const sendTask = operation({
     if (after !== undefined && after.length > 0) refuseTogether(spec, idempotencyKey);
     else if (spec.key !== undefined)
       throw InvalidInput('The task', "'key' names a task within a run; also set 'after', or omit 'key'");
+    if (after !== undefined) await client.instance.pendingTasks.awaitAll(after);
     const { id, deduplicated } = await submitTask(client.instance, spec, origin, {
       idempotencyKey,
       after,
@@ -367,7 +368,7 @@ export const setTaskPriority = operation({
 export const isRun = async (client: Client, id: string): Promise<boolean> =>
   !id.includes('.') &&
   (await client.instance.ports.tasks.find(id)) === undefined &&
-  (await client.runState(id)) !== undefined;
+  (await client.instance.ports.tasks.findRun(id)) !== undefined;
 
 export const cancelledTree = gives(
   'CancelledTree',

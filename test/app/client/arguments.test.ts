@@ -58,14 +58,13 @@ it('data may have a field named transaction', async () => {
   expect(await client.task(await client.submit('book', input))).toMatchObject({ parameters: input });
 });
 
-it('every method of the SDK objects to options behind its parameters', async () => {
+// A process warns at most 100 times.
+it('the methods of the client and of its workflows warn of options behind their parameters', async () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation();
-  const closing = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'closing' } });
-  for (const [name, call] of methodsOf(closing)) {
+  for (const [name, call] of methodsOf(client).filter(([name]) => /^(workflows\.)?\w+$/.test(name) && name !== 'close')) {
     void failureOf(call, [...Array(4).fill(undefined), { hooks: {} }]);
     expect(warn.mock.calls.join()).toContain(`${name} takes no options`);
   }
-  await closing.close();
   warn.mockRestore();
 });
 

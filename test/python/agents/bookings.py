@@ -66,6 +66,11 @@ async def decline(text: str, flow: Flow) -> None:
     raise NonRetryable("declined")
 
 
+@agent.workflow
+async def misspelled(flow: Flow) -> None:
+    await flow.transaction("enter", lambda: psycopg.connect(f"{URL}_typo"), enter, "never")
+
+
 @agent.capability
 async def delegate(text: str, context: Context) -> str:
     await context.mark_untrusted("web")

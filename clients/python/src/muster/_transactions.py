@@ -22,6 +22,7 @@ from ._blocking import in_thread
 from ._database import RECIPES, DatabaseAdapter, setup_error, state_of, wrong_adapter
 from ._handle import lent
 from ._key_row import KeyRow
+from ._outage import OutageReport
 from ._step_code import Code, idempotency_key, not_supported
 from ._untrusted import MarkedTransport
 from .errors import InvalidInput, MusterError, UnrecordableResult
@@ -78,17 +79,19 @@ class KeyedTransaction:
 
     async def _until_known(self) -> Any:
         attempt = self._attempt
-        while True:
-            try:
-                return self._code.read(json.loads(await self._through_conflicts())["output"])
-            except _Unknown as error:
-                if attempt is None or attempt.has_ended or attempt.stopped.is_set():
-                    raise
-                log.warning("%s", error)
-            if self._is_async:
-                await asyncio.sleep(_RETRY_SECONDS)
-            else:
-                attempt.stopped.wait(_RETRY_SECONDS)
+        outage = OutageReport(attempt)
+        try:
+            while True:
+                try:
+                    return self._code.read(json.loads(await self._through_conflicts())["output"])
+                except _Unknown as error:
+                    if attempt is None or attempt.has_ended or attempt.stopped.is_set():
+                        raise
+                    log.warning("%s", error)
+                    outage.failed(error)
+                await self._result_of((asyncio.sleep if self._is_async else attempt.stopped.wait)(_RETRY_SECONDS))
+        finally:
+            outage.end()
 
     async def _through_conflicts(self) -> str:
         for tries in range(1, _MAX_TRIES):

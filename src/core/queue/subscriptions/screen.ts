@@ -19,14 +19,24 @@ export type Taker = ReturnType<typeof takerOf> | 'erased';
 
 export class EventScreen {
   readonly #instance: CoreInstance;
+  #last = Promise.resolve<Taker>('self');
   #skipsUntil = Number.NEGATIVE_INFINITY;
 
   constructor(instance: CoreInstance) {
     this.#instance = instance;
   }
 
-  /** `interest`: undefined if the subscriber has not stated its patterns. Never rejects. */
-  async takerOf(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
+  /**
+   * `interest`: undefined if the subscriber has not stated its patterns. Calls resolve in their order, so that handlers
+   * start in the order of their events. Never rejects.
+   */
+  takerOf(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
+    const taker = this.#decide(queue, interest, message);
+    this.#last = this.#last.then(() => taker);
+    return this.#last;
+  }
+
+  async #decide(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
     if (message.body.includes('"tenant":') && (await this.#isErased(message))) return 'erased';
     // The type of the message is usually its topic, which saves parsing the body.
     if (interest === undefined || matchesAny(interest.patterns, message.type ?? '')) return 'self';

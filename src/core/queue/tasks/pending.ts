@@ -20,6 +20,8 @@ import type { TaskStore } from './store.js';
 const RELAY_WAIT_MS = 5000;
 /** How long the process that has written a row waits for its commit. */
 const COMMIT_WAIT_MS = 30_000;
+/** The relay usually stores a new row within these polls, about 250 ms, and sooner than it would answer a question. */
+const STORE_POLLS = 8;
 const MAX_POLL_MS = 500;
 const MAX_REMEMBERED = 10_000;
 
@@ -69,7 +71,7 @@ export class PendingTasks {
     const found = RUN_PATTERN.test(id) ? await this.#search.find(id) : undefined;
     // The relay of release 0.4 does not announce itself.
     if (found === undefined && !this.#written.has(id)) return 'nowhere';
-    if (await isInScope(this.#tasks, scope ?? {}, id)) return 'stored';
+    if ((await this.#inStore(id, scope)) === 'stored') return 'stored';
     if (found?.waiting.some((row) => row.id === id && covers(scope ?? {}, row.tenant, row.capability))) return 'outbox';
     return found?.isComplete === false ? 'undecided' : 'nowhere';
   }
@@ -118,12 +120,17 @@ export class PendingTasks {
   async untilRelayed(id: string, signal: AbortSignal | undefined, scope?: Scope): Promise<boolean> {
     const commitBy = this.#clock.monotonic() + COMMIT_WAIT_MS;
     for (let polls = 0; ; polls++) {
-      const where = await untilAborted(this.locate(id, scope).catch(undecidedInOutage), signal);
+      const locating = polls < STORE_POLLS && this.#written.has(id) ? this.#inStore(id, scope) : this.locate(id, scope);
+      const where = await untilAborted(locating.catch(undecidedInOutage), signal);
       if (where === 'stored') return true;
       if (where === 'nowhere' && !this.#written.has(id)) return false;
       if (where === 'nowhere' && this.#clock.monotonic() >= commitBy) throw TaskNotCommitted(id);
       await untilAborted(this.#pause(polls), signal);
     }
+  }
+
+  async #inStore(id: string, scope: Scope | undefined): Promise<'stored' | 'undecided'> {
+    return (await isInScope(this.#tasks, scope ?? {}, id)) ? 'stored' : 'undecided';
   }
 
   async #pause(polls: number): Promise<void> {

@@ -54,13 +54,10 @@ export class WaitRecorder {
     const waitedMs = Math.round(ports.clock.monotonic() - this.#beganAt);
     if (this.#writing !== undefined || waitedMs < this.#recordedMs + RECORD_EVERY_MS) return;
     this.#recordedMs = waitedMs;
-    const error = clip(redactText(errorMessage(thrown)), MAX_ERROR_LENGTH);
-    const wait = { ...this.#waiter, holder, error, waitedMs };
-    this.#writing = Promise.all([wait.task, LATEST].map((id) => ports.outageWaits.put(id, wait, KEPT_MS))).finally(
-      () => {
-        this.#writing = undefined;
-      },
-    );
+    const wait = { ...this.#waiter, holder, error: errorMessage(thrown), waitedMs };
+    this.#writing = storeWait(ports.outageWaits, wait).finally(() => {
+      this.#writing = undefined;
+    });
     inBackground(emitter, 'record an outage', this.#writing);
   }
 
@@ -71,6 +68,11 @@ export class WaitRecorder {
     const removed = Promise.allSettled([this.#writing]).then(() => ports.outageWaits.delete(this.#waiter.task));
     inBackground(emitter, 'record an outage', removed);
   }
+}
+
+export async function storeWait(waits: OutageWaits, wait: OutageWait): Promise<void> {
+  const error = clip(redactText(wait.error), MAX_ERROR_LENGTH);
+  await Promise.all([wait.task, LATEST].map((id) => waits.put(id, { ...wait, error }, KEPT_MS)));
 }
 
 /** The wait that has failed most recently, unless it has ended. */
