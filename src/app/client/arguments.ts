@@ -10,7 +10,9 @@ import type { Client } from './client.js';
 
 type Method = (...args: never[]) => unknown;
 type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T];
-type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Last): unknown } ? Required<First | Last>['length'] : never;
+type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Last): unknown }
+  ? Required<First | Last>['length']
+  : never;
 type Arities<T> = { readonly [Name in MethodName<T>]: Arity<T[Name]> };
 type Feature = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'identity' | 'instance'>;
 

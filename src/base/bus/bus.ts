@@ -3,7 +3,7 @@
 // Consuming takes further connections if it needs more channels than one allows (channel-supply.ts).
 
 import { waitForAll } from '../async/wait-for-all.js';
-import { isBrokerLimit } from '../net/unreachable.js';
+import { isBrokerLimit } from '../net/broker-reasons.js';
 import { type Cancel, type Clock, type Random, sleep, systemClock, systemRandom } from '../time/clock.js';
 import { AcceptedMessages } from './accepted-messages.js';
 import { causeCode } from './amqp-errors.js';

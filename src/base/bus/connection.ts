@@ -3,7 +3,8 @@
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
-import { isBrokerFault, isBrokerLimit, isCertificateRefused, withTlsSettings } from '../net/unreachable.js';
+import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
+import { isCertificateRefused, withTlsSettings } from '../net/unreachable.js';
 import type { Clock, Random } from '../time/clock.js';
 import { amqpCode, isRefusal, reason, translate } from './amqp-errors.js';
 import { dial } from './dial.js';

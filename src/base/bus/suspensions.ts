@@ -2,7 +2,7 @@
 // closes the whole connection, and the broker then redelivers all unacknowledged messages of the other queues.
 import { BrokerUnavailable } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
-import { isBrokerFault } from '../net/unreachable.js';
+import { isBrokerFault } from '../net/broker-reasons.js';
 import type { Clock } from '../time/clock.js';
 import type { Connection } from './connection.js';
 import type { Declarer } from './declarer.js';

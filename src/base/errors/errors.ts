@@ -1,7 +1,7 @@
 // Errors that belong to no feature. An error has a code, traits, and a message that gives the cause, effect and next
 // step. Callers branch on the code, never on the message. app/catalog.ts lists all errors.
 
-import { isBrokerFault, isBrokerLimit } from '../net/unreachable.js';
+import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
 import { defineError } from './muster-error.js';
 
 // Input and size limits. Dead-letter fingerprints hash these four messages and that of MALFORMED, so rewording them

@@ -57,9 +57,3 @@ const VERIFICATION_ERRORS: ReadonlySet<string> = new Set([
 ]);
 /** The server's alerts about the client certificate, such as ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED. */
 const SERVER_ALERTS = /_ALERT_(BAD_CERTIFICATE|CERTIFICATE_|UNKNOWN_CA|UNSUPPORTED_CERTIFICATE)/;
-
-/** Whether RabbitMQ refused a connection or a channel because a user, virtual host, node or connection has too many. */
-export const isBrokerLimit = (why: string): boolean => /connection limit|number of channels opened/.test(why);
-
-/** Whether RabbitMQ closed a connection because one of its own processes crashed. */
-export const isBrokerFault = (why: string): boolean => why.startsWith('INTERNAL_ERROR');

@@ -9,12 +9,12 @@ import { type OutputPage, readChunkPage, readLogPage } from '../../core/queue/ou
 import { polledSource } from '../../core/queue/output/polled.js';
 import { readBudget } from '../../core/queue/tasks/budget/client.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 import { type DetailRequest, nextRequest, stepRequest, taskRequests } from '../../modules/views/details/requests.js';
 import type { ExecutionNode } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
 import { operations } from '../operations/details.js';
 import { exportedPart } from './dashboard-files.js';
-import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 
 export interface FileLimits {
   /** The number of tasks and steps whose details are included. */

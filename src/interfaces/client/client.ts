@@ -3,6 +3,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { checkOptions } from '../../base/validation/options.js';
+import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { Topic } from '../../core/queue/subscriptions/topic.js';
@@ -19,7 +20,6 @@ import type { StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import { readStream } from './stream.js';
 import { type HttpClientOptions, limited, Transport } from './transport.js';
-import { refuseTransaction } from '../../base/validation/transaction.js';
 
 /** The options of the SDK's submit(), except `dependencies` and `transaction`. */
 export type HttpSubmitOptions = Omit<SubmitOptions, 'dependencies'>;
@@ -67,7 +67,18 @@ export class HttpClient {
   /** Use createClient(). */
   constructor(options: HttpClientOptions) {
     this.#api = new Transport(options);
-    checkArguments(this, { run: 1, task: 1, runState: 1, cancelRun: 1, setPriority: 2, publish: 2, streamToken: 2, approve: 2, refuse: 2, approvals: 1 });
+    checkArguments(this, {
+      run: 1,
+      task: 1,
+      runState: 1,
+      cancelRun: 1,
+      setPriority: 2,
+      publish: 2,
+      streamToken: 2,
+      approve: 2,
+      refuse: 2,
+      approvals: 1,
+    });
     checkArguments(this.workflows, { send: 3 });
   }
 

@@ -37,6 +37,7 @@ import { acquireMark } from '../../core/runtime/agent/attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
 import type { Artifact, ArtifactOptions } from '../../core/runtime/artifacts/contract.js';
 import { writeArtifact } from '../../core/runtime/artifacts/write.js';
+import { storeWait } from '../../core/runtime/outages/waits.js';
 import type { OutcomeOptions, RecentOutcome } from '../../core/runtime/outcomes/contract.js';
 import { readOutcomes } from '../../core/runtime/outcomes/read.js';
 import { type HandoffAsked, Handoffs } from '../../modules/collaboration/handoffs/client.js';
@@ -52,7 +53,6 @@ import { Replicas } from './replicas.js';
 import type { RelayedRequest } from './request-relay.js';
 import { HttpRequests, type RequestClaim } from './requests.js';
 import { HttpSubscriptions } from './subscriptions.js';
-import { storeWait } from '../../core/runtime/outages/waits.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;

@@ -33,6 +33,12 @@ export interface HttpReservation {
   readonly drain?: () => Promise<void>;
 }
 
+export class WouldSuspend extends Error {}
+
+/** Only the agent can wait for its other steps. Until it has, a reservation rejects with WouldSuspend. */
+export const drainFor = (maySuspend: boolean): HttpReservation['drain'] =>
+  maySuspend ? undefined : () => Promise.reject(new WouldSuspend());
+
 export interface HttpUsage {
   readonly used: Amounts;
   readonly model?: string | undefined;

@@ -15,9 +15,7 @@ import type { CallOutcome } from '../../integrations/ai/models/contract.js';
 import { loweredCap } from '../../integrations/ai/quote.js';
 import type { Begin, Begun, End, Ended } from '../../integrations/ai/remote-contract.js';
 import { type AttemptRef, httpAgentsOf } from './agents.js';
-import { HttpBudgets, type HttpPayer, type HttpReservation } from './budget.js';
-
-class WouldSuspend extends Error {}
+import { drainFor, HttpBudgets, type HttpPayer, type HttpReservation, WouldSuspend } from './budget.js';
 
 /** The attempt or request that makes a call. */
 interface Caller extends HttpPayer {
@@ -63,7 +61,7 @@ export async function beginCall(
   const quote = meter.quote(tightest(await findBudgets(budgets, spender)));
   const { fit, amounts, most, cap, uncapped } = quote;
   const estimate = { used: meter.costIfLost(quote), model: nameOf(modelOf(call)) };
-  const drain = call.may_suspend ? undefined : () => Promise.reject(new WouldSuspend());
+  const drain = drainFor(call.may_suspend);
   let isGranted = false;
   try {
     const waitMs = call.wait_seconds * 1000;

@@ -19,6 +19,7 @@ import { untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { VALUE_ERRORS } from '../../core/queue/values/errors.js';
 import { outcomeOptions, recentOutcome } from '../../core/runtime/outcomes/contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
+import { drainFor, WouldSuspend } from '../http-agents/budget.js';
 import { type Operation, operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
@@ -203,6 +204,7 @@ const reservation = takes(
   fence.extend({
     key: reservationKey,
     amounts: amounts.meta({ description: 'The most that the call may cost, by unit.' }),
+    may_suspend: z.boolean().default(true).meta({ description: 'False while other steps may be running.' }),
     wait_seconds: z
       .number()
       .min(0)
@@ -215,6 +217,10 @@ const reserved = gives(
   'Reserved',
   z.strictObject({
     granted: z.boolean().meta({ description: 'False if other reservations are still in the way: repeat the request.' }),
+    would_suspend: z
+      .boolean()
+      .optional()
+      .meta({ description: 'Let the other steps finish, and then set `may_suspend`.' }),
   }),
 );
 const settlement = takes(
@@ -332,7 +338,13 @@ export const operations = [
     progress,
     (agents, attempt, { fraction, note }) => agents.progress(attempt, fraction, note),
   ),
-  report('outage', 'reportOutage', 'Report that an attempt waits for a server', outage, (agents, attempt, { error, waited_ms }) => agents.outage(attempt, error, waited_ms)),
+  report(
+    'outage',
+    'reportOutage',
+    'Report that an attempt waits for a server',
+    outage,
+    (agents, attempt, { error, waited_ms }) => agents.outage(attempt, error, waited_ms),
+  ),
   report(
     'output',
     'writeOutput',
@@ -416,9 +428,15 @@ export const operations = [
     'reserveBudget',
     'Reserve part of the budget before a call, waiting if necessary',
     reservation,
-    async (agents, attempt, { key, amounts, wait_seconds: wait }, signal) => ({
-      granted: await agents.reserve(attempt, { key, amounts, waitMs: wait * 1000 }, signal),
-    }),
+    async (agents, attempt, { key, amounts, wait_seconds: wait, may_suspend }, signal) => {
+      const request = { key, amounts, waitMs: wait * 1000, drain: drainFor(may_suspend) };
+      try {
+        return { granted: await agents.reserve(attempt, request, signal) };
+      } catch (error) {
+        if (error instanceof WouldSuspend) return { granted: false, would_suspend: true };
+        throw error;
+      }
+    },
     { output: reserved, answer: 'Whether the amounts are reserved.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },
   ),
   report(

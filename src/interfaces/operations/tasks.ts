@@ -367,8 +367,9 @@ export const setTaskPriority = operation({
 
 export const isRun = async (client: Client, id: string): Promise<boolean> =>
   !id.includes('.') &&
-  (await client.instance.ports.tasks.find(id)) === undefined &&
-  (await client.instance.ports.tasks.findRun(id)) !== undefined;
+  // In this order, since the relay may store a standalone task between the two reads.
+  (await client.instance.ports.tasks.findRun(id)) !== undefined &&
+  (await client.instance.ports.tasks.find(id)) === undefined;
 
 export const cancelledTree = gives(
   'CancelledTree',

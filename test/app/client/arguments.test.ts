@@ -6,7 +6,8 @@ type Call = (...args: unknown[]) => unknown;
 
 const statements: string[] = [];
 const transaction = { query: async (text: string) => void statements.push(text) };
-const failureOf = async (call: Call, args: unknown[]): Promise<string> => (async () => call(...args))().then(() => 'none', String);
+const failureOf = async (call: Call, args: unknown[]): Promise<string> =>
+  (async () => call(...args))().then(() => 'none', String);
 
 function methodsOf(owner: object, prefix = ''): [string, Call][] {
   const names = new Set([...Object.keys(owner), ...Object.getOwnPropertyNames(Object.getPrototypeOf(owner))]);
@@ -61,7 +62,9 @@ it('data may have a field named transaction', async () => {
 // A process warns at most 100 times.
 it('the methods of the client and of its workflows warn of options behind their parameters', async () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation();
-  for (const [name, call] of methodsOf(client).filter(([name]) => /^(workflows\.)?\w+$/.test(name) && name !== 'close')) {
+  for (const [name, call] of methodsOf(client).filter(
+    ([name]) => /^(workflows\.)?\w+$/.test(name) && name !== 'close',
+  )) {
     void failureOf(call, [...Array(4).fill(undefined), { hooks: {} }]);
     expect(warn.mock.calls.join()).toContain(`${name} takes no options`);
   }
@@ -69,6 +72,9 @@ it('the methods of the client and of its workflows warn of options behind their 
 });
 
 it('an agent that starts on a client refuses hooks', async () => {
-  const { start } = agent('shop', capability('book').handle(() => 1));
+  const { start } = agent(
+    'shop',
+    capability('book').handle(() => 1),
+  );
   expect(await failureOf(start as Call, [client, { hooks: {} }])).toContain('pass them to connect()');
 });

@@ -23,8 +23,14 @@ const TYPESCRIPT: Record<string, [setup: string, write: string]> = {
      const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool: new Pool({ connectionString: url }) }) });`,
     "tx.insertInto('entries').values({ text: name }).execute()",
   ],
-  Knex: ["import knex, { type Knex } from 'knex'; const db = knex({ client: 'pg', connection: url });", "tx('entries').insert({ text: name })"],
-  'postgres.js': ["import postgres from 'postgres'; const db = postgres(url);", 'tx`INSERT INTO entries (text) VALUES (${name})`'],
+  Knex: [
+    "import knex, { type Knex } from 'knex'; const db = knex({ client: 'pg', connection: url });",
+    "tx('entries').insert({ text: name })",
+  ],
+  'postgres.js': [
+    "import postgres from 'postgres'; const db = postgres(url);",
+    'tx`INSERT INTO entries (text) VALUES (${name})`',
+  ],
   TypeORM: [
     "import { DataSource, type EntityManager } from 'typeorm'; const db = await new DataSource({ type: 'postgres', url }).initialize();",
     "tx.createQueryBuilder().insert().into('entries', ['text']).values({ text: name }).execute()",
@@ -93,11 +99,15 @@ describeWithPostgres('the adapter of the manual', () => {
     // Its start creates the tables.
     await (await app.w.manager()).stop();
     writeFileSync(join(cwd, 'package.json'), '{"private": true}');
-    for (const [name, parts] of Object.entries(TYPESCRIPT)) writeFileSync(join(cwd, `${name}.mts`), program(name, parts));
+    for (const [name, parts] of Object.entries(TYPESCRIPT))
+      writeFileSync(join(cwd, `${name}.mts`), program(name, parts));
     await run('npm', `install --prefer-offline --no-audit --no-fund ${NPM}`.split(' '));
     await run(await pythonPath(), `-m pip install --no-compile --target python ${PYPI}`.split(' '));
     const options = '--strict --skipLibCheck --module node16 --target es2023 --types node'.split(' ');
-    await run(join(root, 'node_modules/.bin/tsc'), [...options, ...Object.keys(TYPESCRIPT).map((name) => `${name}.mts`)]);
+    await run(join(root, 'node_modules/.bin/tsc'), [
+      ...options,
+      ...Object.keys(TYPESCRIPT).map((name) => `${name}.mts`),
+    ]);
   });
   beforeEach(() => app.sql('TRUNCATE entries, muster.outbox'));
   afterAll(() => app.close());

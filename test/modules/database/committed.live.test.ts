@@ -47,7 +47,10 @@ describeWithPostgres('a committed task', () => {
   let light: HttpClient;
   let letters: DeadLetters;
   const letterOf = async (id: string) =>
-    (await eventually(async () => (await letters.select({})).find((one) => one.source === 'outbox' && one.message_id === id), Boolean))!;
+    (await eventually(
+      async () => (await letters.select({})).find((one) => one.source === 'outbox' && one.message_id === id),
+      Boolean,
+    ))!;
   /** The relay leaves the row alone for `wait`. */
   const commit = (id: string, wait: string, options: object = {}, name = 'echo') =>
     app.sql(
@@ -69,7 +72,9 @@ describeWithPostgres('a committed task', () => {
       return [await flow.event('paid'), await notes.receive(), await notes.receive()];
     });
     const pay = capability('pay').handle(async (_, { id, client }) => {
-      await app.sql(`INSERT INTO muster.outbox (id, capability, options, origin) VALUES ('card', 'echo', '[]', $1)`, [{ parent: id }]);
+      await app.sql(`INSERT INTO muster.outbox (id, capability, options, origin) VALUES ('card', 'echo', '[]', $1)`, [
+        { parent: id },
+      ]);
       return client.result('card').catch(() => 'paid by debit');
     });
     await w.join('worker', [capability('echo').handle((input) => input), collect, pay], { concurrency: 4 });
@@ -96,7 +101,10 @@ describeWithPostgres('a committed task', () => {
     await expect(light.result('unknown')).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
     expect(await other.task('unknown')).toBeUndefined();
     const locate = (tenant: string) =>
-      eventually(() => other.instance.pendingTasks.locate('waits', { tenants: [tenant] }), (where) => where !== 'undecided');
+      eventually(
+        () => other.instance.pendingTasks.locate('waits', { tenants: [tenant] }),
+        (where) => where !== 'undecided',
+      );
     expect([await locate('acme'), await locate('zeta')]).toEqual(['outbox', 'nowhere']);
     await app.sql("DELETE FROM muster.outbox WHERE id = 'waits'");
   });
@@ -106,13 +114,21 @@ describeWithPostgres('a committed task', () => {
     ['repeated-field', '{"order": 1, "order": 2}', '{"tenant": "acme"}', 'twice'],
     ['wrong-label', '{}', '{"tenant": "acme", "labels": {"order": 42}}', 'labels'],
   ])('is dead if its row is rejected (%s), until a valid row replaces it', async (id, parameters, options, problem) => {
-    await app.sql("INSERT INTO muster.outbox (id, capability, parameters, options) VALUES ($1, 'echo', $2, $3)", [id, parameters, options]);
-    expect(await light.outcome(id)).toMatchObject({ status: 'dead', error: { message: expect.stringContaining(problem) } });
+    await app.sql("INSERT INTO muster.outbox (id, capability, parameters, options) VALUES ($1, 'echo', $2, $3)", [
+      id,
+      parameters,
+      options,
+    ]);
+    expect(await light.outcome(id)).toMatchObject({
+      status: 'dead',
+      error: { message: expect.stringContaining(problem) },
+    });
     const letter = await letterOf(id);
     expect(letter.capability).toBe('echo');
     expect(await other.task(id)).toMatchObject({ capability: 'echo', tenant: 'acme' });
     expect(app.w.seen('task.dead')).toContainEqual(expect.objectContaining({ task: id }));
-    for (const filter of [{ task: id }, { ids: [letter.id] }]) expect(await letters.replay({ filter })).toMatchObject({ redriven: 0 });
+    for (const filter of [{ task: id }, { ids: [letter.id] }])
+      expect(await letters.replay({ filter })).toMatchObject({ redriven: 0 });
     await commit(id, '0 s', { tenant: 'acme' });
     await app.drained();
     expect(await other.result(id)).toBe('input');
@@ -134,17 +150,30 @@ describeWithPostgres('a committed task', () => {
     expect(await other.result('order')).toEqual(['COMMIT', 'COMMIT 1', 'COMMIT 2']);
   });
 
-  test.each(['TABLE muster.outbox', 'TABLE muster.transactions', 'SCHEMA "PREFIX" CASCADE'])('starts after DROP %s', async (what) => {
-    await app.drained();
-    // The relay may win a deadlock with the DROP.
-    await eventually(() => app.sql(`DROP ${what.replace('PREFIX', app.w.prefix)}`).then(() => true, String), (done) => done === true);
-    await eventually(
-      () => app.sql("SELECT WHERE to_regclass('muster.outbox') IS NOT NULL AND to_regclass('muster.transactions') IS NOT NULL"),
-      (rows) => rows.length > 0,
-    );
-    const id = await other.transaction(app.pool, what, async (transaction) => (await other.submit('echo', 7, { transaction })).id);
-    expect(await other.result(id)).toBe(7);
-  });
+  test.each(['TABLE muster.outbox', 'TABLE muster.transactions', 'SCHEMA "PREFIX" CASCADE'])(
+    'starts after DROP %s',
+    async (what) => {
+      await app.drained();
+      // The relay may win a deadlock with the DROP.
+      await eventually(
+        () => app.sql(`DROP ${what.replace('PREFIX', app.w.prefix)}`).then(() => true, String),
+        (done) => done === true,
+      );
+      await eventually(
+        () =>
+          app.sql(
+            "SELECT WHERE to_regclass('muster.outbox') IS NOT NULL AND to_regclass('muster.transactions') IS NOT NULL",
+          ),
+        (rows) => rows.length > 0,
+      );
+      const id = await other.transaction(
+        app.pool,
+        what,
+        async (transaction) => (await other.submit('echo', 7, { transaction })).id,
+      );
+      expect(await other.result(id)).toBe(7);
+    },
+  );
 
   test('can be awaited while no relay runs', async () => {
     await app.drained();

@@ -5,7 +5,8 @@ import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres } from '../../support/postgres.js';
 import { type Application, application } from './application.js';
 
-const erase = async ({ instance }: Client, dryRun: boolean) => (await startErasure(instance, 'acme', { dryRun, actor: 'test' })).ended;
+const erase = async ({ instance }: Client, dryRun: boolean) =>
+  (await startErasure(instance, 'acme', { dryRun, actor: 'test' })).ended;
 
 describeWithPostgres('the erasure of a tenant', () => {
   let app: Application;
@@ -18,7 +19,8 @@ describeWithPostgres('the erasure of a tenant', () => {
   test("removes the tenant's rows, dead rows and waiting events, and no others", async () => {
     const { client } = app.w;
     const heard: unknown[] = [];
-    const listen = () => client.subscribe('order.paid', ({ data }) => void heard.push(data), { durable: 'crm', concurrency: 1 });
+    const listen = () =>
+      client.subscribe('order.paid', ({ data }) => void heard.push(data), { durable: 'crm', concurrency: 1 });
     await (await listen()).cancel();
     for (const tenant of ['acme', 'zeta']) {
       await client.publish('order.paid', tenant, { tenant });
@@ -35,7 +37,10 @@ describeWithPostgres('the erasure of a tenant', () => {
     const rows = async () => (await app.sql('SELECT id FROM muster.outbox ORDER BY seq')).map(({ id }) => id);
     await eventually(rows, ({ length }) => length === 6);
     for (const dryRun of [true, false])
-      expect(await erase(client, dryRun)).toMatchObject({ status: 'completed', counts: { database_rows: 253, dead_letters: 1 } });
+      expect(await erase(client, dryRun)).toMatchObject({
+        status: 'completed',
+        counts: { database_rows: 253, dead_letters: 1 },
+      });
     expect(await rows()).toEqual(['zeta', 'zeta-child', 'zeta-event']);
     expect(await app.sql('SELECT DISTINCT tenant FROM muster.transactions')).toEqual([{ tenant: 'zeta' }]);
     await listen();

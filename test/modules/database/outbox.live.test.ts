@@ -24,7 +24,8 @@ describeWithPostgres('the outbox', () => {
   const untilLetters = (count: number) =>
     eventually(
       () => letters.select({}),
-      (found) => found.length === count,
+      // The task of a rejected row has a dead letter too, for the moment until it is retired.
+      (found) => found.length === count && found.every(({ task }) => task === undefined),
     );
 
   beforeAll(async () => {

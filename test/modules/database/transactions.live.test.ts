@@ -130,7 +130,11 @@ describeWithPostgres('a transaction with a key', () => {
       first: (rows: object[]) => rows[0],
       nothing: () => undefined,
     };
-    const bindings = { ordered: (values: unknown[]) => values, reversed: (values: unknown[]) => values.toReversed(), none: () => [] };
+    const bindings = {
+      ordered: (values: unknown[]) => values,
+      reversed: (values: unknown[]) => values.toReversed(),
+      none: () => [],
+    };
     for (const [form, shape] of Object.entries(forms))
       for (const [binding, bind] of Object.entries(bindings))
         for (const mistake of ['none', 'no BEGIN', 'the pool', 'no await']) {
@@ -159,7 +163,10 @@ describeWithPostgres('a transaction with a key', () => {
   test('a database that does not exist, or a bug in its function, is no outage', async () => {
     const pool = new Pool({ connectionString: `${app.url}_typo` });
     for (const database of [pool, () => Object(undefined).begin()])
-      await expect(app.w.client.transaction(database as Pool, 'key', () => 1)).rejects.toMatchObject({ code: 'NOT_SUPPORTED', retryable: false });
+      await expect(app.w.client.transaction(database as Pool, 'key', () => 1)).rejects.toMatchObject({
+        code: 'NOT_SUPPORTED',
+        retryable: false,
+      });
     await pool.end();
   });
 

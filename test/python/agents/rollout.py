@@ -11,7 +11,7 @@ heard = {"rollout.paid": [], "rollout.*": []}
 
 
 async def main():
-    done = asyncio.Event()
+    paid, done = asyncio.Event(), asyncio.Event()
 
     def release(pattern):
         agent = Agent("billing")
@@ -19,7 +19,8 @@ async def main():
         @agent.on(pattern, group=GROUP, retry=Retry(max_attempts=1))
         async def book(event: Event[int]) -> None:
             heard[pattern].append(event.data)
-            if sum(map(len, heard.values())) == 6:
+            paid.set()
+            if sum(map(len, heard.values())) == 7:
                 done.set()
 
         return agent
@@ -30,6 +31,9 @@ async def main():
             pass
         for n in range(6):
             await old.client.publish("rollout.refunded", n)
+        # This one is behind the others in the queue.
+        await old.client.publish("rollout.paid", 6)
+        await paid.wait()
     async with release("rollout.*"):
         await done.wait()
     print(json.dumps([sorted(numbers) for numbers in heard.values()]))

@@ -15,12 +15,14 @@ from ._blocking import Blocking, blocking, in_thread
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
+from ._model_calls import drain, graph_halt
 from ._signature import Signature
 from ._step_code import running_step
-from ._steps import Steps
+from ._steps import Steps, current_steps
 from ._time import Duration, seconds
 from ._tracing import current_traceparent
 from ._transport import Content, segment
+from ._turns import unknown_fields
 from .errors import InvalidInput, Suspended
 
 _task_log = logging.getLogger("muster.task")
@@ -169,9 +171,23 @@ class Context(TaskInfo, Durable):
     async def _reserve(self, amounts: Mapping[str, float]) -> Reservation:
         key = uuid.uuid4().hex
         body = {"key": key, "amounts": amounts, "wait_seconds": _WAIT}
-        while not (await self._attempt.call("reserve", body, wait=_WAIT))["granted"]:
-            pass
-        return Reservation(self._attempt, key, amounts)
+        # A suspension for a larger budget would interrupt the steps that run beside this call.
+        others = current_steps() or graph_halt.get()
+        while True:
+            terms = {} if others is None else {"may_suspend": False}
+            try:
+                answer = await self._attempt.call("reserve", {**body, **terms}, wait=_WAIT)
+            except InvalidInput as error:
+                # The API of release 0.4 does not know that field.
+                if "may_suspend" not in unknown_fields(error):
+                    raise
+                others = None
+                continue
+            if answer["granted"]:
+                return Reservation(self._attempt, key, amounts)
+            if others is not None and answer.get("would_suspend"):
+                await drain(self._attempt, others)
+                others = None
 
     async def artifact(
         self, name: str, content: bytes | str | os.PathLike[str], *, media_type: str | None = None

@@ -51,6 +51,16 @@ class GraphHalt(Protocol):
 graph_halt: ContextVar[GraphHalt | None] = ContextVar("muster.graph_halt", default=None)
 
 
+async def drain(attempt: Attempt, others: Steps | GraphHalt) -> None:
+    """Lets other work finish before a suspension. The caller may be on another loop, and may block the attempt's."""
+    draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(others.drain(), attempt.loop))
+    try:
+        with unobserved():
+            await asyncio.wait([draining], timeout=MAX_DRAIN)
+    finally:
+        draining.cancel()
+
+
 @dataclass(frozen=True)
 class Model:
     provider: str
@@ -163,7 +173,7 @@ class ModelCall:
                 if others is not None and grant.get("would_suspend"):
                     if blocks_loop and not isinstance(others, Steps):
                         raise others.defer(self._suspend)
-                    await self._drain(others)
+                    await drain(self._attempt, others)
                     body["may_suspend"] = True
         except asyncio.CancelledError:
             # The API may have granted the request, and would charge a reservation that stays open.
@@ -189,15 +199,6 @@ class ModelCall:
 
     async def _release(self) -> None:
         await self._end(None, {"message": "The call was not made.", "retryable": False})
-
-    async def _drain(self, others: Steps | GraphHalt) -> None:
-        """The caller may be on another loop, and may be blocking that of the steps."""
-        draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(others.drain(), self._attempt.loop))
-        try:
-            with unobserved():
-                await asyncio.wait([draining], timeout=MAX_DRAIN)
-        finally:
-            draining.cancel()
 
     @contextmanager
     def _enforced(self) -> Iterator[None]:

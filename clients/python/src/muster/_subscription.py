@@ -21,6 +21,7 @@ from ._session import Session, survive
 from ._time import parse_instant
 from ._tracing import span
 from ._transport import log, segment
+from ._turns import unknown_fields
 from ._untrusted import Delivery
 from .errors import InvalidInput, MusterError
 
@@ -115,8 +116,10 @@ class Subscription:
         path = f"{self._path(session)}/claim"
         try:
             return await session.transport.call("POST", path, {**body, "patterns": [self._pattern]}, wait=_WAIT)
-        except InvalidInput:
+        except InvalidInput as error:
             # The API of release 0.4 does not know that field.
+            if "patterns" not in unknown_fields(error):
+                raise
             return await session.transport.call("POST", path, body, wait=_WAIT)
 
     async def _deliver(self, session: Session, delivery: Mapping[str, Any], stopping: asyncio.Event) -> None:

@@ -13,7 +13,9 @@ const call = fc.oneof(
   fc.constant(async (store: RelayStore) => (await store.list()).map(({ database }) => database).sort()),
   fc.tuple(name, fc.record({ name, ids })).map((args) => (store: RelayStore) => store.ask(...args)),
   fc.tuple(name, fc.constantFrom(1, 5)).map((args) => (store: RelayStore) => store.takeQuestions(...args)),
-  fc.tuple(name, fc.array(fc.record({ id: name, capability: name }))).map((args) => (store: RelayStore) => store.answer(...args)),
+  fc
+    .tuple(name, fc.array(fc.record({ id: name, capability: name })))
+    .map((args) => (store: RelayStore) => store.answer(...args)),
   name.map((one) => (store: RelayStore) => store.findAnswer(one)),
 );
 

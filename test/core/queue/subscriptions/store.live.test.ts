@@ -10,7 +10,15 @@ const name = fc.constantFrom('a', 'a-b', 'ops/a.b');
 const patterns = fc.subarray(['#', 'a.*', 'a.b']);
 const failure = { at: 'now', attempt: 1, code: 'ERROR', message: 'no "such" column ✓', retry_at: 'soon' };
 const change = fc.record(
-  { bound: patterns, unbound: patterns, unwanted: patterns, used: fc.record({ patterns, at: fc.nat() }), added: fc.constant(new Map([['a.*', ['a.b', 'c']]])), claimedAt: fc.nat(), failure: fc.constant(failure) },
+  {
+    bound: patterns,
+    unbound: patterns,
+    unwanted: patterns,
+    used: fc.record({ patterns, at: fc.nat() }),
+    added: fc.constant(new Map([['a.*', ['a.b', 'c']]])),
+    claimedAt: fc.nat(),
+    failure: fc.constant(failure),
+  },
   { requiredKeys: [] },
 );
 const call = fc.oneof(

@@ -3,13 +3,13 @@ import { systemClock } from '../../../../base/time/clock.js';
 import { logLevel } from '../../../../core/queue/output/logs/contract.js';
 import { readLogs } from '../../../../core/queue/output/logs/read.js';
 import { polledSource } from '../../../../core/queue/output/polled.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
-import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 
 export async function taskLogs(
   output: Output,
