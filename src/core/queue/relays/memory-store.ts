@@ -1,7 +1,8 @@
 // The RelayStore in memory.
 import { MemoryExpiringStore } from '../../../base/expiring.js';
 import type { Clock } from '../../../base/time/clock.js';
-import { EXCHANGE_MS, type Question, type RelayStore, relaysAt, type WaitingTask } from './store.js';
+import type { WaitingTask } from '../../ports/outbox.js';
+import { EXCHANGE_MS, type Question, type RelayStore, relaysAt } from './store.js';
 
 export function memoryRelayStore(clock: Clock): RelayStore {
   const announced = new Map<string, number>();

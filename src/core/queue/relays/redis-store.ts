@@ -4,7 +4,8 @@ import { writeAll } from '../../../base/redis/commands.js';
 import { redisExpiringStore } from '../../../base/redis/expiring.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
-import { EXCHANGE_MS, FORGOTTEN_MS, type RelayStore, relaysAt, type WaitingTask } from './store.js';
+import type { WaitingTask } from '../../ports/outbox.js';
+import { EXCHANGE_MS, FORGOTTEN_MS, type RelayStore, relaysAt } from './store.js';
 
 export function redisRelayStore(redis: Redis, keys: CoreKeys): RelayStore {
   const { prefix } = keys;

@@ -1,18 +1,13 @@
 // Searches all outboxes for tasks. It asks their relays, and reads a database itself only if its relay does not answer.
 import { randomUUID } from 'node:crypto';
 import { type Clock, sleep } from '../../../base/time/clock.js';
-import type { Relay, RelayStore, WaitingTask } from './store.js';
+import type { ReadOutbox, WaitingTask } from '../../ports/outbox.js';
+import type { Relay, RelayStore } from './store.js';
 
 /** A relay announces itself every second. */
 const STOPPED_MS = 5000;
 const ANSWER_MS = 2000;
 const MAX_POLL_MS = 50;
-
-/** Resolves to undefined if this process cannot read that database. `isOnly`: the installation has no other. */
-export type ReadOutbox = (
-  outbox: { readonly database: string; readonly isOnly: boolean },
-  ids: readonly string[],
-) => Promise<readonly WaitingTask[] | undefined>;
 
 export interface SearchDeps {
   readonly relays: RelayStore;

@@ -1,17 +1,11 @@
 // Lets any process ask the relays whether a task waits in an outbox. Only managers need access to the application's
 // databases, so the questions and answers pass through this store.
+import type { WaitingTask } from '../../ports/outbox.js';
 
 /** A question or an answer that has not been read by then is deleted. */
 export const EXCHANGE_MS = 10_000;
 /** A database whose relay has not run for this long is no longer in use. */
 export const FORGOTTEN_MS = 86_400_000;
-
-/** A committed row of an outbox. */
-export interface WaitingTask {
-  readonly id: string;
-  readonly capability: string;
-  readonly tenant?: string | undefined;
-}
 
 export interface Question {
   /** Unique. */

@@ -4,7 +4,7 @@ import { StoreUnreachable } from '../../../base/errors/errors.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import type { Config } from '../../../base/process/config.js';
 import { type Cancel, systemClock } from '../../../base/time/clock.js';
-import type { ReadOutbox } from '../../../core/queue/relays/search.js';
+import type { ReadOutbox } from '../../../core/ports/outbox.js';
 import { PendingTasks } from '../../../core/queue/tasks/pending.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { databaseName, describeFailure, openDatabase } from '../tables.js';

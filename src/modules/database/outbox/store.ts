@@ -5,7 +5,7 @@
 // stays open during a submission, and nothing depends on a session.
 
 import type { Tables } from '../../../base/postgres/tables.js';
-import type { WaitingTask } from '../../../core/queue/relays/store.js';
+import type { WaitingTask } from '../../../core/ports/outbox.js';
 import { type OutboxState, tenantOfRow } from './contract.js';
 
 const MAX_ROWS = 250;

@@ -15,7 +15,7 @@ import {
   transactionsOf,
 } from '../../../base/postgres/application.js';
 import type { Config } from '../../../base/process/config.js';
-import { sleep, systemClock } from '../../../base/time/clock.js';
+import { sleep, systemClock, systemRandom } from '../../../base/time/clock.js';
 import { decodeValue, encodeValue } from '../../../core/runtime/agent/durable/values.js';
 import { schemaOf, setupError } from '../tables.js';
 import { isConflict, isShutdown, isTransient } from './failures.js';
@@ -66,7 +66,7 @@ class KeyedTransaction {
       } catch (error) {
         if (tries === MAX_TRIES || !(isConflict(error) || isConflict(propertyOf(error, 'cause')))) throw error;
       }
-      await sleep(systemClock, backoffMs(CONFLICT_BACKOFF, tries, Math.random()));
+      await sleep(systemClock, backoffMs(CONFLICT_BACKOFF, tries, systemRandom()));
     }
   }
 
