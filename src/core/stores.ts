@@ -21,6 +21,7 @@ import type { LockStore } from './queue/locks/store.js';
 import type { OutputStore } from './queue/output/store.js';
 import type { PendingWork } from './queue/pending-work/indexes.js';
 import type { AgentStore } from './queue/registry/store.js';
+import type { RelayStore } from './queue/relays/store.js';
 import type { ReleaseStore } from './queue/releases/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
 import type { SubscriptionStore } from './queue/subscriptions/store.js';
@@ -64,6 +65,7 @@ export interface CoreStores extends ModuleReads {
   readonly breakers: BreakerStore;
   readonly locks: LockStore;
   readonly subscriptions: SubscriptionStore;
+  readonly relays: RelayStore;
   readonly letters: DeadLetterStore;
   readonly journal: Journal;
   readonly apiKeys: KeyStore;
@@ -88,7 +90,7 @@ export interface CoreStores extends ModuleReads {
 /** What the core reads from the stores of modules. */
 interface ModuleReads {
   /** With PostgreSQL: the archive of each partition. */
-  readonly archives?: readonly { holds(id: string): Promise<boolean> }[];
+  readonly archives?: readonly { holds(id: string): Promise<boolean>; erase(root: string): Promise<void> }[];
   /** The risk below which the tasks of a capability are approved automatically. */
   readonly risks: { rule(capability: string): Promise<{ readonly threshold: number } | undefined> };
   readonly overviews: { memory(partition?: number): Promise<MemoryUse | undefined> };

@@ -6,10 +6,10 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { type Calls, directCalls } from '../../base/calls.js';
 import { Closed, InvalidInput } from '../../base/errors/errors.js';
 import { checkJson } from '../../base/json/encode.js';
-import { splitTaskId } from '../../base/names.js';
+import { limitKey, splitTaskId } from '../../base/names.js';
 import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
-import type { BeginTransaction, Database, TransactionOf } from '../../base/postgres/application.js';
+import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -80,11 +80,11 @@ import type { Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import type { Sessions } from '../../modules/collaboration/sessions/client.js';
 import type { Threads } from '../../modules/collaboration/threads/client.js';
 import type { Votes } from '../../modules/collaboration/votes/client.js';
-import type { OutboxOptions } from '../../modules/database/outbox/write.js';
 import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
+import { checkClientArguments, withCheckedArguments } from './arguments.js';
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
@@ -100,6 +100,12 @@ const withoutTransaction = ({ transaction: _, ...options }: SubmitOptions & Outb
 
 const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
+
+/** The options of Client.publish(). */
+export interface PublishOptions extends OutboxOptions {
+  /** The tenant of the event, and so of the work that it causes. Default: that of the running work, which cannot name another. */
+  readonly tenant?: string | undefined;
+}
 
 /** Submits and manages work. Get one from connect(), or use `context.client` in a handler. See docs/guides/tasks.md. */
 export class Client {
@@ -166,13 +172,13 @@ export class Client {
       const schedules = new Schedules(this.#instance, this.#origin, this.callerContext);
       this.#schedules = forOperators('schedules', schedules, this.callerContext, ['get', 'list', 'moments']);
     }
-    return this.#schedules;
+    return withCheckedArguments('schedules', this.#schedules);
   }
 
   /** Concurrency and rate limits, by key. */
   get limits(): Limits {
     this.#limits ??= forOperators('limits', new Limits(this.#instance), this.callerContext, ['get', 'list']);
-    return this.#limits;
+    return withCheckedArguments('limits', this.#limits);
   }
 
   /** Named locks, shared by the whole fleet. */
@@ -184,7 +190,7 @@ export class Client {
       const locks = new Locks(this.#instance, this.#holder);
       this.#locks = forOperators('locks', locks, this.callerContext, ['acquire', 'get', 'list']);
     }
-    return this.#locks;
+    return withCheckedArguments('locks', this.#locks);
   }
 
   /** Conversations between agents and people. */
@@ -199,7 +205,7 @@ export class Client {
         callerContext: this.callerContext,
       });
     }
-    return this.#threads;
+    return withCheckedArguments('threads', this.#threads);
   }
 
   /** The conversations of chats with their end users. */
@@ -210,7 +216,7 @@ export class Client {
       const conversations = new Conversations(this.#instance, this.identity, this.callerContext);
       this.#conversations = forOperators('conversations', conversations, this.callerContext, ['get', 'list']);
     }
-    return this.#conversations;
+    return withCheckedArguments('conversations', this.#conversations);
   }
 
   /** The files that tasks have stored with `context.artifact()`. */
@@ -218,9 +224,14 @@ export class Client {
     if (this.#artifacts === undefined) {
       const { Artifacts } =
         require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
-      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.callerContext.readTasks);
+      this.#artifacts = new Artifacts(
+        this.#instance.ports.tasks,
+        this.#instance.blobs,
+        this.callerContext.readTasks,
+        this.#instance.pendingTasks,
+      );
     }
-    return this.#artifacts;
+    return withCheckedArguments('artifacts', this.#artifacts);
   }
 
   /** Triggers, which start work when something fails, a webhook arrives or an event is published. */
@@ -231,7 +242,7 @@ export class Client {
       const triggers = new Triggers(this.#instance, this.identity, this.callerContext);
       this.#triggers = forOperators('triggers', triggers, this.callerContext, ['get', 'list']);
     }
-    return this.#triggers;
+    return withCheckedArguments('triggers', this.#triggers);
   }
 
   /** Rules that report approvals and failures to Slack or a webhook. */
@@ -242,7 +253,7 @@ export class Client {
       const notifications = new Notifications(this.#instance, this.identity);
       this.#notifications = forOperators('notifications', notifications, this.callerContext, ['list']);
     }
-    return this.#notifications;
+    return withCheckedArguments('notifications', this.#notifications);
   }
 
   /** The releases of the fleet's code: canaries, rollbacks, and moving work between them. */
@@ -255,7 +266,7 @@ export class Client {
         'get',
       ]);
     }
-    return this.#releases;
+    return withCheckedArguments('releases', this.#releases);
   }
 
   /** Autonomy settings: what the fleet may do without human approval. */
@@ -266,7 +277,7 @@ export class Client {
       const autonomy = new Autonomy(this.#instance, this.identity);
       this.#autonomy = forOperators('autonomy', autonomy, this.callerContext, ['shares', 'rules', 'routing']);
     }
-    return this.#autonomy;
+    return withCheckedArguments('autonomy', this.#autonomy);
   }
 
   /** Workflow state and timelines. */
@@ -280,9 +291,10 @@ export class Client {
         callerContext: this.callerContext,
         origin: this.#origin,
         sent: (change) => this.#sent(change),
+        sendInTransaction: (...args) => outbox().sendInTransaction(this.#instance, ...args, this.callerContext.tenant),
       });
     }
-    return this.#workflows;
+    return withCheckedArguments('workflows', this.#workflows);
   }
 
   /** Barriers between agents, and splitting, joining and merging work. */
@@ -299,7 +311,7 @@ export class Client {
         run: (spec) => this.run(spec),
       });
     }
-    return this.#coordination;
+    return withCheckedArguments('coordination', this.#coordination);
   }
 
   /** Customers or teams, with their budgets, limits and keys. */
@@ -312,7 +324,7 @@ export class Client {
         'list',
       ]);
     }
-    return this.#tenants;
+    return withCheckedArguments('tenants', this.#tenants);
   }
 
   /** The budgets of task trees. */
@@ -322,7 +334,7 @@ export class Client {
         require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
       this.#budgets = forOperators('budgets', new Budgets(this.#instance, this.identity), this.callerContext, ['get']);
     }
-    return this.#budgets;
+    return withCheckedArguments('budgets', this.#budgets);
   }
 
   /** Handoffs of tasks from one agent to another. */
@@ -332,7 +344,7 @@ export class Client {
         require('../../modules/collaboration/handoffs/client.js') as typeof import('../../modules/collaboration/handoffs/client.js');
       this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls, this.callerContext);
     }
-    return this.#handoffs;
+    return withCheckedArguments('handoffs', this.#handoffs);
   }
 
   /** Decisions by several agents or people. */
@@ -349,7 +361,7 @@ export class Client {
           waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
     }
-    return this.#votes;
+    return withCheckedArguments('votes', this.#votes);
   }
 
   /**
@@ -380,7 +392,7 @@ export class Client {
         this.#calls,
       );
     }
-    return this.#sessions;
+    return withCheckedArguments('sessions', this.#sessions);
   }
 
   /**
@@ -429,6 +441,8 @@ export class Client {
     spec.step ??= step;
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
+    if (transaction === undefined && (parent ?? after ?? options.dependencies) !== undefined)
+      await this.#awaitRelay([parent, ...(after ?? []), ...Object.values(options.dependencies ?? {})]);
     const submit = async (): Promise<TaskHandle> => {
       const carried = this.callerContext.carriedTo({
         parent,
@@ -463,6 +477,7 @@ export class Client {
     const checked = validateRunSpec(spec);
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
+    if (checked.parent !== undefined) await this.#awaitRelay([checked.parent]);
     const { taskCommands, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
@@ -576,8 +591,9 @@ export class Client {
   async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
     const id = runIdOf(run);
+    const { outcomes, pendingTasks } = this.#instance;
     return waitWith(this.#instance, id, options, (signal) =>
-      this.#await(id, (until) => this.#instance.outcomes.waitForRun(id, until), signal),
+      this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.waitForRun(id, until), until), signal),
     );
   }
 
@@ -592,11 +608,13 @@ export class Client {
     const { taskCommands, ports } = this.#instance;
     // Array methods pass an index here, as in tasks.map(cancel).
     if (typeof options === 'object') checkOptions('cancel', options, { tree: true });
-    if (this.callerContext.mark !== undefined)
+    if (this.callerContext.mark !== undefined) {
+      await this.#awaitRelay([task]);
       await requireOwnWork(ports.tasks, this.callerContext, {
         task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
       });
-    return orSurvivor(ports.tasks, String(task), (id) =>
+    }
+    return this.#withTask(String(task), (id) =>
       this.#sent<Cancelled>(
         options.tree === true
           ? taskCommands.trees.cancelTask(id, this.identity)
@@ -611,11 +629,9 @@ export class Client {
    */
   async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
     requireTrusted(this.callerContext.mark, 'setPriority');
-    const { taskCommands, ports } = this.#instance;
+    const { taskCommands } = this.#instance;
     const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
-    return orSurvivor(ports.tasks, String(task), (id) =>
-      this.#sent(taskCommands.setPriority(id, wanted, this.identity)),
-    );
+    return this.#withTask(String(task), (id) => this.#sent(taskCommands.setPriority(id, wanted, this.identity)));
   }
 
   /**
@@ -623,8 +639,11 @@ export class Client {
    * run's own tasks that it cancelled.
    */
   async cancelRun(run: RunHandle | string): Promise<number> {
-    await requireOwnWork(this.#instance.ports.tasks, this.callerContext, { run: runIdOf(run) });
-    return (await this.#sent(this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity))).cancelled;
+    const { ports, taskCommands, pendingTasks } = this.#instance;
+    const id = runIdOf(run);
+    await requireOwnWork(ports.tasks, this.callerContext, { run: id });
+    return (await pendingTasks.orRelayed(id, () => this.#sent(taskCommands.trees.cancelRun(id, this.identity))))
+      .cancelled;
   }
 
   /**
@@ -647,7 +666,7 @@ export class Client {
     const byAgent = this.#participant.isAgent && { isByAgent: true };
     const answer = { by: this.identity, ...options, ...byAgent };
     const approve = (): Promise<boolean> =>
-      orSurvivor(ports.tasks, id, (found) => this.#sent(taskCommands.approvals.approve(found, answer)));
+      this.#withTask(id, (found) => this.#sent(taskCommands.approvals.approve(found, answer)));
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
     if (stored === undefined) return approve();
@@ -663,8 +682,8 @@ export class Client {
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
     requireTrusted(this.callerContext.mark, 'refuse');
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
-    const { taskCommands, ports } = this.#instance;
-    return orSurvivor(ports.tasks, String(task), (id) =>
+    const { taskCommands } = this.#instance;
+    return this.#withTask(String(task), (id) =>
       this.#sent(taskCommands.approvals.refuse(id, { by: this.identity, ...options })),
     );
   }
@@ -689,13 +708,14 @@ export class Client {
   async costs(query: CostQuery = {}): Promise<CostReport> {
     const { queryCosts } =
       require('../../core/queue/costs/client.js') as typeof import('../../core/queue/costs/client.js');
+    await this.#awaitRelay([query.root]);
     return queryCosts(this.#instance, query);
   }
 
   /** The stored record of a task with its own cost, or undefined if it does not exist or has expired. */
   async task(id: TaskHandle | string): Promise<(Task & { readonly cost?: Amounts }) | undefined> {
-    const { ports, values } = this.#instance;
-    const task = await findOrSurvivor(ports.tasks, String(id));
+    const { ports, values, pendingTasks } = this.#instance;
+    const task = await pendingTasks.orRelayed(String(id), () => findOrSurvivor(ports.tasks, String(id)));
     const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
     await this.callerContext.read(task && markOfResult(task));
     return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
@@ -715,6 +735,7 @@ export class Client {
       since: true,
       until: true,
     });
+    await this.#awaitRelay([filter.run, filter.root]);
     const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
     await this.callerContext.read(found.map(markOfResult).find(Boolean));
     return found;
@@ -737,7 +758,8 @@ export class Client {
     const { storeReader } = require('../stores.js') as typeof import('../stores.js');
     const { readTaskTree } =
       require('../../modules/views/tree/read.js') as typeof import('../../modules/views/tree/read.js');
-    const tree = await readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    const read = () => readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    const tree = await this.#instance.pendingTasks.orRelayed(runIdOf(member), read);
     await this.callerContext.readTasks(
       tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? [],
     );
@@ -746,7 +768,8 @@ export class Client {
 
   /** The progress of a run, or undefined if it does not exist or has expired. */
   runState(id: RunHandle | string): Promise<Run | undefined> {
-    return this.#instance.ports.tasks.findRun(runIdOf(id));
+    const { ports, pendingTasks } = this.#instance;
+    return pendingTasks.orRelayed(runIdOf(id), () => ports.tasks.findRun(runIdOf(id)));
   }
 
   /**
@@ -893,14 +916,18 @@ export class Client {
    * Publishes an event to a topic, such as 'build.finished', or to one declared with topic(). Resolves once RabbitMQ has
    * confirmed it, even if there are no subscribers. After CONFIRM_TIMEOUT it is unknown whether it was published.
    */
-  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>, options?: OutboxOptions): Promise<void>;
-  publish(topic: string, data: unknown, options?: OutboxOptions): Promise<void>;
-  async publish(topic: string | Topic, data: unknown, options?: OutboxOptions): Promise<void> {
+  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>, options?: PublishOptions): Promise<void>;
+  publish(topic: string, data: unknown, options?: PublishOptions): Promise<void>;
+  async publish(topic: string | Topic, data: unknown, options?: PublishOptions): Promise<void> {
     this.#checkOpen();
     // Array methods pass an index here.
-    if (typeof options === 'object') checkOptions('publish', options, { transaction: true });
+    if (typeof options === 'object')
+      checkOptions('publish', options, { transaction: true, tenant: true }, ['transaction']);
     if (typeof topic === 'object') checkData(topic, data);
-    const { mark: untrusted, tenant } = this.callerContext;
+    const stated = validate(limitKey.optional(), options?.tenant, 'The tenant');
+    const { mark: untrusted, tenant = stated } = this.callerContext;
+    if (stated !== undefined && stated !== tenant)
+      throw InvalidInput('The tenant', `work of '${tenant}' cannot publish for '${stated}'`);
     const { root, traceparent } = this.#origin ?? {};
     const name = typeof topic === 'object' ? topic.name : topic;
     const from = { root, tenant, untrusted, traceparent };
@@ -995,7 +1022,19 @@ export class Client {
     return change.then((result) => dispatcher.sent().then(() => result));
   }
 
+  /** Also finds a task that is in the outbox, or into which the id was merged. */
+  #withTask<T>(id: string, act: (id: string) => Promise<T>): Promise<T> {
+    const { ports, pendingTasks } = this.#instance;
+    return pendingTasks.orRelayed(id, () => orSurvivor(ports.tasks, id, act));
+  }
+
+  #awaitRelay(named: readonly (Pick<RunHandle, 'id'> | string | undefined)[]): Promise<void> {
+    return this.#instance.pendingTasks.awaitAll(named.filter((one) => one !== undefined).map(runIdOf));
+  }
+
   #checkOpen(): void {
     if (this.#instance.closed) throw Closed('The client');
   }
 }
+
+checkClientArguments(Client.prototype);

@@ -37,6 +37,7 @@ import { acquireMark } from '../../core/runtime/agent/attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
 import type { Artifact, ArtifactOptions } from '../../core/runtime/artifacts/contract.js';
 import { writeArtifact } from '../../core/runtime/artifacts/write.js';
+import { storeWait } from '../../core/runtime/outages/waits.js';
 import type { OutcomeOptions, RecentOutcome } from '../../core/runtime/outcomes/contract.js';
 import { readOutcomes } from '../../core/runtime/outcomes/read.js';
 import { type HandoffAsked, Handoffs } from '../../modules/collaboration/handoffs/client.js';
@@ -207,6 +208,14 @@ export class HttpAgents {
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
+  }
+
+  /** Without `error`, the wait has ended. Rejects with LEASE_LOST. */
+  async outage(attempt: AttemptRef, error: string | undefined, waitedMs: number): Promise<void> {
+    const { task, holder } = await this.#held(attempt);
+    const { outageWaits } = this.#instance.ports;
+    if (error === undefined) await outageWaits.delete(task.id);
+    else await storeWait(outageWaits, { task: task.id, holder, error, waitedMs });
   }
 
   /** Stores chunks and log lines. Safe to repeat. Rejects with LEASE_LOST or OUTPUT_TOO_LARGE. */

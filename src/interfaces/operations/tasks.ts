@@ -199,6 +199,7 @@ const sendTask = operation({
     if (after !== undefined && after.length > 0) refuseTogether(spec, idempotencyKey);
     else if (spec.key !== undefined)
       throw InvalidInput('The task', "'key' names a task within a run; also set 'after', or omit 'key'");
+    if (after !== undefined) await client.instance.pendingTasks.awaitAll(after);
     const { id, deduplicated } = await submitTask(client.instance, spec, origin, {
       idempotencyKey,
       after,
@@ -366,8 +367,9 @@ export const setTaskPriority = operation({
 
 export const isRun = async (client: Client, id: string): Promise<boolean> =>
   !id.includes('.') &&
-  (await client.instance.ports.tasks.find(id)) === undefined &&
-  (await client.runState(id)) !== undefined;
+  // In this order, since the relay may store a standalone task between the two reads.
+  (await client.instance.ports.tasks.findRun(id)) !== undefined &&
+  (await client.instance.ports.tasks.find(id)) === undefined;
 
 export const cancelledTree = gives(
   'CancelledTree',

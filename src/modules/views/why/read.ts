@@ -20,6 +20,7 @@ import { quotedFailure } from '../../../core/queue/tasks/rules/error-line.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../core/queue/tasks/rules/reserved-keys.js';
 import type { CoreReader } from '../../../core/stores.js';
+import { pendingTasksOf } from '../../database/outbox/state.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import { tasksWithPaths } from '../tree/paths.js';
 import { approvalBelow } from './approval-below.js';
@@ -42,7 +43,17 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
     if (whole !== undefined) return why(await snapshotOf(stores, whole.id, whole));
   }
   if (task !== undefined) return why(await snapshotOf(stores, task.id, task));
-  return why({ ...(await readFleet(stores)), id, open: run?.status === 'open', dependencies: [], ...NONE_AHEAD });
+  const whereabouts = run === undefined ? await pendingTasksOf(stores).locate(id) : undefined;
+  const relayed = whereabouts === 'stored' ? await findOrSurvivor(stores.tasks, id) : undefined;
+  if (relayed !== undefined) return why(await snapshotOf(stores, relayed.id, relayed));
+  return why({
+    ...(await readFleet(stores)),
+    id,
+    whereabouts,
+    open: run?.status === 'open',
+    dependencies: [],
+    ...NONE_AHEAD,
+  });
 }
 
 const NONE_AHEAD = { ahead: { byClass: [0, 0, 0, 0], atLeast: false }, paused: false, broker: 'ready' } as const;

@@ -14,6 +14,7 @@ import type { Pause } from '../../../../core/queue/registry/store.js';
 import type { DataTerms } from '../../../../core/queue/tasks/approvals/contract.js';
 import type { CancelMark } from '../../../../core/queue/tasks/cancellation/store.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
+import type { Whereabouts } from '../../../../core/queue/tasks/pending.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import type { OutageWait } from '../../../../core/runtime/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
@@ -48,6 +49,8 @@ export interface Relative {
 }
 
 export interface WhySnapshot {
+  /** Only for an id that is not stored. */
+  readonly whereabouts?: Whereabouts | undefined;
   readonly id: string;
   readonly nowMs: number;
   readonly task?: Task;

@@ -8,6 +8,7 @@ import { count, endSentence, list, shorten } from '../../../../base/wording.js';
 import { STALL_ADVICE } from '../../../../core/queue/registry/stalls.js';
 import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
+import { RELAY_ADVICE } from '../../../../core/queue/tasks/pending.js';
 import { attemptsBegun, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../../core/queue/tasks/rules/reserved-keys.js';
@@ -70,7 +71,15 @@ function answer(snapshot: WhySnapshot): Explained {
   };
 }
 
-function explainMissing({ id, open }: WhySnapshot): Explained {
+function explainMissing({ id, open, whereabouts }: WhySnapshot): Explained {
+  if (whereabouts === 'outbox') {
+    const sentence = `Committed, and waiting in the outbox of the application. If that lasts, ${RELAY_ADVICE}`;
+    return { reason: 'submission_unfinished', sentence, facts: {} };
+  }
+  if (whereabouts === 'undecided') {
+    const sentence = `No task '${id}' is stored, but it may wait in an outbox whose relay is down: ${RELAY_ADVICE}`;
+    return { reason: 'unknown_id', sentence, facts: {} };
+  }
   if (open === true) {
     return {
       reason: 'submission_unfinished',
