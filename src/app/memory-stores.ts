@@ -21,6 +21,8 @@ import { MemoryLockStore, MemoryLockWorld } from '../core/queue/locks/memory-sto
 import { MemoryOutputStore } from '../core/queue/output/memory-store.js';
 import { MemoryAgentStore } from '../core/queue/registry/memory-store.js';
 import { MemoryRegistryWorld } from '../core/queue/registry/memory-world.js';
+import { memoryRelayStore } from '../core/queue/relays/memory-store.js';
+import type { RelayStore } from '../core/queue/relays/store.js';
 import { MemoryReleaseStore } from '../core/queue/releases/memory-store.js';
 import { MemoryScheduleStore } from '../core/queue/schedules/memory-store.js';
 import { MemorySubscriptionStore } from '../core/queue/subscriptions/memory-store.js';
@@ -111,6 +113,7 @@ export class MemoryWorld {
   /** @deprecated Use `ManualWorld.client`. */
   readonly workflows: MemoryWorkflowStore;
   readonly mismatches: MemoryMismatchStore;
+  readonly relays: RelayStore;
   readonly subscriptions: MemorySubscriptionStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly threads: MemoryThreadStore;
@@ -163,7 +166,7 @@ export class MemoryWorld {
     useBudgets(this.tasks.model, (root) => this.budgets.read(root).round);
     this.breakers = new MemoryBreakerWorld(this.clock);
     this.agents = new MemoryRegistryWorld(this.clock, this.tasks, this.breakers);
-    this.breakers.askOffering((capability) => this.agents.offering(capability));
+    this.breakers.offering = (capability) => this.agents.offers(capability).map(({ name }) => name);
     this.breakers.onAgent((agent_id, capability, open) =>
       this.agents.announce({ kind: 'breaker', agent_id, capability, open }),
     );
@@ -203,6 +206,7 @@ export class MemoryWorld {
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
     this.mismatches = new MemoryMismatchStore(this.clock);
+    this.relays = memoryRelayStore(this.clock);
     this.subscriptions = new MemorySubscriptionStore(this.clock);
     this.threads = new MemoryThreadStore(this.clock, retention);
     this.throughput = new MemoryThroughputStore(this.clock);
@@ -280,6 +284,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     syncs: world.syncs,
     workflows: world.workflows,
     mismatches: world.mismatches,
+    relays: world.relays,
     subscriptions: world.subscriptions,
     threads: world.threads,
     throughput: world.throughput,

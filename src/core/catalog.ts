@@ -28,6 +28,7 @@ import { lockKeys } from './queue/locks/keys.js';
 import { outputKeys } from './queue/output/keys.js';
 import { registryEvents } from './queue/registry/events.js';
 import { registryKeys } from './queue/registry/keys.js';
+import { relayKeys } from './queue/relays/keys.js';
 import { releaseKeys } from './queue/releases/keys.js';
 import { requestEvents } from './queue/requests/events.js';
 import { requestKeys } from './queue/requests/keys.js';
@@ -56,6 +57,7 @@ export const CORE_KEYS = {
   ...ledgerKeys,
   ...eventKeys,
   ...subscriptionKeys,
+  ...relayKeys,
   ...accessKeys,
   ...requestKeys,
   ...blobKeys,

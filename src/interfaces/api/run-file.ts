@@ -9,6 +9,7 @@ import { type OutputPage, readChunkPage, readLogPage } from '../../core/queue/ou
 import { polledSource } from '../../core/queue/output/polled.js';
 import { readBudget } from '../../core/queue/tasks/budget/client.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 import { type DetailRequest, nextRequest, stepRequest, taskRequests } from '../../modules/views/details/requests.js';
 import type { ExecutionNode } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
@@ -96,7 +97,7 @@ class Responses {
     if (query !== undefined) return query.run(this.#stores, input as never);
     const { task_id: id, ...page } = input as { task_id: string; limit: number };
     const read = operation === 'listLogs' ? readLogPage : readChunkPage;
-    return read(polledSource(this.#stores, systemClock), id, page);
+    return read(polledSource(this.#stores, systemClock, pendingTasksOf(this.#stores)), id, page);
   }
 }
 

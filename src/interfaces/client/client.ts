@@ -3,6 +3,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { checkOptions } from '../../base/validation/options.js';
+import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { Topic } from '../../core/queue/subscriptions/topic.js';
@@ -40,6 +41,20 @@ function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest 
   return `/${kind}/${encodeURIComponent(id)}${rest}`;
 }
 
+/** For the methods that do not check their own options, with their numbers of parameters. */
+function checkArguments<T extends object>(target: T, arities: { readonly [Name in keyof T]?: number }): void {
+  for (const name in arities) {
+    const method = target[name] as (...args: unknown[]) => unknown;
+    target[name] = (async (...args: object[]) => {
+      for (const argument of args) refuseTransaction(name, argument);
+      const surplus = args[arities[name]!];
+      // Array methods pass an index and the array here.
+      if (surplus?.constructor?.name === 'Object') checkOptions<object>(name, surplus, {});
+      return method.apply(target, args);
+    }) as never;
+  }
+}
+
 /** Creates a client of the HTTP API. It opens no connection, and needs no closing. Throws INVALID_CONFIG. */
 export function createClient(options: HttpClientOptions): HttpClient {
   return new HttpClient(options);
@@ -52,6 +67,19 @@ export class HttpClient {
   /** Use createClient(). */
   constructor(options: HttpClientOptions) {
     this.#api = new Transport(options);
+    checkArguments(this, {
+      run: 1,
+      task: 1,
+      runState: 1,
+      cancelRun: 1,
+      setPriority: 2,
+      publish: 2,
+      streamToken: 2,
+      approve: 2,
+      refuse: 2,
+      approvals: 1,
+    });
+    checkArguments(this.workflows, { send: 3 });
   }
 
   /**
@@ -237,6 +265,8 @@ export class HttpClient {
   publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>): Promise<void>;
   publish(topic: string, data: unknown): Promise<void>;
   async publish(topic: string | Topic, data: unknown): Promise<void> {
+    const invalid = typeof topic === 'object' && topic.data?.safeParse(data).error;
+    if (invalid) throw InvalidInput('The event', invalid.message);
     const path = pathOf('topics', typeof topic === 'object' ? topic.name : topic, '/events');
     await this.#api.call({ path, body: { data } });
   }

@@ -7,6 +7,7 @@ import type { Await } from '../../../base/waiting.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
 import type { Outcomes } from '../tasks/outcomes.js';
+import type { PendingTasks } from '../tasks/pending.js';
 import type { OnRead } from '../tasks/untrusted/marked.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
@@ -20,6 +21,7 @@ import { News, type Wakeups } from './wakeups.js';
 export interface OutputSource {
   readonly id: string;
   readonly ports: Pick<CoreStores, 'tasks' | 'output' | 'workflows' | 'partitions'> & { readonly clock: Clock };
+  readonly pendingTasks: PendingTasks;
   readonly emitter: Emitter;
   readonly closed: boolean;
   readonly ending: AbortSignal;
@@ -73,7 +75,9 @@ export async function* readOutput(
 ): AsyncGenerator<readonly OutputEntry[], void> {
   const { tasks, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
-  const subject = await findSubject(tasks, given, tree);
+  const { pendingTasks } = instance;
+  const find = () => findSubject(tasks, given, tree);
+  const subject = await (follow ? pendingTasks.onceRelayed(given, find, signal) : pendingTasks.orRelayed(given, find));
   const { id } = subject;
   const awaited = endsWithTask ? { ...subject, root: undefined } : subject;
   const isOver = (): boolean => !follow || instance.closed || signal?.aborted === true;

@@ -1,11 +1,17 @@
-// Writes a task or event to the outbox, in the caller's transaction. It needs neither RabbitMQ nor Redis, so their
+// Writes a task, event or message to the outbox, in the caller's transaction. It needs neither RabbitMQ nor Redis, so their
 // outages do not fail the transaction, and their latency does not extend its locks.
 
 import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
-import { encodeBody } from '../../../base/json/encode.js';
+import { checkJson, encodeBody } from '../../../base/json/encode.js';
 import { taskId } from '../../../base/names.js';
 import { checkColocated, colocatedId } from '../../../base/partitions.js';
-import { statementsIn, type Transaction } from '../../../base/postgres/application.js';
+import {
+  hasState,
+  isAdapter,
+  outsideTransaction,
+  statementsIn,
+  type Transaction,
+} from '../../../base/postgres/application.js';
 import { currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -18,16 +24,12 @@ import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
 import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
+import type { NewMessage } from '../../../core/runtime/workflows/outside.js';
 import { schemaOf, setupError } from '../tables.js';
-import type { OutboxRow } from './contract.js';
+import type { Row } from './contract.js';
 
-export interface OutboxOptions {
-  /**
-   * An open transaction of the application's PostgreSQL database. The call only writes a row to the outbox, and takes
-   * effect if and when the transaction commits. See docs/guides/database.md.
-   */
-  readonly transaction?: Transaction | undefined;
-}
+/** A NULL id, or the unbound parameters of an object such as Sequelize's, whose query() is not that of an adapter. */
+const NOT_IN_TRANSACTION = ['23502', '42P02'];
 
 /** `caller`: the origin of the client. `carried`: what the running work passes on. */
 export async function submitInTransaction(
@@ -81,9 +83,27 @@ export async function publishInTransaction(
   await insert(instance, transaction, { id: instance.ports.names.runId(), topic, parameters: data, origin });
 }
 
-async function insert({ config, values }: CoreInstance, transaction: Transaction, row: OutboxRow): Promise<void> {
+/** The messages of one workflow keep their order. */
+export async function sendInTransaction(
+  instance: CoreInstance,
+  transaction: Transaction,
+  workflow: string,
+  { to, topic, key, data, agent: by, untrusted }: NewMessage,
+  tenant: string | undefined,
+): Promise<void> {
+  checkJson(data, 'The message');
+  await insert(instance, transaction, {
+    id: instance.ports.names.runId(),
+    parameters: data,
+    order_key: `workflow ${workflow}`,
+    options: { workflow, [to]: topic, key, by },
+    origin: { tenant, untrusted },
+  });
+}
+
+async function insert({ config, values }: CoreInstance, transaction: Transaction, row: Row): Promise<void> {
   const run = statementsIn(transaction);
-  const what = row.topic === undefined ? 'The task' : 'The event';
+  const what = row.capability === undefined ? 'The event' : 'The task';
   const bytes = encodeBody(row, what).length;
   if (bytes > config.MUSTER_MAX_PAYLOAD) {
     const limit = row.topic === undefined ? await values.maxBytes() : config.MUSTER_MAX_PAYLOAD;
@@ -91,11 +111,16 @@ async function insert({ config, values }: CoreInstance, transaction: Transaction
   }
   const schema = schemaOf(config);
   const json = [row.parameters, row.options, row.origin].map((value) => JSON.stringify(value) ?? null);
+  // A local setting ends with its transaction. Without one, the id is NULL, and PostgreSQL refuses the row.
+  const isChecked = isAdapter(transaction);
+  if (isChecked) await run("SELECT set_config('muster.in_transaction', 'yes', true)", []);
+  const id = isChecked ? "CASE current_setting('muster.in_transaction', true) WHEN 'yes' THEN $1::text END" : '$1';
   await run(
     `INSERT INTO ${schema}.outbox (id, capability, topic, order_key, parameters, options, origin)
-     VALUES ($1, $2, $3, $4, $5::text::json, $6::text::json, $7::text::json)`,
+     VALUES (${id}, $2, $3, $4, $5::text::json, $6::text::json, $7::text::json)`,
     [row.id, row.capability ?? null, row.topic ?? null, row.order_key ?? null, ...json],
   ).catch((error) => {
+    if (hasState(error, NOT_IN_TRANSACTION)) throw outsideTransaction(error);
     throw setupError(error, schema, 'outbox') ?? error;
   });
 }

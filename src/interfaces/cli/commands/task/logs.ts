@@ -3,6 +3,7 @@ import { systemClock } from '../../../../base/time/clock.js';
 import { logLevel } from '../../../../core/queue/output/logs/contract.js';
 import { readLogs } from '../../../../core/queue/output/logs/read.js';
 import { polledSource } from '../../../../core/queue/output/polled.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';
 import type { Output } from '../../output/output.js';
@@ -23,7 +24,7 @@ export async function taskLogs(
     const format = logFormatter(tree);
     let isEmpty = true;
     const query = { tree, level, follow: options.follow === true, after: text(options, 'after') };
-    for await (const line of readLogs(polledSource(stores, systemClock), id, query)) {
+    for await (const line of readLogs(polledSource(stores, systemClock, pendingTasksOf(stores)), id, query)) {
       output.item(line, () => format(line));
       isEmpty = false;
     }

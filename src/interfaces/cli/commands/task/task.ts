@@ -23,6 +23,7 @@ import { findTasks } from '../../../../core/queue/tasks/views/list.js';
 import { MAX_READY, readyForWork } from '../../../../core/queue/tasks/views/ready.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../../../core/queue/values/rules.js';
 import { approvalReason } from '../../../../modules/automation/autonomy/risk/rules.js';
+import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import type { ShownTask } from '../../../../modules/views/tasks/contract.js';
 import { renderWaterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
 import { summarize } from '../../../../modules/views/tasks/runs.js';
@@ -137,6 +138,7 @@ function row(task: Task, nowMs: number): string[] {
 export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
   const named = readTaskId(word ?? '');
   return withStores(async (stores) => {
+    await pendingTasksOf(stores).awaitAll([named]);
     const id = (await stores.tasks.survivorOf(named)) ?? named;
     if (options.trace === true) return trace(output, stores, id);
     if (options.summary === true) return summary(output, stores, id);
