@@ -28,9 +28,9 @@ function formatLua(root) {
   for (const path of unformatted(tree)) writeFileSync(join(root, path), formatted(tree, path));
 }
 
-/** Codecs, and the scripts of dispatch, which read their arguments in place. */
-const POSITIONAL =
-  /\/(calls|commands|[\w-]*codec|lua\/(accept|count-picks|pick|set-openings|settle)|redis\/lua\/claim|(registry|routes)\/[\w-]+)\.lua$/;
+const CODEC = /\/(calls|commands|[\w-]*codec)\.lua$/;
+/** The parameters of a function name a group of arguments. */
+const NAMING_CALL = /\w\(unpack\(ARGV, i, i \+ \d+\)\)/g;
 const DECLARATION = /^ *local [\w, ]+ =\s+(.*)$/gm;
 const DECODERS = /\b(unpack|tonumber|cjson\.decode|string\.match)\(/g;
 const LOOP_BOUND = /#ARGV|ARGV\[\w+\] do$/gm;
@@ -41,6 +41,7 @@ function positionalUses(text) {
   return text
     .replace(/^ *--.*$/gm, '')
     .replace(DECLARATION, (declaration, values) => (callsOthers(values) ? declaration : ''))
+    .replace(NAMING_CALL, '')
     .replace(LOOP_BOUND, '')
     .split('\n')
     .filter((line) => line.includes('ARGV'));
@@ -50,7 +51,7 @@ module.exports = (tree) => ({
   'Format Lua with `npm run lint -- --write`': unformatted(tree),
   'Decode ARGV into named locals before using it': tree
     .files('src', /\.lua$/)
-    .filter((path) => !POSITIONAL.test(path))
+    .filter((path) => !CODEC.test(path))
     .flatMap((path) => positionalUses(tree.read(path)).map((line) => `${path}: ${line.trim()}`)),
 });
 module.exports.formatLua = formatLua;

@@ -6,7 +6,8 @@
 
 -- @include common
 
-local agent = ARGV[4] ~= '' and redis.call('HGET', OWNERS, ARGV[4]) or ARGV[3]
+local named, instance = unpack(ARGV, 3, 4)
+local agent = instance ~= '' and redis.call('HGET', OWNERS, instance) or named
 local stored = redis.call('HGET', AGENTS, agent)
 if not stored then return false end
 local record = cjson.decode(stored)

@@ -11,7 +11,7 @@
 -- @include declarations
 -- @include core/queue/routes/traits
 
-local agent, instance, reason = unpack(ARGV, 3, 5)
+local agent, instance, reason, keep_ms = unpack(ARGV, 3, 6)
 local json = redis.call('HGET', AGENTS, agent)
 local record = json and cjson.decode(json)
 -- Another instance has replaced this one, and stays registered.
@@ -38,15 +38,16 @@ if was_online and reason == 'stopped' then
     local guards, guard = PREFIX .. ':left-guards:' .. capability.name, capability.untrusted
     redis.pcall('ZREM', guards, 'ask ' .. agent, 'refuse ' .. agent)
     if guard == 'ask' or guard == 'refuse' then
-      redis.pcall('ZREMRANGEBYSCORE', guards, '-inf', ms(now - tonumber(ARGV[6])))
+      redis.pcall('ZREMRANGEBYSCORE', guards, '-inf', ms(now - tonumber(keep_ms)))
       redis.pcall('ZADD', guards, ms(now), guard .. ' ' .. agent)
-      redis.pcall('PEXPIRE', guards, ARGV[6])
+      redis.pcall('PEXPIRE', guards, keep_ms)
     end
   end
   for i = 7, #ARGV, 2 do
-    redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1])
+    local name, described = unpack(ARGV, i, i + 1)
+    redis.pcall('HSET', exposed, name, ms(now) .. ' ' .. described)
   end
-  if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, ARGV[6]) end
+  if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, keep_ms) end
 end
 if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, 'inbox:' .. agent) end
 redis.pcall('HDEL', LENT, instance)

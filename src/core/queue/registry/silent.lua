@@ -7,6 +7,8 @@
 
 -- @include common
 
+local after_loss_ms = tonumber(ARGV[3])
+
 for i = 4, #ARGV, 2 do
   local instance, lease = unpack(ARGV, i, i + 1)
   if redis.call('ZSCORE', INSTANCES, instance) == lease then redis.call('ZADD', INSTANCES, GONE, instance) end
@@ -15,8 +17,8 @@ local silent = redis.call('ZRANGEBYSCORE', INSTANCES, '-inf', ms(now), 'WITHSCOR
 local answers = {}
 local lost_at = #silent > 0 and tonumber(redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '')
 -- Without an epoch, Redis was emptied and no manager has noticed yet.
-local is_after_loss = lost_at and now < lost_at + tonumber(ARGV[3])
-  or tonumber(ARGV[3]) > 0 and not redis.call('HGET', PREFIX .. ':epoch', EPOCH.number)
+local is_after_loss = lost_at and now < lost_at + after_loss_ms
+  or after_loss_ms > 0 and not redis.call('HGET', PREFIX .. ':epoch', EPOCH.number)
 for i = 1, #silent, 2 do
   local instance, lease = silent[i], tonumber(silent[i + 1])
   if lease > GONE then redis.call('ZADD', INSTANCES, EXPIRED, instance) end

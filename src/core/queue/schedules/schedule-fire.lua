@@ -12,7 +12,7 @@
 --   busy: an earlier task whose tree the caller found unfinished. The script itself checks only the roots
 -- ARGV[13]: the JSON of the task's budget terms | ''; optional
 -- ARGV[14]: its watermark, as watermark.lua reads it; optional
--- ARGV[15..]: the task, as accept.lua reads it; optional
+-- ARGV[15..]: the task, as submission-codec.lua reads it; optional
 -- Reply:
 --   {"fired", "ready" | "waits"}
 --   {"fired_before"}
@@ -96,7 +96,7 @@ if is_exclusive then
   end
 end
 
-local outcome = accept(15, watermark)
+local outcome = accept(decode_submission(15), watermark)
 write_accepted()
 if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   if terms ~= '' then open_budget(PREFIX, id, terms) end

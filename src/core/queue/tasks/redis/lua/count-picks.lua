@@ -5,10 +5,12 @@
 
 -- @include prelude
 
-local own, holder, ROUTES = pick_list('@' .. ARGV[4]), ARGV[5], PREFIX .. ':waiters:#routes'
+local agent, holder = unpack(ARGV, 4, 5)
+local requested = { unpack(ARGV, 6) }
+local own, ROUTES = pick_list('@' .. agent), PREFIX .. ':waiters:#routes'
 local keys = { own, ROUTES }
-for i = 6, #ARGV do
-  keys[#keys + 1] = pick_list(ARGV[i])
+for _, capability in ipairs(requested) do
+  keys[#keys + 1] = pick_list(capability)
 end
 if redis.call('EXISTS', unpack(keys)) == 0 then return {} end
 
@@ -31,8 +33,7 @@ end
 
 if redis.call('EXISTS', own) == 1 then add(own, true) end
 local offered, has_tasks, capabilities = {}, {}, {}
-for i = 6, #ARGV do
-  local capability = ARGV[i]
+for _, capability in ipairs(requested) do
   offered[capability] = true
   has_tasks[capability] = redis.call('EXISTS', pick_list(capability)) == 1
     and not (has_releases() and routes().is_superseded(holder, capability))
@@ -43,7 +44,7 @@ if redis.call('EXISTS', ROUTES) == 1 then
     if add(pick_list(route), true) then has_tasks[string.match(route, '^[^?]*')] = true end
   end
 end
-for i = 6, #ARGV do
-  if has_tasks[ARGV[i]] then capabilities[#capabilities + 1] = ARGV[i] end
+for _, capability in ipairs(requested) do
+  if has_tasks[capability] then capabilities[#capabilities + 1] = capability end
 end
 return { started, addressed, capabilities }

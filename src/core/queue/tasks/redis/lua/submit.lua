@@ -24,20 +24,21 @@ write_after(function()
   while ARGV[i] do
     local watermark = ARGV[i]
     local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
-    local lineage, id = ARGV[i + 2], ARGV[i + 3]
+    local lineage = ARGV[i + 2]
+    local submission
+    submission, i = decode_submission(i + 3)
+    local id = submission.id
     local top = cancelled_above(lineage)
-    i = i + 2
-    local archived = archived_among(id, indexes_at(i + 1))
+    local archived = archived_among(id, submission.options.indexes)
     if archived then
-      answers[#answers + 1], i = { 'archived', archived }, skip(i + 1)
+      answers[#answers + 1] = { 'archived', archived }
     -- A task that is already stored is a duplicate, even if its parent was cancelled since.
     elseif top and redis.call('EXISTS', key_of('task', id)) == 0 then
-      answers[#answers + 1], i = { 'tree_cancelled', top }, skip(i + 1)
+      answers[#answers + 1] = { 'tree_cancelled', top }
     elseif max and not count_descendants(PREFIX, root, 1, max) then
-      answers[#answers + 1], i = { 'too_many' }, skip(i + 1)
+      answers[#answers + 1] = { 'too_many' }
     else
-      local answer
-      answer, i = accept(i + 1, watermark, lineage)
+      local answer = accept(submission, watermark, lineage)
       admit_later()
       answers[#answers + 1] = answer
       if max and type(answer) == 'table' then count_descendants(PREFIX, root, -1, max) end

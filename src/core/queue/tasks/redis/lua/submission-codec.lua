@@ -1,0 +1,71 @@
+-- Decodes the arguments of a standalone task.
+
+-- @include common
+
+local function decode_options(values, at)
+  return {
+    not_before = values[at],
+    deadline = values[at + 1],
+    limit = values[at + 2],
+    tenant = values[at + 3],
+    approval = values[at + 4],
+    digest = values[at + 5],
+    unique = values[at + 6],
+    span = values[at + 7],
+    locks = values[at + 8],
+    timeout = values[at + 9],
+    indexes = values[at + 10],
+    order_key = values[at + 11],
+    debounce = values[at + 12],
+    merge_digest = values[at + 13],
+    fingerprint = values[at + 14],
+    start_by = values[at + 15],
+    recheck_ms = values[at + 16],
+  }
+end
+
+local NO_OPTIONS = decode_options({ '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '' }, 1)
+
+-- ARGV[i..], as written by `acceptedTask` in arguments.ts; '' where unset:
+--   id
+--   body: the message
+--   class
+--   direct: its capability, if it may be assigned to an agent with a free slot. The script must then include start.lua
+--   the number of option arguments: all of them, or 0 if none is set
+--   the number of record arguments
+-- Options:
+--   not_before: ms
+--   deadline: ms
+--   limit
+--   tenant
+--   approval: 1 if required
+--   digest of the submission
+--   unique: digest of its unique key
+--   span: how long it holds that key: 's' until it starts | 'f' until it finishes | a duration in ms
+--   locks: names of the locks it needs, one per line
+--   timeout: ms per attempt; read only with `direct`
+--   indexes: as run-indexes.lua reads them
+--   order_key
+--   debounce: see debounce.lua
+--   merge_digest: set if the id becomes an alias in a merge. The script must then include merges.lua
+--   fingerprint of its published message
+--   start_by: ms when that message expires
+--   recheck_ms: if that message is queued, the time until a manager checks for its loss
+-- Record: field, value, field, value ..., stored verbatim
+-- -> the submission, whose `fields` are its record with the time of submission, and the index of the next argument
+local function decode_submission(i)
+  local id, body, class, direct, option_count, field_count = unpack(ARGV, i, i + 5)
+  local first = i + 6 + option_count
+  local following = first + field_count
+  local submission = {
+    id = id,
+    body = body,
+    class = class,
+    direct = direct,
+    -- The record starts with the capability.
+    capability = ARGV[first + 1],
+    options = option_count == '0' and NO_OPTIONS or decode_options(ARGV, i + 6),
+    fields = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) },
+  }
+  return submission, following
+end
