@@ -21,7 +21,7 @@ end
 local function merge(unique, body, debounce)
   local holder = redis.call('HGET', UNIQUES, unique)
   if not holder then return false end
-  if debounce ~= '' then return module(load_debounce)(holder, body, debounce) and holder end
+  if debounce then return module(load_debounce)(holder, body, debounce) and holder end
   local ends = redis.call('ZSCORE', WINDOWS, unique)
   return (not ends or tonumber(ends) > now) and holder
 end
@@ -31,11 +31,11 @@ end
 local function must_wait(submission, release)
   local id, options, fields = submission.id, submission.options, submission.fields
   local limit, tenant, locks = options.limit, options.tenant, options.locks
-  local is_declared = declaration_of(submission.capability, tenant ~= '' and tenant)
-  if limit == '' and locks == '' and not is_declared then return false end
+  local is_declared = declaration_of(submission.capability, tenant)
+  if not limit and not locks and not is_declared then return false end
   local task = to_task(fields)
   task.release = release
-  if limit == '' and not is_declared then return not task_locks().take_or_wait(id, task) end
+  if not limit and not is_declared then return not task_locks().take_or_wait(id, task) end
   if is_declared then
     limits().apply_declared(id, task)
     -- The caller stores the record afterwards.
@@ -65,20 +65,20 @@ local function accept(submission, watermark, lineage)
   local name = tag(id)
   local key, body_key = PREFIX .. ':task:' .. name, PREFIX .. ':body:' .. name
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
-  local taken = digest ~= '' and redis.call('EXISTS', PREFIX .. ':run:' .. name) == 1
-  local is_free = (unique ~= '' or merge_digest ~= '') and not taken and redis.call('EXISTS', body_key) == 0
-  if is_free and merge_digest ~= '' then
+  local taken = digest and redis.call('EXISTS', PREFIX .. ':run:' .. name) == 1
+  local is_free = (unique or merge_digest) and not taken and redis.call('EXISTS', body_key) == 0
+  if is_free and merge_digest then
     local survivor, known = module(load_merges).find(id)
     if survivor then return known == merge_digest and { 'merged', survivor } or { 'conflict' } end
   end
-  local survivor = is_free and unique ~= '' and merge(unique, body, debounce)
+  local survivor = is_free and unique and merge(unique, body, debounce)
   if survivor then
     -- The caller refuses a merge into another tenant's task, so its id must not lead there.
-    local is_foreign = tenant ~= '' and (redis.call('HGET', key_of('task', survivor), TASK.tenant) or tenant) ~= tenant
-    if merge_digest ~= '' and not is_foreign then module(load_merges).record(id, survivor, merge_digest) end
+    local is_foreign = tenant and (redis.call('HGET', key_of('task', survivor), TASK.tenant) or tenant) ~= tenant
+    if merge_digest and not is_foreign then module(load_merges).record(id, survivor, merge_digest) end
     return { 'deduplicated', survivor }
   end
-  if order_key ~= '' and not taken and not order().has_room(order_key, 1) and redis.call('EXISTS', body_key) == 0 then
+  if order_key and not taken and not order().has_room(order_key, 1) and redis.call('EXISTS', body_key) == 0 then
     return { 'order_full' }
   end
   local full = not taken and above_watermark(watermark)
@@ -86,16 +86,16 @@ local function accept(submission, watermark, lineage)
   -- NX checks that the id is free and writes the body in one command.
   if taken or not redis.call('SET', body_key, body, 'NX') then
     local task = HMGET(key, TASK.submitted_at, TASK.digest, TASK.fingerprint, TASK.handed_over, TASK.traceparent)
-    if task.fingerprint == options.fingerprint and not task.handed_over then
+    if task.fingerprint and task.fingerprint == options.fingerprint and not task.handed_over then
       return { 'duplicate', task.traceparent }
     end
-    return { (task.submitted_at and (task.digest or '') == digest) and 'duplicate' or 'conflict' }
+    return { (task.submitted_at and (task.digest or '') == (digest or '')) and 'duplicate' or 'conflict' }
   end
   collect(into_sorted_sets, RUNS, NOW, id)
-  if options.indexes ~= '' then index_run(id, NOW, options.indexes, true) end
-  if deadline ~= '' then redis.call('ZADD', DEADLINES, deadline, id) end
-  if options.start_by ~= '' then collect(into_sorted_sets, EXPIRING, options.start_by, id) end
-  if unique ~= '' then
+  if options.indexes then index_run(id, NOW, options.indexes, true) end
+  if deadline then redis.call('ZADD', DEADLINES, deadline, id) end
+  if options.start_by then collect(into_sorted_sets, EXPIRING, options.start_by, id) end
+  if unique then
     local window = tonumber(options.span)
     redis.call('HSET', UNIQUES, unique, id)
     if window then
@@ -104,20 +104,20 @@ local function accept(submission, watermark, lineage)
       redis.call('ZREM', WINDOWS, unique)
     end
   end
-  if debounce ~= '' then
+  if debounce then
     not_before = digits(now + string.match(debounce, '^%d+'))
     redis.call('HSET', key, TASK.not_before, not_before)
   end
-  local is_behind = order_key ~= '' and order().join(id, order_key, lineage)
+  local is_behind = order_key and order().join(id, order_key, lineage)
   local gated = has_gates() and to_task({ TASK.ready_at, NOW, unpack(fields) })
   local record = has_releases() and to_task(fields)
   if record then pins().inherit(id, record) end
   if record and gated then gated.release = record.release end
   local state
-  if options.approval ~= '' or is_behind then
+  if options.approval or is_behind then
     state = 'blocked'
-    if options.approval ~= '' then redis.call('SADD', PREFIX .. ':open:' .. name, '#approval') end
-  elseif not_before ~= '' and tonumber(not_before) > now then
+    if options.approval then redis.call('SADD', PREFIX .. ':open:' .. name, '#approval') end
+  elseif not_before and tonumber(not_before) > now then
     state = 'scheduled'
     redis.call('ZADD', TIMERS, not_before, id)
   elseif gated and gates().withholds(id, gated) then
@@ -131,10 +131,10 @@ local function accept(submission, watermark, lineage)
       local task = {
         capability = direct,
         priority = class,
-        limit = options.limit ~= '' and options.limit,
-        tenant = tenant ~= '' and tenant,
-        timeout = options.timeout ~= '' and options.timeout,
-        deadline_at = deadline ~= '' and deadline,
+        limit = options.limit,
+        tenant = tenant,
+        timeout = options.timeout,
+        deadline_at = deadline,
       }
       if record then
         task.release, task.root, task.order_key = record.release, record.root, record.order_key
@@ -162,13 +162,13 @@ local function accept(submission, watermark, lineage)
       if agent then enlist(id, { assigned_to = agent, priority = class }, now, false, is_routed) end
     end
     -- The fraction marks a confirmed message (rules/outbox.ts).
-    local check_at = options.recheck_ms == '' and digits(now + DISPATCH_MS) or digits(now + options.recheck_ms) .. '.5'
+    local check_at = not options.recheck_ms and digits(now + DISPATCH_MS) or digits(now + options.recheck_ms) .. '.5'
     collect(into_sorted_sets, ready_key(class), check_at, id)
     redis.call('HSET', key, TASK.state, 'ready', TASK.ready_at, NOW, unpack(fields))
     -- The caller already has the task's data, so the reply omits it.
     return is_routed and 'routed' or 'ready'
   end
   redis.call('HSET', key, TASK.state, state, unpack(fields))
-  if options.approval ~= '' and not is_behind then ask_for_approval(id, now) end
+  if options.approval and not is_behind then ask_for_approval(id, now) end
   return 'waits'
 end

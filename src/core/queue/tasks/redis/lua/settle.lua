@@ -5,7 +5,7 @@
 -- ARGV[5..], per settlement; '' where unset:
 --   id
 --   token
---   verdict: the name of a function in verdicts.lua
+--   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
 --   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts
@@ -29,7 +29,8 @@
 -- @include core/queue/admission/start
 -- @lazy free-agents
 -- @include assign-ready
--- @include verdicts
+local load_verdicts
+-- @lazy verdicts
 
 local function decode_settlement(id, token, verdict, output, err, details, successors, unstarted, level)
   local settlement = {
@@ -86,6 +87,19 @@ local function take_next(ready, settlement, holder)
   end
 end
 
+local function complete(settlement, task, changes)
+  end_task(
+    settlement.id,
+    'completed',
+    nil,
+    settlement.output,
+    nil,
+    changes.parents,
+    task,
+    settlement.is_blob and 'output_blob'
+  )
+end
+
 local budget = BUDGET
 -- The tasks that are now ready, and by id those that were declined.
 local released, declined = {}, {}
@@ -107,7 +121,8 @@ local function settle(settlement, changes)
     if task.start_by then redis.call('HINCRBY', key_of('task', id), TASK.unstarted, 1) end
     if task.limit and verdict ~= 'suspend' then limits().give_back(id, task) end
   end
-  verdicts[verdict](settlement, task, changes)
+  local carry_out = verdict == 'complete' and complete or module(load_verdicts)[verdict]
+  carry_out(settlement, task, changes)
   local ready = changes.ready
   if #changes.parents > 0 then
     changes.more, budget = release_dependents(changes.parents, budget, ready, changes.ended)

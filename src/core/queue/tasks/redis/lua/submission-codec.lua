@@ -2,29 +2,31 @@
 
 -- @include common
 
-local function decode_options(values, at)
+-- An option that is unset is false or nil.
+local function decode_options(at)
+  local function given(offset) return ARGV[at + offset] ~= '' and ARGV[at + offset] end
   return {
-    not_before = values[at],
-    deadline = values[at + 1],
-    limit = values[at + 2],
-    tenant = values[at + 3],
-    approval = values[at + 4],
-    digest = values[at + 5],
-    unique = values[at + 6],
-    span = values[at + 7],
-    locks = values[at + 8],
-    timeout = values[at + 9],
-    indexes = values[at + 10],
-    order_key = values[at + 11],
-    debounce = values[at + 12],
-    merge_digest = values[at + 13],
-    fingerprint = values[at + 14],
-    start_by = values[at + 15],
-    recheck_ms = values[at + 16],
+    not_before = given(0),
+    deadline = given(1),
+    limit = given(2),
+    tenant = given(3),
+    approval = given(4),
+    digest = given(5),
+    unique = given(6),
+    span = given(7),
+    locks = given(8),
+    timeout = given(9),
+    indexes = given(10),
+    order_key = given(11),
+    debounce = given(12),
+    merge_digest = given(13),
+    fingerprint = given(14),
+    start_by = given(15),
+    recheck_ms = given(16),
   }
 end
 
-local NO_OPTIONS = decode_options({ '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '' }, 1)
+local NO_OPTIONS = {}
 
 -- ARGV[i..], as written by `acceptedTask` in arguments.ts; '' where unset:
 --   id
@@ -64,7 +66,7 @@ local function decode_submission(i)
     direct = direct,
     -- The record starts with the capability.
     capability = ARGV[first + 1],
-    options = option_count == '0' and NO_OPTIONS or decode_options(ARGV, i + 6),
+    options = option_count == '0' and NO_OPTIONS or decode_options(i + 6),
     fields = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) },
   }
   return submission, following

@@ -29,7 +29,7 @@ write_after(function()
     submission, i = decode_submission(i + 3)
     local id = submission.id
     local top = cancelled_above(lineage)
-    local archived = archived_among(id, submission.options.indexes)
+    local archived = archived_among(id, submission.options.indexes or '')
     if archived then
       answers[#answers + 1] = { 'archived', archived }
     -- A task that is already stored is a duplicate, even if its parent was cancelled since.

@@ -1,4 +1,4 @@
--- Carries out the verdict on an attempt: `verdicts[name](settlement, task, changes)`.
+-- The verdicts on an attempt that has not completed: `verdicts[name](settlement, task, changes)`. A lazy module.
 --
 -- `settlement`: see decode_settlement in settle.lua.
 -- `changes`: collects `ready` and `parents`. A verdict may also set `delayed`, `delay_ms` and `is_late`.
@@ -55,19 +55,6 @@ local function end_attempt(settlement, task, has_run)
 end
 
 local verdicts = {}
-
-function verdicts.complete(settlement, task, changes)
-  end_task(
-    settlement.id,
-    'completed',
-    nil,
-    settlement.output,
-    nil,
-    changes.parents,
-    task,
-    settlement.is_blob and 'output_blob'
-  )
-end
 
 function verdicts.die(settlement, task, changes)
   count_failure(settlement, task)
@@ -126,3 +113,5 @@ function verdicts.decline(settlement, task, changes)
   redis.call('HINCRBY', key_of('task', id), TASK.attempt, -1)
   if not (task.lost_alone and suspects().put_back(id, task)) then make_ready(id, changes.ready) end
 end
+
+return verdicts
