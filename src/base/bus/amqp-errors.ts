@@ -1,6 +1,7 @@
 // Translates RabbitMQ and amqplib errors into those of base/errors/errors.ts.
 
-import { BrokerDenied, BrokerUnavailable, InvalidConfig, NotSupported } from '../errors/errors.js';
+import { BrokerDenied } from '../errors/denials.js';
+import { BrokerUnavailable, InvalidConfig, NotSupported } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { whyUnreachable } from '../net/unreachable.js';
 

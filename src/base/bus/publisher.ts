@@ -3,8 +3,8 @@
 // States: waiting -> in flight -> confirmed | returned; back to waiting after a nack or a lost channel.
 import type { ConfirmChannel, Message } from 'amqplib';
 import { InFlightMap } from '../async/in-flight-map.js';
+import { BrokerDenied } from '../errors/denials.js';
 import {
-  BrokerDenied,
   BrokerUnavailable,
   Closed,
   ConfirmTimeout,

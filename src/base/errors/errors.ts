@@ -76,18 +76,6 @@ export const BrokerRefused = defineError(
   (where: string, why: string) =>
     `RabbitMQ at ${where} refused this login: ${why}. Nothing was sent; check the user, password and virtual host in AMQP_URL.`,
 );
-export const BrokerDenied = defineError(
-  'BROKER_REFUSED',
-  { status: 401, retryable: false },
-  (where: string, why: string) =>
-    `RabbitMQ at ${where} denied this login a permission: ${why}. Nothing was sent. Next: grant it. For a login of 'muster access apply', set MUSTER_TOPOLOGY=check, check its roster entry, and apply the roster again.`,
-);
-export const MailboxRefused = defineError(
-  'BROKER_REFUSED',
-  { status: 401, retryable: false },
-  (name: string, queue: string) =>
-    `This RabbitMQ login may not connect under the name '${name}', because it may not declare the queue '${queue}'. Next: omit 'name' in connect(), or add it to 'instances' in the roster. An agent needs the login of its id or its pool.`,
-);
 export const TopologyMissing = defineError(
   'TOPOLOGY_MISSING',
   { status: 503, retryable: true },
@@ -99,13 +87,6 @@ export const StoreUnavailable = defineError(
   { status: 503, retryable: true },
   (why: string) =>
     `Redis is unavailable: ${why}. The change may or may not have been stored; retrying with the same id is safe.`,
-);
-/** An outage, since work continues once the rules are updated. */
-export const StoreDenied = defineError(
-  'STORE_UNAVAILABLE',
-  { status: 503, retryable: true },
-  (why: string) =>
-    `The Redis user lacks a permission (${why}). Next: after an upgrade, run 'muster access apply --redis'. Commands for operators need a login with the role operator or manager.`,
 );
 /** No connection was established, so no command was sent. */
 export const StoreUnreachable = defineError(

@@ -1,6 +1,7 @@
 // Translates Redis errors into those of base/errors/errors.ts. The outcome of a write is known only if Redis responded.
 
-import { StoreDenied, StoreReadOnly, StoreUnavailable, StoreUnreachable } from '../errors/errors.js';
+import { StoreDenied } from '../errors/denials.js';
+import { StoreReadOnly, StoreUnavailable, StoreUnreachable } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { isConnectionRefused, whyUnreachable, withTlsSettings } from '../net/unreachable.js';
 

@@ -11,7 +11,7 @@ import {
   instanceQueue,
   instanceTopology,
 } from '../../../base/bus/topology.js';
-import { MailboxRefused } from '../../../base/errors/errors.js';
+import { MailboxRefused } from '../../../base/errors/denials.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
