@@ -5,6 +5,7 @@ const { agent, capability } = require('../../dist/index.js');
 const job = capability('job').handle((input) => {
   writeSync(1, `${input}\n`);
   if (input === 'freeze') readSync(0, Buffer.alloc(1));
+  if (input === 'compute') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
   return 'frozen';
 });
-void agent('frozen', job, { concurrency: 4 }).start();
+void agent('frozen', job, { concurrency: 8 }).start();

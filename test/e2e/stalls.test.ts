@@ -14,7 +14,7 @@ async function withFrozenAgent(
   check: (frozen: Awaited<ReturnType<typeof freeze>>) => Promise<void>,
 ) {
   const w = await world();
-  const env = { ...process.env, ...w.settings, ...settings, MUSTER_METRICS_PORT: 0 } as NodeJS.ProcessEnv;
+  const env = { ...process.env, ...w.settings, ...settings, MUSTER_METRICS_PORT: '0' } as NodeJS.ProcessEnv;
   const child = spawn(process.execPath, [path.join(__dirname, 'frozen-agent.cjs')], {
     env,
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -90,5 +90,16 @@ it.concurrent(
         expect(ran).toEqual(['freeze', 'later']);
       },
     ),
+  150_000,
+);
+
+it.concurrent(
+  'does not count handlers that run back to back as one stall',
+  () =>
+    withFrozenAgent({ MUSTER_MAX_STALL_MS: 10_000 }, async ({ client, thaw }) => {
+      await thaw();
+      const tasks = await Promise.all(Array.from({ length: 7 }, () => client.submit('job', 'compute')));
+      for (const task of tasks) expect(await client.outcome(task)).toMatchObject({ status: 'completed', attempt: 1 });
+    }),
   150_000,
 );

@@ -5,8 +5,9 @@ import { agentBreaker } from '../breakers/rules.js';
 import type { Needs } from '../routes/names.js';
 import { type Fleet, fits } from '../routes/rules.js';
 
-/** A retry waits this long for an agent that has not failed it. */
+/** A retry waits this long for an agent that has not failed it, and longer if it would die of a third or later failure. */
 export const AVOID_MS = 3000;
+export const LAST_AVOID_MS = 30_000;
 const MAX_FAILED = 8;
 const UNANSWERED_RANK = 1e4;
 const UNHEALTHY_RANK = 2e4;

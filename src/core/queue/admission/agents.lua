@@ -12,8 +12,8 @@
 -- @include core/queue/tasks/redis/lua/common
 -- @include core/queue/registry/presence
 
--- A retry waits this long for an agent that has not failed it.
-local AVOID_MS = 3000
+-- A retry waits this long for an agent that has not failed it, and longer if it would die of a third or later failure.
+local AVOID_MS, LAST_AVOID_MS = 3000, 30000
 -- How many agents are read to find such an agent, and how many failed ones a task remembers.
 local MAX_PEERS, MAX_FAILED = 32, 8
 -- Added to an agent's load, which is far smaller than each of them.
@@ -100,9 +100,9 @@ local refusal
 -- Whether a retry waits for an agent that has not failed it. Not beside an eager agent, which may ignore its inbox.
 local function awaits_peer(id, task)
   local ready_at = tonumber(task.state == 'retrying' and task.due_at or task.ready_at)
-  if task.assigned_to or now >= ready_at + AVOID_MS or limits().has_bus_only_agent(task.capability) then
-    return false
-  end
+  local is_last = (tonumber(task.failed_attempts) or 0) >= math.max(2, task.max_attempts - 1)
+  local until_at = ready_at + (is_last and LAST_AVOID_MS or AVOID_MS)
+  if task.assigned_to or now >= until_at or limits().has_bus_only_agent(task.capability) then return false end
   for _, peer in ipairs(offering(task.capability, MAX_PEERS)) do
     if not has_failed(peer.instance, task) and not refusal(peer.instance, id, task, 'choice') then return true end
   end

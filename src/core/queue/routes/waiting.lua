@@ -73,26 +73,31 @@ local function wake_successors()
   end
 end
 
--- Makes the first task of each list due, and those before it that have another route by now.
+-- Makes the first task of a list due, and those before it that have another route by now. -> whether it has found one
+local function make_first_due(route)
+  for _, id in ipairs(redis.call('ZRANGE', pick_list(route), 0, BUDGET - 1)) do
+    local task = read_task(id)
+    local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
+    if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
+    if is_waiting and route_for(id, task) == route then return true end
+    if task.listed_in == route then
+      unlist(id, task)
+    else
+      redis.call('ZREM', pick_list(route), id)
+    end
+  end
+  return false
+end
+
 local function check_routes()
   for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT', 0, ROUTES_PER_CALL)) do
-    local is_found = false
-    for _, id in ipairs(redis.call('ZRANGE', pick_list(route), 0, BUDGET - 1)) do
-      local task = read_task(id)
-      local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
-      if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
-      is_found = is_waiting and route_for(id, task) == route
-      if is_found then break end
-      if task.listed_in == route then
-        unlist(id, task)
-      else
-        redis.call('ZREM', pick_list(route), id)
-      end
-    end
+    -- A pause would withhold the first tasks one by one, and agents would pick the last ones when it ends.
+    local is_paused = has_gates() and redis.call('SISMEMBER', PREFIX .. ':paused', string.match(route, '^[^?]*')) == 1
+    local is_done = is_paused or make_first_due(route)
     if redis.call('EXISTS', pick_list(route)) == 0 then
       redis.call('ZREM', ROUTES, route)
     else
-      redis.call('ZADD', ROUTES, digits(now + (is_found and ROUTE_CHECK_MS or 0)), route)
+      redis.call('ZADD', ROUTES, digits(now + (is_done and ROUTE_CHECK_MS or 0)), route)
     end
   end
 end

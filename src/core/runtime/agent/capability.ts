@@ -22,6 +22,7 @@ import { limitKeys } from '../../queue/tasks/contract.js';
 import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
 import type { Attempt } from './attempt/attempt.js';
 import type { Context } from './attempt/context.js';
+import { pulse } from './lease/pulse.js';
 import { type Readings, readInput } from './readings/input.js';
 import type { RunningFlow } from './workflow/running-flow.js';
 
@@ -152,6 +153,7 @@ function offer(
         readings === undefined
           ? { value: input === undefined ? value : validate(input, given, `The input of '${name}'`) }
           : await readInput(input!, given, name, readings);
+      pulse();
       const returned = await handler(checked, context);
       const what = `What the handler of '${name}' returned`;
       const result = output === undefined ? returned : validate(output, returned, what);

@@ -12,11 +12,11 @@ import { startAmqpAgent } from '../../../support/amqp-agent.js';
 const FAILURE = { code: 'ENOSPC', message: 'No space left on device.' };
 const LEASE_MS = 60_000;
 
-export interface Job {
+export type Job = {
   readonly name: string;
   /** For a workflow: it runs this many steps, and then waits for an approval. */
   readonly steps?: number;
-}
+};
 
 export interface Member {
   readonly id: string;
@@ -37,7 +37,7 @@ function withSdk(client: Client, { id, tags, release, isWorkflow, work }: Member
     if (!(await work(input as Job))) throw new Error(FAILURE.message);
   };
   const waiting = workflow(job, async (input, flow) => {
-    const { steps = 0 } = input as Job;
+    const { steps = 0 } = input as { steps?: number };
     for (let n = 0; n < steps; n++) await flow.step(`step ${n}`, () => n);
     if (steps > 0) await flow.approval('go');
     await flow.step('work', () => run(input));

@@ -131,7 +131,7 @@ async function checkOrder(fleet: Fleet): Promise<void> {
   if (agent === 'HTTP' && entrance === 'exchange' && routing === 'assigned') return;
   await Promise.all([fleet.stop('bob'), fleet.stop('odd')]);
   await fleet.block('first');
-  for (const priority of ['P3', 'P0']) await fleet.send({ name: priority }, { priority });
+  for (const priority of ['P3', 'P0'] as const) await fleet.send({ name: priority }, { priority });
   await fleet.client.instance.dispatcher.flushed();
   await fleet.pass(100);
   fleet.end('first');

@@ -1,5 +1,7 @@
 // One generated fleet. 'ann' is in trouble, 'bob' is healthy, and 'odd' may not run the tasks.
+
 import type { Client } from '../../../../src/app/client/client.js';
+import type { Priority } from '../../../../src/base/priority.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import type { Combination } from '../../../support/pairwise.js';
 import { type Job, type Running, START, stall } from './agents.js';
@@ -39,6 +41,8 @@ const RETRY = { max_attempts: 20, base_ms: 100, cap_ms: 100 };
 const MAX_WAIT_MS = 45_000;
 
 export class Fleet {
+  readonly stage: Stage;
+  readonly given: Case;
   readonly starts: Start[] = [];
   /** Task ids by job name. */
   readonly ids = new Map<string, string>();
@@ -47,10 +51,9 @@ export class Fleet {
   readonly #running = new Map<string, Running>();
   readonly #held = new Map<string, { ended: Promise<boolean>; end(succeeds: boolean): void }>();
 
-  constructor(
-    readonly stage: Stage,
-    readonly given: Case,
-  ) {
+  constructor(stage: Stage, given: Case) {
+    this.stage = stage;
+    this.given = given;
     this.isWorkflow = given.agent === 'SDK' && (given.history === 'woken' || given.history === 'cached');
   }
 
@@ -109,7 +112,7 @@ export class Fleet {
   }
 
   /** Sends a job through the entrance, with the routing. `parent`: a job for 'ann' that it depends on. */
-  async send(job: Job, more: { priority?: string; isGated?: boolean; parent?: string } = {}): Promise<void> {
+  async send(job: Job, more: { priority?: Priority; isGated?: boolean; parent?: string } = {}): Promise<void> {
     const { client } = this;
     const { entrance, routing } = this.given;
     const { priority = 'P2', isGated, parent } = more;
@@ -122,14 +125,14 @@ export class Fleet {
     };
     const task = { ...shared, capability: 'job', parameters: job, constraints: { requires_approval: isGated } };
     if (entrance === 'submit') {
-      const after = parent && [await client.submit('job', { name: parent }, { assignedTo: 'ann' })];
+      const after = parent ? [await client.submit('job', { name: parent }, { assignedTo: 'ann' })] : undefined;
       const { id } = await client.submit('job', job, { ...shared, assignedTo, requiresApproval: isGated, after });
       this.ids.set(job.name, id);
     } else if (entrance === 'run') {
       const before = parent
         ? [{ key: 'parent', capability: 'job', parameters: { name: parent }, assigned_to: 'ann' }]
         : [];
-      const own = { ...task, key: 'own', assigned_to: assignedTo, after: parent && ['parent'] };
+      const own = { ...task, key: 'own', assigned_to: assignedTo, after: parent ? ['parent'] : [] };
       const { id } = await client.run({ tasks: [...before, own] });
       this.ids.set(job.name, `${id}.own`);
     } else {

@@ -1,7 +1,7 @@
 // Every way of starting a task applies the same rules about the agent. Both stores run on a manual clock.
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { AVOID_MS } from '../../../../src/core/queue/admission/agent-rules.js';
+import { AVOID_MS, LAST_AVOID_MS } from '../../../../src/core/queue/admission/agent-rules.js';
 import { RedisBreakerStore } from '../../../../src/core/queue/breakers/redis-store.js';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
 import type { Grant, NewTask } from '../../../../src/core/queue/tasks/store-types.js';
@@ -54,6 +54,7 @@ interface Row {
   /** Where the first attempt fails. Default: on 'bob', which is full afterwards. */
   readonly failsOn?: string;
   readonly before?: (stores: Stores) => Promise<unknown>;
+  readonly failsTwice?: true;
   readonly waitMs?: number;
   readonly gets: readonly Path[];
 }
@@ -78,6 +79,13 @@ const ROWS: Record<string, Row> = {
   'has failed the task': { failsOn: ANN, gets: [] },
   'has failed the task, on a route': { task: { requires: 'eu' }, failsOn: ANN, gets: [] },
   'has failed the task, which has waited since': { failsOn: ANN, waitMs: AVOID_MS, gets: ['claim', 'pick', 'reserve'] },
+  'would get the last attempt': { failsOn: ANN, failsTwice: true, waitMs: LAST_AVOID_MS - 1, gets: [] },
+  'would get the last attempt, which has waited': {
+    failsOn: ANN,
+    failsTwice: true,
+    waitMs: LAST_AVOID_MS,
+    gets: ['claim', 'pick', 'reserve'],
+  },
   'has failed the task, beside a draining peer': {
     failsOn: ANN,
     before: ({ agents }) => agents.setDraining('bob', true),
@@ -85,7 +93,11 @@ const ROWS: Record<string, Row> = {
   },
 };
 
-async function gets(stores: Stores, path: Path, { task, failsOn = BOB, before, waitMs = 0 }: Row): Promise<boolean> {
+async function gets(
+  stores: Stores,
+  path: Path,
+  { task, failsOn = BOB, failsTwice, before, waitMs = 0 }: Row,
+): Promise<boolean> {
   const { tasks, agents, clock } = stores;
   for (const [agent, instance, tags] of [
     ['ann', ANN, ['eu']],
@@ -103,6 +115,13 @@ async function gets(stores: Stores, path: Path, { task, failsOn = BOB, before, w
   const { token } = await start(stores, failsOn, aTask('t', { ...task, limit: 'any' }));
   const verdict = { do: 'retry', afterMs: 100, error: { code: 'ENOSPC', message: 'No space left.' } } as const;
   await tasks.settle({ id: 't', token, holder: failsOn, verdict });
+  if (failsTwice) {
+    clock.advance(100);
+    await tasks.release(10, false);
+    clock.advance(AVOID_MS);
+    const second = (await tasks.claim({ id: 't', holder: failsOn, redelivered: false })) as Grant;
+    await tasks.settle({ ...second, holder: failsOn, verdict });
+  }
   await start(stores, BOB, aTask('long'));
   // A task on a route is listed only while its agents are full.
   if (path === 'pick') await start(stores, ANN, aTask('ending'));
@@ -114,6 +133,27 @@ async function gets(stores: Stores, path: Path, { task, failsOn = BOB, before, w
 }
 
 describe.each(Object.entries(STORES))('in %s', (_, open) => {
+  it('a route keeps its order during a pause', async () => {
+    const { tasks, agents, clock, close } = await open();
+    for (const id of ['a', 'b', 'c']) {
+      await tasks.submit(aTask(id, { leastConnections: true }), aContext(), '');
+      await agents.reserve('build', id);
+    }
+    await agents.setPaused('build', true);
+    clock.advance(1000);
+    await tasks.due(10);
+    await agents.setPaused('build', false);
+    const picked = await tasks.pick({
+      holder: ANN,
+      agent: 'ann',
+      kind: 'addressed',
+      priority: 2,
+      capabilities: ['build'],
+    });
+    await close();
+    expect(picked?.task.id).toBe('a');
+  });
+
   it.each(Object.entries(ROWS))('an agent that %s', async (_, row) => {
     const granted: Path[] = [];
     for (const path of ALL) {

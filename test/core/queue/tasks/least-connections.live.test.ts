@@ -1,8 +1,8 @@
 // Tasks go to the least loaded free agent, in proportion to capacity and never beyond its slots.
 
 import type { PriorityClass } from '../../../../src/base/priority.js';
-import { bandOf } from '../../../../src/core/queue/tasks/rules/pick-lists.js';
 import type { SubmitOptions } from '../../../../src/core/queue/tasks/client.js';
+import { bandOf } from '../../../../src/core/queue/tasks/rules/pick-lists.js';
 import type { AgentOptions } from '../../../../src/core/runtime/agent/agent-options.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { eventually } from '../../../support/eventually.js';
@@ -61,7 +61,11 @@ describe('while all agents are full', () => {
   const LEAST = { route: 'least-connections' } as const;
 
   const listed = (name: string, priority: PriorityClass) =>
-    w.redis.zcount(`${w.prefix}:waiters:#pick:${name}?;;;;`, bandOf(priority, false), bandOf(priority, false) + 2 * Date.now());
+    w.redis.zcount(
+      `${w.prefix}:waiters:#pick:${name}?;;;;`,
+      bandOf(priority, false),
+      bandOf(priority, false) + 2 * Date.now(),
+    );
 
   /** An agent whose tasks end when `end` is called with their names. */
   async function gated(name: string, options: AgentOptions = {}) {
@@ -79,7 +83,7 @@ describe('while all agents are full', () => {
         (size) => size === count,
       );
     const submit = (task: string, how: SubmitOptions = LEAST) => w.client.submit(name, task, how);
-    const waiting = (count: number, priority = 2) =>
+    const waiting = (count: number, priority: PriorityClass = 2) =>
       eventually(
         () => listed(name, priority),
         (size) => size === count,

@@ -3,15 +3,16 @@
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { needsOfTask } from '../../tasks/memory/routes.js';
-import { AVOID_MS, type Demand, unavailability, type Via } from '../agent-rules.js';
+import { AVOID_MS, type Demand, LAST_AVOID_MS, unavailability, type Via } from '../agent-rules.js';
 import { hasBusOnlyAgent } from './invitations.js';
 
 export function demandOf(model: TaskModel, record: TaskRecord): Demand {
   const { task, state, dueAt, readyAt, failedOn } = record;
+  const isLast = record.failed >= Math.max(2, task.maxAttempts - 1);
   const mayAwaitPeer =
     failedOn !== undefined &&
     task.assignedTo === undefined &&
-    model.now < ((state === 'retrying' && dueAt) || readyAt!) + AVOID_MS &&
+    model.now < ((state === 'retrying' && dueAt) || readyAt!) + (isLast ? LAST_AVOID_MS : AVOID_MS) &&
     !hasBusOnlyAgent(model, task.capability);
   return { needs: needsOfTask(model, record), leastConnections: task.leastConnections, failedOn, mayAwaitPeer };
 }

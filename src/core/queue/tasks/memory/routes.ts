@@ -1,5 +1,6 @@
 // The routes of tasks in the model, and their lists. The model of routes/waiting.lua.
 
+import { pauseGate } from '../../registry/keys.js';
 import { isRoute, type Needs, readRoute } from '../../routes/names.js';
 import { type Fleet, fits, needsOf, routeFor } from '../../routes/rules.js';
 import { bandOf, listOfAgent } from '../rules/pick-lists.js';
@@ -72,20 +73,24 @@ export function makeDue(model: TaskModel, id: string): void {
   for (const index of model.ready) if (index.has(id)) index.set(id, model.now);
 }
 
-/** Makes the first task of each list due, and those before it that have another route by now. */
+/** Makes the first task of a list due, and those before it that have another route by now. */
+function makeFirstDue(model: TaskModel, route: string): boolean {
+  for (const id of firstOf(model, route, DEPENDENT_BATCH_SIZE)) {
+    const record = model.tasks.get(id);
+    const isListed = record?.listedIn === route;
+    const isWaiting = isListed && record.state === 'ready' && !record.withheldBy;
+    if (isWaiting) makeDue(model, id);
+    if (isWaiting && routeOfTask(model, record) === route) return true;
+    if (isListed) unlist(model, record);
+    else removeEntry(model, route, id);
+  }
+  return false;
+}
+
 export function checkRoutes(model: TaskModel): void {
   for (const route of earliest(model.routes, model.now, ROUTES_PER_CALL)) {
-    let isFound = false;
-    for (const id of firstOf(model, route, DEPENDENT_BATCH_SIZE)) {
-      const record = model.tasks.get(id);
-      const isListed = record?.listedIn === route;
-      isFound = isListed && record.state === 'ready' && !record.withheldBy && routeOfTask(model, record) === route;
-      if (isListed && record.state === 'ready' && !record.withheldBy) makeDue(model, id);
-      if (isFound) break;
-      if (isListed) unlist(model, record);
-      else removeEntry(model, route, id);
-    }
-    if (model.pickLists.has(route)) model.routes.set(route, model.now + (isFound ? ROUTE_CHECK_MS : 0));
+    const isDone = model.closedGates.has(pauseGate(readRoute(route).capability)) || makeFirstDue(model, route);
+    if (model.pickLists.has(route)) model.routes.set(route, model.now + (isDone ? ROUTE_CHECK_MS : 0));
     else model.routes.delete(route);
   }
 }

@@ -1,8 +1,10 @@
 // One thread renews the leases of all agents of a process, since a program may have a thousand agents.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { RedisPlace } from '../../../instance.js';
+import { pulse, sharedPulse } from './pulse.js';
 
 /** One thread serves all leases with the same duration in the same Redis. */
 export interface LeaseConfig {
@@ -76,20 +78,18 @@ class LeaseThread {
   readonly #onEnd: () => void;
 
   constructor(file: string, { redis, leaseMs, maxStallMs }: LeaseConfig, onEnd: () => void) {
-    const pulse = new SharedArrayBuffer(4);
-    const beats = new Int32Array(pulse);
     this.#onEnd = onEnd;
     // Half of a lease is always left after a renewal that is on time.
     const doubtMs = Math.min(leaseMs / 2 + PULSE_MS, maxStallMs || Number.POSITIVE_INFINITY);
     let pulsedAt = performance.now();
     // Timers run before the sockets are read, and so before the tasks that arrived during the pause.
     this.#pulse = setInterval(() => {
-      Atomics.add(beats, 0, 1);
+      pulse();
       if (performance.now() - pulsedAt >= doubtMs) for (const listener of this.#listeners.values()) listener.doubted();
       pulsedAt = performance.now();
     }, PULSE_MS);
     this.#pulse.unref();
-    const workerData: LeaseThreadData = { redis, leaseMs, maxStallMs, pulse };
+    const workerData: LeaseThreadData = { redis, leaseMs, maxStallMs, pulse: sharedPulse() };
     this.#worker = new Worker(file, { workerData });
     this.#worker.on('message', (message: FromLeaseThread) => {
       if (message.kind === 'lost') this.#listeners.get(message.instance)?.lost(message.why);
