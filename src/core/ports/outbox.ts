@@ -7,8 +7,5 @@ export interface WaitingTask {
   readonly tenant?: string | undefined;
 }
 
-/** Resolves to undefined if this process cannot read that database. `isOnly`: the installation has no other. */
-export type ReadOutbox = (
-  outbox: { readonly database: string; readonly isOnly: boolean },
-  ids: readonly string[],
-) => Promise<readonly WaitingTask[] | undefined>;
+/** Resolves to undefined if this process cannot read that database. */
+export type ReadOutbox = (database: string, ids: readonly string[]) => Promise<readonly WaitingTask[] | undefined>;

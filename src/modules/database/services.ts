@@ -8,7 +8,7 @@ import type { CoreInstance } from '../../core/instance.js';
 import { outboxAnswers } from './outbox/answers.js';
 import { outboxRelay } from './outbox/relay.js';
 import { OutboxStore } from './outbox/store.js';
-import { databaseName, describeFailure, openDatabase, restoreTables } from './tables.js';
+import { describeFailure, openDatabase, restoreTables } from './tables.js';
 import { transactionSweeper } from './transactions/sweeper.js';
 
 const RESTORE_MS = 2000;
@@ -29,7 +29,7 @@ export function databaseServices(instance: CoreInstance): Service[] {
   };
   const store = new OutboxStore(tables);
   const services = [
-    outboxAnswers(instance, databaseName(url), store, emitter),
+    outboxAnswers(instance, store, emitter),
     outboxRelay(instance, store, emitter),
     transactionSweeper(instance, tables, emitter),
     tableRestorer(instance, tables, emitter),

@@ -3,9 +3,7 @@
 
 import { NotSupported } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
-import { digestOf } from '../../base/json/digest.js';
 import { clientTls } from '../../base/net/tls.js';
-import { type PostgresAddress, parsePostgresUrl, placeOf } from '../../base/postgres/address.js';
 import { hasState } from '../../base/postgres/application.js';
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import { createSchema, type Feature, lockSchema, type Tables, type Version } from '../../base/postgres/tables.js';
@@ -58,9 +56,6 @@ const APPLICATION_TABLES: Feature = {
 
 /** The schema of the tables, quoted. A prefix has no quotes of its own. */
 export const schemaOf = ({ MUSTER_PREFIX }: Pick<Config, 'MUSTER_PREFIX'>): string => `"${MUSTER_PREFIX}"`;
-
-/** The name of a database in the RelayStore, whatever the login. `url` has been validated as a setting. */
-export const databaseName = (url: string): string => digestOf([placeOf(parsePostgresUrl(url) as PostgresAddress)]);
 
 export interface ApplicationDatabase {
   readonly tables: Tables;

@@ -1,4 +1,6 @@
 // A committed task exists for every process and method, before and without the relay.
+import { types } from 'node:util';
+import type { PoolClient } from 'pg';
 import type { Client } from '../../../src/app/client/client.js';
 import { storeReader } from '../../../src/app/stores.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
@@ -134,6 +136,27 @@ describeWithPostgres('a committed task', () => {
     expect(await other.result(id)).toBe('input');
   });
 
+  test('leaves the key of a rejected row to a corrected submission', async () => {
+    const options = { idempotencyKey: 'corrected' };
+    const { id } = await app.inTransaction((transaction) =>
+      other.submit('echo', 1, { ...options, transaction, parent: 'gone' }),
+    );
+    await letterOf(id);
+    expect(await other.result(await other.submit('echo', 2, options))).toBe(2);
+  });
+
+  test("may have a field '__proto__' in its input", async () => {
+    const input = JSON.parse('{"headers":{"__proto__":1}}');
+    const task = await app.inTransaction((transaction) => other.submit('echo', input, { transaction }));
+    expect(await other.outcome(task)).toMatchObject({ status: 'completed' });
+  });
+
+  test('keeps the values that an adapter holds', async () => {
+    const database = (work: (tx: { query: PoolClient['query']; at: Date }) => Promise<unknown>) =>
+      app.inTransaction((client) => work({ query: client.query.bind(client), at: new Date(0) }));
+    expect(await other.transaction(database, 'values', async ({ at }) => types.isDate(at))).toBe(true);
+  });
+
   test('is not replayed from a rejected row once its handler has continued without it', async () => {
     expect(await other.result(await other.submit('pay'))).toBe('paid by debit');
     const { refused } = await letters.replay({ filter: { ids: [(await letterOf('card')).id] } });
@@ -188,7 +211,9 @@ describeWithPostgres('a committed task', () => {
       expect(client.task('stopped')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' }),
     ]);
     expect([why.sentence, response.status, unknown]).toEqual([expect.stringContaining('Committed'), 202, undefined]);
-    await app.w.manager();
+    await app.w.manager({ MUSTER_OUTBOX_URL: app.url.replace('127.0.0.1', 'localhost') });
     expect(await results).toEqual(['input', 'input']);
+    // The new address leads to the same outbox.
+    await expect(other.result('unknown')).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
   });
 });

@@ -2,8 +2,8 @@
 
 import { isEager } from '../../../base/instances.js';
 import type { Random } from '../../../base/time/clock.js';
-import { choose, type Demand, type Offering, refusal } from '../admission/agent-rules.js';
 import { fleetBreaker } from '../breakers/rules.js';
+import { choose, type Demand, type Offering, refusal } from './agent-rules.js';
 import type { Choice, MemoryRegistryWorld } from './memory-world.js';
 import type { Reservation } from './store.js';
 

@@ -4,7 +4,7 @@
 import { notifyLater } from '../../../base/async/notify-later.js';
 import { BUS_ONLY, isAlive } from '../../../base/instances.js';
 import type { Clock } from '../../../base/time/clock.js';
-import type { Condition, Demand, Offering } from '../admission/agent-rules.js';
+import type { Condition, Demand, Offering } from './agent-rules.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import { MemoryFleet } from './memory-fleet.js';
 import type { LeftGuard, Pause, RegistryChange } from './store.js';

@@ -97,7 +97,7 @@ export interface AgentStore {
    */
   setLent(instance: string, count: number): Promise<void>;
   /**
-   * Atomically reserves a slot for a task at the best agent that may take it (admission/agent-rules.ts), in place of an
+   * Atomically reserves a slot for a task at the best agent that may take it (agent-rules.ts), in place of an
    * earlier reservation. An eager agent would run a second message too, so a reservation there stands, with the result
    * 'reserved', unless its message `isLost`. A task with a route that gets no slot is 'listed': it waits in the route's
    * pick list, and needs no further call.

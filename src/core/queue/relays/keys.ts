@@ -4,7 +4,7 @@ import { key } from '../../../base/redis/keys.js';
 export const relayKeys = {
   relays: key(
     'once:#relays',
-    "hash; digest of the address of an application's database -> ms when a relay last read it; TTL 1 day",
+    "hash; digest that identifies an application's database -> ms when a relay last read it; TTL 1 day",
   ),
   relayQuestions: key(
     (database: string) => `once:#relay-questions:${database}`,

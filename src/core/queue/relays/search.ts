@@ -51,7 +51,7 @@ export class OutboxSearch {
   async #search(relays: readonly Relay[], ids: readonly string[]): Promise<SearchResult> {
     const read = async ({ database, silentMs }: Relay) => {
       const answer = silentMs < STOPPED_MS ? await this.#ask(database, ids) : undefined;
-      return answer ?? this.#deps.readOutbox({ database, isOnly: relays.length === 1 }, ids);
+      return answer ?? this.#deps.readOutbox(database, ids);
     };
     const answers = await Promise.all(relays.map(read));
     return { waiting: answers.flatMap((answer) => answer ?? []), isComplete: !answers.includes(undefined) };

@@ -26,6 +26,8 @@ import { STORE_WAIT_MS, SubscriptionQueue } from './subscription-queue.js';
 const INDEX_EVERY_MS = 30_000;
 /** Of the 20 returns after which the broker makes an event a dead letter. */
 const SUSPECT_RETURNS = 5;
+/** After this many of them, an ordered subscriber keeps an event for another release instead of returning it. */
+const MAX_HANDOVERS = 10;
 const SHUFFLE_MS = 500;
 /** Lets the previous event's acknowledgement leave the process. */
 const ACK_FLUSH_MS = 25;
@@ -206,6 +208,8 @@ export class DurableSubscriber implements Listener {
     const interest = { patterns: this.#options.patterns, isExact: this.#subscriber.topics.length > 0 };
     do {
       const taker = await this.#screen.takerOf(this.#queue, interest, delivery.message);
+      const returns = Number(delivery.message.headers['x-delivery-count'] ?? 0);
+      if (taker === 'other' && isOrdered && returns < MAX_HANDOVERS) return this.#handOver(delivery);
       if (taker !== 'self') {
         const waitMs = await event.leave(taker, isOrdered);
         // No handler has had the event, so its next delivery is no repeat.
@@ -223,6 +227,14 @@ export class DurableSubscriber implements Listener {
       if (await event.fail(verdict, isOrdered)) return !event.isReturned;
       if (verdict.do === 'retry') await this.#pause(verdict.afterMs);
     } while (this.#mayRetry(delivery));
+    return this.#giveBack(delivery);
+  }
+
+  /** The oldest event is for another release, whose subscriber is a standby. The event returns before the lease does. */
+  async #handOver(delivery: Delivery): Promise<false> {
+    while (this.#switching !== undefined) await this.#switching;
+    await this.#follow(false);
+    this.#leader!.standBack();
     return this.#giveBack(delivery);
   }
 

@@ -7,6 +7,8 @@ import type { CoreInstance } from '../../instance.js';
 
 /** How often a standby asks for the lease. */
 const STANDBY_MS = 1000;
+/** Long enough for every standby to ask. */
+const STAND_BACK_MS = 3 * STANDBY_MS;
 
 export interface Candidate {
   /** Whether it needs the lease. */
@@ -24,6 +26,7 @@ export class Leader {
   readonly #loop: Loop;
   /** Monotonic. */
   #until = Number.NEGATIVE_INFINITY;
+  #standsBackUntil = Number.NEGATIVE_INFINITY;
 
   constructor(instance: CoreInstance, name: string, candidate: Candidate) {
     const { ports, emitter, config, id } = instance;
@@ -37,7 +40,16 @@ export class Leader {
   }
 
   get isLeader(): boolean {
-    return this.#instance.ports.clock.monotonic() < this.#until;
+    return this.#isBefore(this.#until) && !this.#isBefore(this.#standsBackUntil);
+  }
+
+  #isBefore(time: number): boolean {
+    return this.#instance.ports.clock.monotonic() < time;
+  }
+
+  /** Gives the lease up at its next renewal, and lets the standbys ask first. */
+  standBack(): void {
+    this.#standsBackUntil = this.#instance.ports.clock.monotonic() + STAND_BACK_MS;
   }
 
   start(): void {
@@ -47,11 +59,12 @@ export class Leader {
   /** Lets a standby take over. Rejects with STORE_UNAVAILABLE, and the lease then expires. */
   async stop(): Promise<void> {
     await this.#loop.stop();
-    if (this.isLeader) await this.#ask(0);
+    if (this.#isBefore(this.#until)) await this.#ask(0);
   }
 
   async #turn(): Promise<void> {
-    await this.#ask(this.#candidate.wants() ? this.#instance.config.MUSTER_LEASE_MS : 0);
+    const wants = this.#candidate.wants() && !this.#isBefore(this.#standsBackUntil);
+    await this.#ask(wants ? this.#instance.config.MUSTER_LEASE_MS : 0);
     // Not awaited: a call to the broker can take longer than the lease.
     void this.#candidate.onTurn(this.isLeader);
   }

@@ -4,6 +4,7 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { exchangeName } from '../../../base/bus/topology.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import type { MusterError } from '../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
@@ -29,6 +30,7 @@ import { survivorsOf } from './merged.js';
 import { toFields, uniquenessOf } from './option-fields.js';
 import { carriedBy, type Origin } from './origin.js';
 import { originOfParent } from './parent.js';
+import { removeRejectedRow } from './submit/rejected-row.js';
 
 export { TaskHandle, uniquenessOf };
 
@@ -243,7 +245,15 @@ export async function submitTask(
       ...(how.isAccepted && { isAccepted: true }),
     });
     if (run === undefined) {
-      const { id, deduplicated } = await taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);
+      const submit = () => taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);
+      const replace = (refusal: Partial<MusterError>) =>
+        removeRejectedRow(
+          ports,
+          refusal.details?.id,
+          refusal,
+          ({ tenant }) => tenant === (spec.tenant ?? from.tenant),
+        ).then(submit);
+      const { id, deduplicated } = await (how.idempotencyKey === undefined ? submit() : submit().catch(replace));
       submittedRun(splitTaskId(id).run);
       // Retention and purges then keep these results as long as the task.
       const needed = deduplicated ? undefined : spec.results_of?.map(({ task }) => task);

@@ -10,16 +10,13 @@ const POLL_MS = 25;
 const ANNOUNCE_MS = 1000;
 const MAX_QUESTIONS = 200;
 
-export function outboxAnswers(
-  { ports }: CoreInstance,
-  database: string,
-  store: OutboxStore,
-  emitter: FailureEmitter,
-): Service {
+export function outboxAnswers({ ports }: CoreInstance, store: OutboxStore, emitter: FailureEmitter): Service {
   const { clock, relays } = ports;
+  let database: string | undefined;
   let announcedAt = Number.NEGATIVE_INFINITY;
 
   const turn = async (): Promise<number> => {
+    database ??= await store.databaseName();
     const questions = await relays.takeQuestions(database, MAX_QUESTIONS);
     const isDue = clock.monotonic() - announcedAt >= ANNOUNCE_MS;
     if (questions.length === 0 && !isDue) return POLL_MS;

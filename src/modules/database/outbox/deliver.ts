@@ -20,7 +20,8 @@ export function readRow(body: string): Row {
   const what = 'The row of the outbox';
   const read = readJson(body);
   if ('problem' in read) throw Malformed(what, read.problem);
-  const danger = unsafeKeyIn(read.value);
+  // The input may have any field, as in a direct submission.
+  const danger = unsafeKeyIn({ ...Object(read.value), parameters: null });
   if (danger !== undefined) throw Malformed(what, danger);
   return isMessage(read.value) ? validate(messageRow, read.value, what) : validate(outboxRow, read.value, what);
 }

@@ -1,15 +1,16 @@
 // The dead task that stands for a rejected row, so that the id which the application has stored leads to the error.
 //
 // Invariant: that task never runs, since it has neither the input nor the restrictions of its row. It is retired under
-// its own id, which prevents a redrive. Only a valid row with that id replaces it, as in the replay of the dead letter.
+// its own id, which prevents a redrive. Only a valid row or submission with that id replaces it.
 
-import { errorRecord, propertyOf } from '../../../base/errors/record.js';
+import { errorRecord } from '../../../base/errors/record.js';
 import { NAME_PATTERN, RUN_PATTERN } from '../../../base/names.js';
-import { isKnown, partitionOf } from '../../../base/partitions.js';
+import { isKnown } from '../../../base/partitions.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-message.js';
 import { NO_LIMITS, prepareTask } from '../../../core/queue/tasks/prepare.js';
+import { removeRejectedRow } from '../../../core/queue/tasks/submit/rejected-row.js';
 import { tenantOfRow } from './contract.js';
 import type { ClaimedRow } from './store.js';
 
@@ -55,11 +56,7 @@ export async function replaceRejected(
   submit: () => Promise<string>,
   refusal: unknown,
 ): Promise<string> {
-  const { tasks, archives } = instance.ports;
-  const holder = propertyOf(refusal, 'code') === 'IDEMPOTENCY_CONFLICT' ? await tasks.find(id) : undefined;
-  if (holder?.retired_by !== id) throw refusal;
-  await tasks.deleteRejected(id);
-  await archives?.[partitionOf(id)]?.erase(id);
+  const holder = await removeRejectedRow(instance.ports, id, refusal);
   return submit().catch(async (error) => {
     if (!isWorthRetrying(error)) await storeRejected(instance, holder, error);
     throw error;

@@ -7,7 +7,7 @@ import { type Cancel, systemClock } from '../../../base/time/clock.js';
 import type { ReadOutbox } from '../../../core/ports/outbox.js';
 import { PendingTasks } from '../../../core/queue/tasks/pending.js';
 import type { CoreReader } from '../../../core/stores.js';
-import { databaseName, describeFailure, openDatabase } from '../tables.js';
+import { describeFailure, openDatabase } from '../tables.js';
 import type { OutboxState } from './contract.js';
 import { OutboxStore } from './store.js';
 
@@ -33,10 +33,11 @@ export async function readOutbox(config: Config): Promise<OutboxReading> {
 
 export function outboxReader(config: Config): ReadOutbox {
   const url = config.MUSTER_OUTBOX_URL;
-  return async ({ database, isOnly }, ids) => {
-    // The managers may reach the same database at another address.
-    if (url === undefined || !(isOnly || database === databaseName(url))) return undefined;
-    return read(config, url, (store) => store.waiting(ids)).catch((error): undefined => {
+  return async (database, ids) => {
+    if (url === undefined) return undefined;
+    const search = async (store: OutboxStore) =>
+      (await store.databaseName()) === database ? store.waiting(ids) : undefined;
+    return read(config, url, search).catch((error): undefined => {
       warnOnce(`The outbox cannot be searched for a task: ${describeFailure(error)}`);
     });
   };

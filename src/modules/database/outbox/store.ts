@@ -4,6 +4,7 @@
 // cursor, so a row that commits after later ones is in the next batch. A claim is a lease in the rows: no transaction
 // stays open during a submission, and nothing depends on a session.
 
+import { digestOf } from '../../../base/json/digest.js';
 import type { Tables } from '../../../base/postgres/tables.js';
 import type { WaitingTask } from '../../../core/ports/outbox.js';
 import { type OutboxState, tenantOfRow } from './contract.js';
@@ -71,6 +72,20 @@ export class OutboxStore {
   /** Only reads, so that an idle relay writes nothing to the application's database. */
   async hasWork(): Promise<boolean> {
     return (await this.#tables.query(`SELECT seq ${this.#claimable} LIMIT 1`)).length > 0;
+  }
+
+  /** The name of the database in the RelayStore. It survives a new address and a failover. */
+  async databaseName(): Promise<string> {
+    const text = `SELECT current_database() AS name,
+      coalesce(has_function_privilege(to_regproc('pg_control_system'), 'EXECUTE'), false) AS "showsCluster"`;
+    const [database] = await this.#tables.query<{ name: string; showsCluster: boolean }>(text);
+    // A hosted server may hide its identifier.
+    const [server] = await this.#tables.query<{ id: string | null }>(
+      database!.showsCluster
+        ? 'SELECT system_identifier::text AS id FROM pg_control_system()'
+        : 'SELECT inet_server_addr()::text AS id',
+    );
+    return digestOf([server!.id, database!.name]);
   }
 
   /** Those of these tasks that the relay has yet to deliver. */

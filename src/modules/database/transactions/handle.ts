@@ -3,6 +3,7 @@
 // Invariant: once the work has settled, its handle starts no statement. That statement would follow the COMMIT or
 // ROLLBACK, and so commit on its own or join another caller's transaction.
 
+import { types } from 'node:util';
 import { NotSupported } from '../../../base/errors/errors.js';
 
 /** Calls `work` with a handle that behaves like `transaction` until `work` settles. */
@@ -36,7 +37,9 @@ export async function withHandle<Tx extends object>(
     if (name === 'constructor' || Object.getOwnPropertyDescriptor(owner, name)?.writable === false) return false;
     // An adapter is an object literal that holds the transaction of its library.
     const isHeld = owner === transaction && owner.constructor?.name === 'Object';
-    return typeof member === 'function' || (isHeld && typeof member === 'object' && member !== null);
+    return (
+      typeof member === 'function' || (isHeld && typeof member === 'object' && member !== null && !isValue(member))
+    );
   };
   try {
     return await work(guarded(transaction));
@@ -44,6 +47,10 @@ export async function withHandle<Tx extends object>(
     isOpen = false;
   }
 }
+
+/** A library would not recognize the proxy of such a value. */
+const isValue = (member: object): boolean =>
+  types.isDate(member) || ArrayBuffer.isView(member) || Array.isArray(member);
 
 const hasEnded = (key: string): Error =>
   NotSupported(

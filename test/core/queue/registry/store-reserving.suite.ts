@@ -137,7 +137,8 @@ export function testReserving(make: () => Promise<AgentStoreWorld>): void {
       await world.hold('ann-aaaaaa', ['a']);
       await world.put('low', 'ready');
       await world.put('urgent', 'ready', 1);
-      for (const task of ['low', 'urgent']) expect(await store.reserve('code-review', task)).toEqual({ none: 'listed' });
+      for (const task of ['low', 'urgent'])
+        expect(await store.reserve('code-review', task)).toEqual({ none: 'listed' });
       await world.hold('ann-aaaaaa', []);
       expect(await store.reserve('code-review', 'low')).toEqual({ none: 'listed' });
       expect(await store.reserve('code-review', 'urgent')).toEqual({ agent: 'ann' });

@@ -34,12 +34,13 @@ const deployments = fc.record({
   topology: fc.constantFrom('create', 'check'),
   oldReplicas: fc.integer({ min: 1, max: 3 }),
   restartsOld: fc.boolean(),
+  stopsOld: fc.boolean(),
   topics: fc.array(fc.constantFrom('order.paid', 'order.refunded'), { minLength: 1, maxLength: 8 }),
 });
 
 it('gives each event once to a handler that has subscribed to it, and spends no attempt', () =>
   fc.assert(
-    fc.asyncProperty(deployments, async ({ next, options, topology, oldReplicas, restartsOld, topics }) => {
+    fc.asyncProperty(deployments, async ({ next, options, topology, oldReplicas, restartsOld, stopsOld, topics }) => {
       await reset();
       const old: Client[] = [];
       while (old.length < oldReplicas) old.push(await replica(['order.paid'], options, topology));
@@ -47,7 +48,7 @@ it('gives each event once to a handler that has subscribed to it, and spends no 
       if (restartsOld) old.push(await replica(['order.paid'], options, topology));
       for (const [n, topic] of topics.entries()) await client.publish(topic, n);
       await fleet.pass(1000);
-      for (const one of old) await fleet.until(one.close());
+      if (stopsOld || options.concurrency > 1) for (const one of old) await fleet.until(one.close());
       await fleet.until(() => heard.length + deadEvents().length >= topics.length);
       if (options.concurrency > 1) heard.sort((a, b) => Number(a.data) - Number(b.data));
       expect(heard).toEqual(topics.map((_, data) => ({ data, isOwn: true })));

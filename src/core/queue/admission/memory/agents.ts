@@ -1,9 +1,9 @@
 // Applies agent-rules.ts to the tasks of the model.
 
+import { AVOID_MS, type Demand, LAST_AVOID_MS, unavailability, type Via } from '../../registry/agent-rules.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { needsOfTask } from '../../tasks/memory/routes.js';
-import { AVOID_MS, type Demand, LAST_AVOID_MS, unavailability, type Via } from '../agent-rules.js';
 import { hasBusOnlyAgent } from './invitations.js';
 
 export function demandOf(model: TaskModel, record: TaskRecord): Demand {

@@ -2,6 +2,7 @@
 
 import { levelField } from '../../../../base/defaults.js';
 import { isEager } from '../../../../base/instances.js';
+import { type Refusal, refusal } from '../../registry/agent-rules.js';
 import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
@@ -11,7 +12,6 @@ import { unlist } from '../../tasks/memory/pick-lists.js';
 import { fleetOf } from '../../tasks/memory/routes.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
 import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
-import { type Refusal, refusal } from '../agent-rules.js';
 import { demandOf } from './agents.js';
 import { hasOutdatedLimits } from './declared.js';
 import { blockingStart, gatesStarted } from './gates.js';

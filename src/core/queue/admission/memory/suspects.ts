@@ -1,11 +1,11 @@
 // Runs suspects apart. The model of suspects.lua, which explains the rules.
 
 import { BUS_ONLY } from '../../../../base/instances.js';
+import { choose } from '../../registry/agent-rules.js';
 import { pathOf } from '../../tasks/lineage.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
-import { choose } from '../agent-rules.js';
 import { demandOf, isUnavailable } from './agents.js';
 import { checkLater, withhold } from './gates.js';
 import { hasBusOnlyAgent } from './invitations.js';

@@ -1,8 +1,8 @@
 // Assigns ready tasks to agents with free slots. The model of free-agents.lua and assign-ready.lua.
 
-import { type AgentFacts, choose } from '../../admission/agent-rules.js';
 import { demandOf } from '../../admission/memory/agents.js';
 import { tryStart } from '../../admission/memory/start.js';
+import { type AgentFacts, choose } from '../../registry/agent-rules.js';
 import { isSuperseded, NO_FLEET } from '../../routes/rules.js';
 import { isAssignable } from '../rules/assignable.js';
 import type { Assignment, Openings, ReadyTask } from '../store-types.js';

@@ -2,7 +2,6 @@
 
 import { LADDER_TOP_MS, ladderMs } from '../../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
-import { withFailure } from '../../admission/agent-rules.js';
 import { isUnavailable } from '../../admission/memory/agents.js';
 import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, checkNow, withhold } from '../../admission/memory/gates.js';
@@ -10,6 +9,7 @@ import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import { hasStarted, refusalOf, type Starter, tryStart } from '../../admission/memory/start.js';
 import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
+import { withFailure } from '../../registry/agent-rules.js';
 import { RESTORED_DIGEST } from '../recovery/backup.js';
 import { MAX_INGEST_LAG_MS } from '../rules/outbox.js';
 import { lostTooOften, SUSPECTS } from '../rules/suspects.js';

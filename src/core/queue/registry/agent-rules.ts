@@ -1,4 +1,4 @@
-// Decides whether an agent may take a task, and ranks those that may. The model of agents.lua, which explains the rules.
+// Decides whether an agent may take a task, and ranks those that may. The model of admission/agents.lua.
 
 import { agentOf, OVER_HTTP } from '../../../base/instances.js';
 import { agentBreaker } from '../breakers/rules.js';
