@@ -16,6 +16,7 @@ export async function* outboxRowsOf(
   tables: Tables,
   tenant: string,
   ownsTask: (id: unknown) => Promise<boolean>,
+  includes: (row: unknown) => boolean,
 ): AsyncGenerator<TenantRows> {
   const table = `${tables.schema}.outbox`;
   const ownIds = new Set<unknown>();
@@ -27,7 +28,7 @@ export async function* outboxRowsOf(
     );
     const own: string[] = [];
     for (const row of page) {
-      if (!(await isRowOf(row, tenant, isOwnTask))) continue;
+      if (!includes(row) || !(await isRowOf(row, tenant, isOwnTask))) continue;
       own.push(row.seq);
       ownIds.add(row.id);
     }

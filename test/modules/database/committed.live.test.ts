@@ -208,6 +208,7 @@ describeWithPostgres('a committed task', () => {
       explain(storeReader(client.instance), 'stopped'),
       fetch(`${http.api.url}/api/v1/tasks/stopped/result`),
       client.task('unknown'),
+      expect(other.cancel('stopped')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' }),
       expect(client.task('stopped')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' }),
     ]);
     expect([why.sentence, response.status, unknown]).toEqual([expect.stringContaining('Committed'), 202, undefined]);

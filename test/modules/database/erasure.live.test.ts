@@ -49,6 +49,17 @@ describeWithPostgres('the erasure of a tenant', () => {
     expect(heard).toEqual(['zeta', 'later']);
   });
 
+  test('keeps a task that a compensation has submitted, and is incomplete until it is relayed', async () => {
+    await app.sql(
+      "INSERT INTO muster.outbox (id, capability, origin, retry_at) VALUES ('refund', 'pay', $1, now() + '1 hour')",
+      [{ tenant: 'acme', parent: 'order.undo-1' }],
+    );
+    expect(await erase(app.w.client, false)).toMatchObject({
+      problems: [{ what: expect.stringContaining('compensations') }],
+    });
+    expect(await app.sql("DELETE FROM muster.outbox WHERE id = 'refund' RETURNING id")).toHaveLength(1);
+  });
+
   test('is incomplete in a process that cannot reach that database', async () => {
     const { problems } = await erase(await app.w.connect('other', { MUSTER_OUTBOX_URL: undefined }), true);
     expect(problems).toMatchObject([{ next: expect.stringContaining('MUSTER_OUTBOX_URL') }]);

@@ -106,7 +106,7 @@ export class DurableSubscriber implements Listener {
     if (this.#isStopping) return;
     const { ports, emitter } = this.#instance;
     await this.#queue.declare(this.#topology);
-    if (this.#options.replace) await this.#queue.replacePatterns(this.#options.patterns);
+    if (this.#options.replace) await this.#queue.replacePatterns(this.#options.patterns, this.#leader !== undefined);
     const indexed = this.#index();
     inBackground(emitter, `index of subscription ${this.#queue.name}`, indexed);
     await within(ports.clock, STORE_WAIT_MS, indexed);
@@ -205,7 +205,7 @@ export class DurableSubscriber implements Listener {
     const { signal } = this.#abandoned;
     const event = new HeldEvent(this.#instance, this.#queue, delivery);
     const isOrdered = this.#leader !== undefined;
-    const interest = { patterns: this.#options.patterns, isExact: this.#subscriber.topics.length > 0 };
+    const interest = { patterns: this.#options.patterns, isExact: this.#subscriber.topics.length > 0, isOrdered };
     do {
       const taker = await this.#screen.takerOf(this.#queue, interest, delivery.message);
       const returns = Number(delivery.message.headers['x-delivery-count'] ?? 0);

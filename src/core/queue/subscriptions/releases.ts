@@ -11,6 +11,8 @@ export interface Interest {
   readonly patterns: readonly string[];
   /** It takes no other topic, even from a subscriber that shares its name. */
   readonly isExact: boolean;
+  /** An event that waits for an absent subscriber would block all later ones. */
+  readonly isOrdered?: boolean;
 }
 
 type Indexed = Pick<StoredSubscription, 'patterns' | 'added' | 'usedAt'>;

@@ -42,7 +42,7 @@ export class EventScreen {
     if (interest === undefined || matchesAny(interest.patterns, message.type ?? '')) return 'self';
     const { event: topic } = fieldsOf(message);
     if (typeof topic !== 'string' || matchesAny(interest.patterns, topic)) return 'self';
-    const known = await this.#read(() => queue.indexed());
+    const known = await this.#read(() => (interest.isOrdered ? queue.attended() : queue.indexed()));
     return known === undefined ? 'other' : takerOf(known, interest, topic);
   }
 

@@ -126,15 +126,16 @@ export class SubscriptionQueue {
 
   /**
    * Records patterns that are bound, and unbinds all others. Those of a later release stay while it runs, since a replica
-   * of the earlier release may restart during a deployment.
+   * of the earlier release may restart during a deployment. `hasStandbys`: a subscriber may run without a consumer.
    */
-  async replacePatterns(patterns: readonly string[]): Promise<void> {
+  async replacePatterns(patterns: readonly string[], hasStandbys = false): Promise<void> {
     const { subscriptions, bus } = this.#instance.ports;
     await subscriptions.change(this.name, { bound: patterns });
     const known = await this.indexed();
     const others = known.patterns.filter((pattern) => !patterns.includes(pattern));
     if (others.length === 0) return;
-    const isAttended = known.claimedAt !== undefined || ((await bus.inspect(this.queue))?.consumers ?? 0) > 0;
+    const isAttended =
+      hasStandbys || known.claimedAt !== undefined || ((await bus.inspect(this.queue))?.consumers ?? 0) > 0;
     const unwanted = others.filter(
       (pattern) => isAttended && isLater(known, pattern, patterns) && this.#isUsed(known, pattern),
     );
@@ -153,6 +154,25 @@ export class SubscriptionQueue {
     if (bound.length > 0) await subscriptions.change(this.name, { used: { patterns: bound, at: clock.now() } });
     const isStale = (pattern: string): boolean => !patterns.includes(pattern) && !this.#isUsed(known, pattern);
     await this.#unbindFrom(known, known.unwanted?.filter(isStale) ?? []);
+    await this.#restore(known, patterns);
+  }
+
+  /** Binds a running subscriber's patterns again if the later release that has replaced them is gone. */
+  async #restore(known: StoredSubscription, patterns: readonly string[]): Promise<void> {
+    const later = known.patterns.filter((pattern) => isLater(known, pattern, patterns));
+    const isWithdrawn = later.length > 0 && !later.some((pattern) => this.#isUsed(known, pattern));
+    if (!isWithdrawn || patterns.every((pattern) => known.patterns.includes(pattern))) return;
+    const topology = { ...this.topology(patterns), queues: [], isOwn: this.#isGranted };
+    await declareSubscription(this.#instance, topology, 'once');
+    await this.#instance.ports.subscriptions.change(this.name, { bound: patterns });
+  }
+
+  /** The index without the patterns whose subscribers are known to have gone. */
+  async attended(): Promise<StoredSubscription> {
+    const known = await this.indexed();
+    const isAttended = (pattern: string): boolean => !known.usedAt?.has(pattern) || this.#isUsed(known, pattern);
+    const usedAt = new Map([...(known.usedAt ?? [])].filter(([pattern]) => isAttended(pattern)));
+    return { ...known, patterns: known.patterns.filter(isAttended), usedAt };
   }
 
   #isUsed({ usedAt }: StoredSubscription, pattern: string): boolean {

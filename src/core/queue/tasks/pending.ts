@@ -76,15 +76,16 @@ export class PendingTasks {
     return found?.isComplete === false ? 'undecided' : 'nowhere';
   }
 
-  /** Like locate(), but briefly waits for the relay. Rejects with STORE_UNAVAILABLE if the task stays in the outbox. */
+  /** Like locate(), but briefly waits for the relay. Rejects with STORE_UNAVAILABLE if the task may be in an outbox. */
   async hasArrived(id: string, scope?: Scope): Promise<boolean> {
     const until = this.#clock.monotonic() + RELAY_WAIT_MS;
     for (let polls = 0; ; polls++) {
       const where = await this.locate(id, scope);
-      const isExpected = where === 'outbox' || (where === 'undecided' && this.#written.has(id));
-      if (!isExpected) return where === 'stored';
-      if (this.#clock.monotonic() >= until)
-        throw StoreUnreachable(`Task '${id}' has not left the outbox yet, so the call had no effect`, RELAY_ADVICE);
+      if (where === 'stored' || where === 'nowhere') return where === 'stored';
+      if (this.#clock.monotonic() >= until) {
+        const state = where === 'outbox' ? 'has not left the outbox yet' : 'may be in an outbox whose relay is down';
+        throw StoreUnreachable(`Task '${id}' ${state}, so the call had no effect`, RELAY_ADVICE);
+      }
       await this.#pause(polls);
     }
   }

@@ -82,3 +82,31 @@ it('still gives the waiting events of a replaced pattern to the new release', as
   await fleet.until(() => heard.length > 0);
   expect(heard).toEqual([{ data: 1, isOwn: false }]);
 });
+
+it('keeps the pattern of a standby of the next release when the active replica restarts', async () => {
+  const options = { replace: true, concurrency: 1 };
+  const active = await replica(['order.paid'], options);
+  await replica(['order.paid', 'order.refunded'], options);
+  await fleet.until(active.close());
+  await replica(['order.paid'], options);
+  await client.publish('order.refunded', 1);
+  await fleet.until(() => heard.length > 0);
+  expect(heard).toEqual([{ data: 1, isOwn: true }]);
+});
+
+it('binds a replaced pattern again when the release that replaced it is withdrawn', async () => {
+  await replica(['order.paid', 'order.sent'], {});
+  await fleet.until((await replica(['order.paid', 'order.refunded'], { replace: true })).close());
+  await fleet.until(fleet.sleep(160_000), 170_000);
+  await client.publish('order.sent', 1);
+  await fleet.until(() => heard.length > 0);
+  expect(heard).toEqual([{ data: 1, isOwn: true }]);
+});
+
+it('lets no event of a withdrawn release block an ordered subscription', async () => {
+  await replica(['order.paid'], { concurrency: 1 });
+  await fleet.until((await replica(['order.*'], { concurrency: 1 })).close());
+  for (const [n, topic] of ['order.refunded', 'order.refunded', 'order.paid'].entries()) await client.publish(topic, n);
+  await fleet.until(() => heard.length > 0, 140_000);
+  expect([heard, deadEvents()]).toEqual([[{ data: 2, isOwn: true }], [0, 1]]);
+});

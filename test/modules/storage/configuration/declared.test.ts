@@ -25,6 +25,7 @@ const OTHER_KEYS = {
   fallen: 'part of a task',
   letter: 'an index of RabbitMQ',
   triggerLog: 'a log',
+  erasedEvents: 'written by an erasure, which can be repeated',
   blobLocation: 'managers derive it from MUSTER_BLOBS',
 };
 

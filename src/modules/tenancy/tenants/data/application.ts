@@ -3,6 +3,7 @@
 import { StoreUnreachable } from '../../../../base/errors/errors.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import type { Tables } from '../../../../base/postgres/tables.js';
+import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { describeFailure, openDatabase } from '../../../database/tables.js';
 import { outboxRowsOf, type TenantRows, transactionsOfTenant } from '../../../database/tenant-rows.js';
 import type { Visit } from './visit.js';
@@ -16,9 +17,30 @@ export async function visitUndelivered(visit: Visit): Promise<void> {
       what: "This installation has tables in the application's database, which this process cannot reach",
       next: 'Set MUSTER_OUTBOX_URL, and repeat this',
     });
-  await visitRows(visit, (tables) => outboxRowsOf(tables, tenant, (id) => owns.task(id)));
+  const includes = (row: unknown): boolean => purpose !== 'erase' || !isOfCompensation(row);
+  await visitRows(visit, (tables) => outboxRowsOf(tables, tenant, (id) => owns.task(id), includes));
   // Reading the queues instead would miss the events that subscribers hold, and disturb the order of the others.
   if (purpose === 'erase') await subscriptions.markErased(tenant, await schedules.now());
+}
+
+const isOfCompensation = (row: unknown): boolean => hasUndoKey(String(Object(row).origin?.parent));
+
+/** What a compensation has submitted, such as a refund, must run. Resolves to whether none of it waits for the relay. */
+export async function hasRelayedCompensations(visit: Visit): Promise<boolean> {
+  const { tenant, owns, problem } = visit;
+  let waiting = 0;
+  const found: Visit['found'] = async (_, { count }) => {
+    waiting += count;
+  };
+  await visitRows({ ...visit, found }, (tables) =>
+    outboxRowsOf(tables, tenant, (id) => owns.task(id), isOfCompensation),
+  );
+  if (waiting > 0)
+    problem({
+      what: "Tasks that the tenant's compensations have submitted wait in the outbox",
+      next: 'Check that a manager runs with MUSTER_OUTBOX_URL, and repeat this',
+    });
+  return waiting === 0;
 }
 
 /** Call once no task of the tenant can run again, since its steps would write again without their keys. */

@@ -7,7 +7,7 @@ import { sleep } from '../../../../base/time/clock.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import type { TenantHost } from '../ports.js';
 import { removeTenant } from '../remove.js';
-import { visitTransactions, visitUndelivered } from './application.js';
+import { hasRelayedCompensations, visitTransactions, visitUndelivered } from './application.js';
 import { visitGraphThreads, visitPlainWorkflows } from './belongings.js';
 import { visitChats } from './chats.js';
 import type { Problem } from './contract.js';
@@ -44,6 +44,7 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   // Before the tasks: a manager submits the task of an open turn that has none.
   await visitChats(visit);
   if (purpose === 'erase' && !(await awaitQuiet(visit, survey!))) return survey!.tasks;
+  if (purpose === 'erase' && !(await hasRelayedCompensations(visit))) return survey!.tasks;
   if (purpose === 'erase')
     for (const store of ports.recoveries ?? []) await store.forget((await ports.schedules.now()) - QUIET_MS);
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
