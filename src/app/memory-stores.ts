@@ -166,7 +166,11 @@ export class MemoryWorld {
     useBudgets(this.tasks.model, (root) => this.budgets.read(root).round);
     this.breakers = new MemoryBreakerWorld(this.clock);
     this.agents = new MemoryRegistryWorld(this.clock, this.tasks, this.breakers);
-    this.breakers.offering = (capability) => this.agents.offers(capability).map(({ name }) => name);
+    this.breakers.offering = (capability, release) =>
+      this.agents
+        .offers(capability)
+        .filter(({ instance }) => release === undefined || this.agents.fleet.traitsOf(instance).release === release)
+        .map(({ name }) => name);
     this.breakers.onAgent((agent_id, capability, open) =>
       this.agents.announce({ kind: 'breaker', agent_id, capability, open }),
     );

@@ -30,6 +30,7 @@ import type { LockKeeper } from './queue/locks/keeper.js';
 import type { Wakeups } from './queue/output/wakeups.js';
 import type { OutputWriter } from './queue/output/writer.js';
 import { Registry } from './queue/registry/registry.js';
+import { releaseOf } from './queue/releases/rules.js';
 import { RequestBreakers } from './queue/requests/breakers.js';
 import { Mailbox } from './queue/requests/mailbox.js';
 import { Requests } from './queue/requests/requests.js';
@@ -259,6 +260,10 @@ export abstract class CoreInstance {
       breakers: this.breakers,
       clock,
       limitsOf: ({ agent, capability }) => limitsOf(this.registry.offered(agent, capability)),
+      releaseOf: (agent) => {
+        const record = this.registry.get(agent);
+        return record && releaseOf(record);
+      },
     });
     const { names, random } = ports;
     this.topics = new TopicPublisher(this);

@@ -213,7 +213,9 @@ function QueueState({
   readonly breakers: readonly Breaker[];
 }) {
   const open = breakers.filter(({ state }) => state !== 'closed').map(({ breaker }) => breaker);
-  const some = open.filter((name) => name.startsWith(`${capability}@`) || name.startsWith(`tenant:${capability}:`));
+  const some = open.filter((name) =>
+    [`${capability}@`, `tenant:${capability}:`, `capability:${capability}/`].some((start) => name.startsWith(start)),
+  );
   const [mark, word]: [MarkKind, string] = paused
     ? ['hold', 'paused']
     : open.includes(`capability:${capability}`)

@@ -1,7 +1,14 @@
 // The section on releases in the fleet screen: their work, the comparison of a canary, promotion, rollback and moves.
 import { useState } from 'preact/hooks';
 import type { MoveReport, Release, ReleaseDetails, Side } from '../../modules/automation/releases/contract.js';
-import { failuresText, moveText, releaseText, stayGroups } from '../../modules/automation/releases/text.js';
+import {
+  failuresText,
+  moveText,
+  type ReleaseRow,
+  releaseText,
+  rowsOf,
+  stayGroups,
+} from '../../modules/automation/releases/text.js';
 import { call } from './api.js';
 import { Action, Ago, ask, Mark, Table } from './components.js';
 import { costText, count, duration, type Mark as MarkKind } from './format.js';
@@ -27,28 +34,30 @@ export function Releases() {
   const [showsUnused, setShowsUnused] = useState(false);
   if (data === undefined || data.items.length === 0) return null;
   const isUnused = ({ status, agents }: Release): boolean => status === 'retired' && agents === 0;
-  const unused = data.items.filter(isUnused).length;
+  const rows = data.items.flatMap(rowsOf);
+  const unused = rows.filter(isUnused).length;
   const change = (name: string, what: string, body: object) =>
     call('POST', `${pathOf(name)}/${what}`, body).then(reload);
   const move = async (name: string, isDryRun: boolean): Promise<void> => {
     setReport(await call<MoveReport>('POST', `${pathOf(name)}/move`, { dry_run: isDryRun }));
     reload();
   };
-  const startCanary = async ({ name, rollback_if }: Release): Promise<void> => {
+  const startCanary = async ({ name, capability, rollback_if }: ReleaseRow): Promise<void> => {
     const percent = await ask(`Percentage of new work for ${name}, from 1 to 99`);
-    if (percent !== undefined) await change(name, 'promote', { percent: Number.parseFloat(percent), rollback_if });
+    if (percent !== undefined)
+      await change(name, 'promote', { percent: Number.parseFloat(percent), capability, rollback_if });
   };
-  const rollBack = async (name: string): Promise<void> => {
+  const rollBack = async ({ name, capability }: ReleaseRow): Promise<void> => {
     const reason = await ask(`Reason for rolling back ${name}`);
-    if (reason !== undefined) await change(name, 'rollback', { reason });
+    if (reason !== undefined) await change(name, 'rollback', { reason, capability });
   };
-  const row = (release: Release) => {
-    const { name, status, percent, agents, pinned, first_seen_at } = release;
+  const row = (release: ReleaseRow) => {
+    const { name, label, capability, status, percent, agents, pinned, first_seen_at } = release;
     const isCurrent = status === 'current' && percent === 100;
     const takesWork = percent > 0 && (status === 'current' || status === 'canary' || status === 'standby');
     return (
-      <tr key={name}>
-        <th scope="row">{name}</th>
+      <tr key={label}>
+        <th scope="row">{label}</th>
         <td>
           <Mark kind={MARKS[status]} /> {status} <span class="soft">{releaseText(release)}</span>
         </td>
@@ -62,10 +71,10 @@ export function Releases() {
           {!isCurrent && agents > 0 && (
             <>
               <Action label="Canary…" run={() => startCanary(release)} />{' '}
-              <Action label="Promote" confirm run={() => change(name, 'promote', {})} />
+              <Action label="Promote" confirm run={() => change(name, 'promote', { capability })} />
             </>
           )}{' '}
-          {takesWork && <Action label="Roll back…" run={() => rollBack(name)} />}
+          {takesWork && <Action label="Roll back…" run={() => rollBack(release)} />}
         </td>
       </tr>
     );
@@ -78,7 +87,7 @@ export function Releases() {
         wide={[3, 5]}
         head={['Release', 'State', ['Agents', 'right'], ['Pinned tasks', 'right'], 'First seen', '']}
       >
-        {data.items.filter((each) => showsUnused || !isUnused(each)).map(row)}
+        {rows.filter((each) => showsUnused || !isUnused(each)).map(row)}
       </Table>
       {unused > 0 && (
         <p class="actions left">

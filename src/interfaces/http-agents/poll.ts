@@ -9,7 +9,7 @@ import type { Delivery } from '../../base/bus/port.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { ownProbeIn } from '../../core/queue/breakers/capability.js';
+import { breakerOwner, ownProbeIn } from '../../core/queue/breakers/capability.js';
 import type { CapabilityRecord } from '../../core/queue/registry/contract.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
 import { NO_PICKS, type PickCounts } from '../../core/queue/tasks/rules/pick-lists.js';
@@ -234,7 +234,7 @@ export class HttpPoll implements QueueWaiter {
   /** By capability whose breaker for this agent is open: the ms until it allows a probe. */
   #probeWaits(): Map<string, number> {
     const { offered, holder } = this.#deps;
-    const agent = agentOf(holder);
+    const { agent } = breakerOwner(this.#instance.registry, holder);
     const waits = new Map<string, number>();
     for (const capability of offered) {
       const ms = ownProbeIn(this.#instance.breakers, { capability, agent });

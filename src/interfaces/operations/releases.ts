@@ -8,6 +8,7 @@ import {
   promotion,
   releaseDetails,
   releaseState,
+  rollbackOptions,
 } from '../../modules/automation/releases/contract.js';
 import { promoteRelease as promote, rollBackRelease as rollBack } from '../../modules/automation/releases/manage.js';
 import { moveRelease as move } from '../../modules/automation/releases/move.js';
@@ -64,13 +65,13 @@ export const rollBackRelease = operation({
   command: 'release rollback',
   role: 'operator',
   summary: 'Give new work to the release before this one again',
-  description: 'Its pinned tasks stay. It still receives the new work that no other agent could run.',
+  description: 'Its pinned tasks stay. It receives new work only until another release has a ready agent.',
   params,
-  input: z.strictObject({ reason: z.string().trim().min(1).max(500).optional() }),
+  input: rollbackOptions,
   output: release,
   answer: 'The release after the change.',
   errors: ['RELEASE_NOT_FOUND'],
-  run: ({ client, actor }, { release, reason }) => rollBack(client.instance, release, actor, reason),
+  run: ({ client, actor }, { release, ...given }) => rollBack(client.instance, release, actor, given),
 });
 
 export const moveRelease = operation({

@@ -16,7 +16,7 @@ export async function groupsOf(
 ): Promise<LetterGroup[]> {
   const [successes, records, states] = await Promise.all([letters.successes(), agents.all(), breakers.list()]);
   const open = new Map(
-    states.flatMap(({ name, state }) => (state && state.state !== 'closed' ? [[name, state.state]] : [])),
+    states.flatMap(({ name, state }) => (state && state.state !== 'closed' ? [[name.split('/')[0], state.state]] : [])),
   );
   const tenants = new Map(
     chosen.map(({ capability, fingerprint, tenant }) => [`${capability} ${fingerprint}`, tenant]),

@@ -1,9 +1,8 @@
 // The breaker check for a task that an HTTP or bus-only agent has claimed. The result of a probe may be reported to
 // another process, so the probe stays reserved for as long as the agent holds the task.
 
-import { agentOf } from '../../../base/instances.js';
 import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
-import { isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
+import { breakerOwner, isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
 import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
 import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
 import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
@@ -23,8 +22,8 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
       (current) => current === token,
       () => true,
     );
-  const of = { capability, tenant, agent: agentOf(holder) };
-  const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent });
+  const of = { capability, tenant, ...breakerOwner(await instance.agents(), holder) };
+  const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent, release: of.release });
   const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning, isStuck });
   if (!(probes instanceof Error)) return true;
   const isRouted = task.message.route === 'least-connections' && task.message.assigned_to === undefined;

@@ -26,8 +26,16 @@ local function name_of(instance)
   return names[instance]
 end
 
--- The replicas of an HTTP agent share its address and its breakers.
+-- The replicas of an HTTP agent share its address.
 local function shared_name_of(instance) return string.match(instance, '^http:(.*)%-%w+$') or name_of(instance) end
+
+-- A replica shares the breakers of its agent, unless it is on another release.
+local function breaker_owner(instance, capability)
+  local shared = shared_name_of(instance)
+  if shared == name_of(instance) or not has_releases() then return shared end
+  local is_alike = routes().traits_of(instance).release == (routes().release_at(capability, shared) or false)
+  return is_alike and shared or name_of(instance)
+end
 
 local NORMAL, conditions, has_conditions = {}, {}, nil
 local function condition_of(instance)
@@ -118,10 +126,10 @@ function refusal(instance, id, task, via)
   if address and (name_of(instance) or address) ~= address and shared_name_of(instance) ~= address then
     return 'unfit'
   end
-  if has_needs(task) and not routes().fits(instance, routes().needs_of(id, task)) then return 'unfit' end
+  if has_needs(task) and not routes().fits(instance, pins().needs_of(id, task)) then return 'unfit' end
   if task.least_connections and not address and condition_of(instance).is_unhealthy then return 'unhealthy' end
   -- An agent applies its breaker to messages itself: it stops consuming, whereas a refused message would return.
-  local name = via ~= 'message' and has_gates() and shared_name_of(instance)
+  local name = via ~= 'message' and has_gates() and breaker_owner(instance, task.capability)
   if name and gates().is_blocking(task.capability .. '@' .. name) then return 'breaker' end
   if has_failed(instance, task) and awaits_peer(id, task) then return 'failed' end
 end

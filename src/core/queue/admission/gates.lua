@@ -1,5 +1,6 @@
 -- Gates: a paused capability ('paused:deploy'), the fleet-wide breaker of a capability ('capability:deploy'), and that
--- of a tenant ('tenant:deploy:acme'). Suspects wait at a gate of their own (suspects.lua). A lazy module;
+-- of a tenant ('tenant:deploy:acme'). A release has its own breakers ('capability:deploy/v2').
+-- Suspects wait at a gate of their own (suspects.lua). A lazy module;
 -- memory/gates.ts is its model.
 --
 -- A task behind a closed gate is withheld. It stays ready, but has no message and holds no lock or limit capacity.
@@ -64,9 +65,11 @@ end
 local function gates_of(id, task)
   local pause, fleet = 'paused:' .. task.capability, 'capability:' .. task.capability
   if closed(pause) then return { pause } end
-  local found = closed(fleet) and { fleet } or {}
-  local of_tenant = task.tenant and 'tenant:' .. task.capability .. ':' .. task.tenant
-  if of_tenant and closed(of_tenant) then found[#found + 1] = of_tenant end
+  local found, release = {}, has_releases() and pins().release_for(id, task)
+  for _, breaker in ipairs({ fleet, task.tenant and 'tenant:' .. task.capability .. ':' .. task.tenant or nil }) do
+    if closed(breaker) then found[#found + 1] = breaker end
+    if release and closed(breaker .. '/' .. release) then found[#found + 1] = breaker .. '/' .. release end
+  end
   return #found > 0 and is_compensation(id) and {} or found
 end
 
@@ -263,12 +266,45 @@ local function release_suspects(budget, ready)
   return budget
 end
 
+-- Releases the tasks at the breaker of a release that go to another release by now. It reads the lists once after each
+-- change of the breaker or of the ready releases, and keeps its position beside the ticket. -> the remaining budget
+local function release_rerouted(gate, budget, ready)
+  local capability, own = string.match(gate, '^%a+:([^:/]+).*/(.+)$')
+  if not own then return budget end
+  local facts = tostring(closed(gate).probe_at)
+  for _, kind in ipairs(routes().ready_for(routes().needs_of_new_work(capability))) do
+    local service = kind.release and routes().service_of(kind.release, capability)
+    facts = facts .. (service and ',' .. service.rank .. ':' .. service.percent or ',')
+  end
+  local seen, class, kept = string.match(redis.call('HGET', TICKETS, '#' .. gate) or '', '^(%S+) (%d) (%d+)$')
+  class, kept = seen == facts and tonumber(class) or 0, seen == facts and tonumber(kept) or 0
+  while class <= 3 and budget > 0 do
+    for _, entry in ipairs(redis.call('ZRANGE', list_key(gate, class), kept, kept + budget - 1)) do
+      local id = string.match(entry, '^%S+')
+      local task = read_task(id)
+      if task.withheld_by == gate and pins().release_for(id, task) == own then
+        kept = kept + 1
+      else
+        release(gate, class, entry, ready)
+      end
+      budget = budget - 1
+    end
+    if budget > 0 then
+      class, kept = class + 1, 0
+    end
+  end
+  redis.call('HSET', TICKETS, '#' .. gate, facts .. ' ' .. class .. ' ' .. kept)
+  return budget
+end
+
 -- Releases up to `budget` tasks of the gates that are due. -> the remaining budget
 local function release_due(budget, ready)
   for _, gate in ipairs(redis.call('ZRANGEBYSCORE', GATES, '-inf', now, 'LIMIT', 0, GATE_BATCH_SIZE)) do
     if budget <= 0 then break end
     local state = closed(gate)
     local next_at
+    if state then budget = release_rerouted(gate, budget, ready) end
+    if budget <= 0 then break end
     if gate == SUSPECTS then
       suspects().review()
       budget = release_suspects(budget, ready)
@@ -288,7 +324,7 @@ local function release_due(budget, ready)
       redis.call('ZADD', GATES, digits(next_at), gate)
     else
       redis.call('ZREM', GATES, gate)
-      redis.call('HDEL', TICKETS, gate)
+      redis.call('HDEL', TICKETS, gate, '#' .. gate)
     end
   end
   return budget

@@ -39,8 +39,8 @@ local function route_of(task) return task.priority .. queue_name(task) end
 local stopped = {}
 local function is_held_back(id)
   if stopped[id] == nil then
-    local task = HMGET(key_of('task', id), TASK.capability, TASK.tenant, TASK.limit)
-    stopped[id] = task.capability and has_gates() and gates().blocking_start(id, task) ~= nil
+    local task = HMGET(key_of('task', id), TASK.capability, TASK.limit)
+    stopped[id] = task.capability and has_gates() and gates().blocking_start(id, read_task(id)) ~= nil
     for _, use in ipairs(uses_of(task.limit or '')) do
       stopped[id] = stopped[id] or read_limit(use.key).paused_until > now
     end

@@ -47,7 +47,7 @@ local function begin_attempt(id, task, holder, level, unsaved)
   if level ~= '0' and attempt == '1' and not task.defaults then
     task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
   end
-  if has_releases() then unsaved = { TASK.ran_on, routes().traits_of(holder).release or '', unpack(unsaved or {}) } end
+  if has_releases() then unsaved = { TASK.ran_on, pins().started(id, task, holder), unpack(unsaved or {}) } end
   redis.call(
     'HSET',
     key,

@@ -9,6 +9,7 @@ export interface ProbingAttempt {
   readonly id: string;
   readonly root: string;
   readonly agent: string;
+  readonly release?: string | undefined;
   /** The tasks that its handler is known to wait for. It may wait for any of its descendants too. */
   readonly awaited?: readonly string[] | undefined;
 }
@@ -18,11 +19,11 @@ const WAITING: readonly TreeTask['status'][] = ['ready', 'retrying', 'limited'];
 /** Never rejects. */
 export async function isProbeStuck(
   instance: CoreInstance,
-  { id, root, agent, awaited = [] }: ProbingAttempt,
+  { id, root, agent, release, awaited = [] }: ProbingAttempt,
 ): Promise<boolean> {
   const { ports, breakers, emitter } = instance;
   const isHeldBack = ({ status, capability, tenant }: TreeTask): boolean =>
-    WAITING.includes(status) && openOf(breakers, { capability, tenant, agent }).length > 0;
+    WAITING.includes(status) && openOf(breakers, { capability, tenant, agent, release }).length > 0;
   try {
     const [members, others] = await Promise.all([membersOf(ports.tasks, root), ports.tasks.findTreeTasks(awaited)]);
     return [...members.filter(({ path }) => path.includes(id)), ...others].some(isHeldBack);

@@ -118,15 +118,18 @@ export class Breakers {
     }
   }
 
-  /** The breaker with that name; undefined if this process has none. */
-  find(name: string): Circuit | undefined {
-    return this.#circuits.get(name)?.circuit;
+  /** The breaker with that name; undefined if this process has none, or none that reports to `fleet`. */
+  find(name: string, fleet?: string): Circuit | undefined {
+    const found = this.#circuits.get(name);
+    return fleet === undefined || found?.fleet?.name === fleet ? found?.circuit : undefined;
   }
 
   /** Returns the named breaker. The first call creates it and fixes its options. */
   circuit(name: string, options: Partial<Pick<CircuitDeps, 'rules' | 'timeoutMs'>> = {}, fleet?: Fleet): Circuit {
-    const found = this.find(name);
+    const found = this.find(name, fleet?.name);
     if (found !== undefined) return found;
+    // Its agent has returned on another release.
+    this.find(name)?.shutdown();
     const circuit = new Circuit({
       name,
       rules: options.rules ?? this.#deps.rules,

@@ -2,17 +2,21 @@
 // (docs/guides/breakers.md).
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { agentOf } from '../../../base/instances.js';
 import type { BreakerRules } from '../../../base/process/config.js';
+import type { Registry } from '../registry/registry.js';
+import { releaseOf } from '../releases/rules.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
 import type { BreakerLimits, BreakerRecord } from './contract.js';
 import type { Fleet } from './reporter.js';
-import { agentBreaker, fleetBreaker, tenantBreaker } from './rules.js';
+import { agentBreaker, fleetBreaker, fleetWideBreakers, inRelease, tenantBreaker } from './rules.js';
 import type { Probe } from './store.js';
 
 /** One capability of one agent. */
 export interface AgentCapability {
   readonly capability: string;
   readonly agent: string;
+  readonly release?: string | undefined;
   /** The tenant of a task, whose breakers then apply too. */
   readonly tenant?: string | undefined;
 }
@@ -22,12 +26,20 @@ const NONE: readonly string[] = [];
 const CLOCK_ERROR_MS = 250;
 
 /** The fleet's breaker comes first, since its probe is more contended. */
-export function namesOf(of: AgentCapability): readonly [fleet: string, own: string, ...ofTenant: string[]] {
-  return [fleetBreaker(of.capability), agentBreaker(of.capability, of.agent), ...tenantNamesOf(of)];
+export function namesOf({ capability, agent, tenant, release }: AgentCapability): readonly string[] {
+  const names = [...fleetWideBreakers(capability, tenant, release), agentBreaker(capability, agent)];
+  return tenant === undefined ? names : [...names, tenantBreaker(capability, tenant, agent)];
 }
 
-function tenantNamesOf({ capability, agent, tenant }: AgentCapability): readonly string[] {
-  return tenant === undefined ? NONE : [tenantBreaker(capability, tenant), tenantBreaker(capability, tenant, agent)];
+/** Whose breakers count the attempts of an instance. A replica shares those of its agent, unless it is on another release. */
+export function breakerOwner(
+  registry: Pick<Registry, 'get' | 'holding'>,
+  holder: string,
+): Pick<AgentCapability, 'agent' | 'release'> {
+  const agent = agentOf(holder);
+  const own = registry.holding(holder);
+  if (own === undefined) return { agent };
+  return { agent: own.release === registry.get(agent)?.release ? agent : own.agent_id, release: releaseOf(own) };
 }
 
 /** The names of the breakers that are not closed. */
@@ -97,11 +109,12 @@ function countNow(
   error: ErrorRecord | undefined,
   task?: string,
 ): void {
-  const { capability, agent, tenant } = of;
+  const { capability, agent, tenant, release } = of;
   const create = (own: string, fleet: Omit<Fleet, 'reporter'>) =>
     breakers.circuit(own, { rules: breakerRulesWith(breakers.rules, limits) }, { ...fleet, reporter: agent });
   const own = agentBreaker(capability, agent);
-  (breakers.find(own) ?? create(own, { name: fleetBreaker(capability) })).countTask(tenant, error, task);
+  const name = inRelease(fleetBreaker(capability), release);
+  (breakers.find(own, name) ?? create(own, { name })).countTask(tenant, error, task);
   if (tenant === undefined) return;
   const ofTenant = tenantBreaker(capability, tenant, agent);
   // Created at the first failure, so that healthy tenants cost neither memory nor reports.
@@ -112,7 +125,7 @@ function countNow(
   // An agent that works for nobody is probably broken. Under a tenant's breaker it would continue to take tasks, only
   // to defer them.
   const substitute = () => (breakers.find(own)?.hasSuccessBesides(tenant) === true ? undefined : own);
-  create(ofTenant, { name: tenantBreaker(capability, tenant), substitute }).count(error, task);
+  create(ofTenant, { name: inRelease(tenantBreaker(capability, tenant), release), substitute }).count(error, task);
 }
 
 /** Overrides the configured defaults with the given limits. */

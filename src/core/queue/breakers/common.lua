@@ -26,6 +26,14 @@ end
 
 local function is_open(state) return state and state.state ~= 'closed' end
 
+-- How many agents a fleet-wide breaker concerns. For a release, it counts up to two.
+local function count_agents(name)
+  local capability, release = string.match(name, '^%a+:([^:/]+)') or '', string.match(name, '/(.+)$')
+  if not release then return redis.call('HLEN', PREFIX .. ':offers:' .. capability) end
+  local kinds = PREFIX .. ':waiters:#kinds:' .. capability
+  return #redis.call('ZRANGE', kinds, '[' .. release .. ' ', '(' .. release .. '!', 'BYLEX', 'LIMIT', 0, 2)
+end
+
 -- The open duration in ms, which doubles with each consecutive trip.
 local function span_of(rules, trips)
   return math.min(rules.maxOpenMs, rules.openMs * 2 ^ math.min(trips - 1, MAX_DOUBLINGS))

@@ -38,15 +38,18 @@ export type BreakerRecord = Readonly<z.infer<typeof breakerRecord>>;
 
 /**
  * 'billing' (an external service), 'capability:deploy' (for the whole fleet), 'deploy@ann' (for one agent), or
- * 'tenant:deploy:acme' (for one tenant).
+ * 'tenant:deploy:acme' (for one tenant). The second and the last may end with a release: 'capability:deploy/v2'.
  */
 const part = '[a-z0-9][a-z0-9_-]{0,62}';
 const ofAgent = `${part}@${AGENT_PATTERN.source.slice(1, -1)}`;
 const ofTenant = `tenant:${part}(\\.${part})?:${LIMIT_PATTERN.source.slice(1, -1)}`;
-export const breakerName = z.string().regex(new RegExp(`^(${part}|capability:${part}|${ofAgent}|${ofTenant})$`), {
-  error: ({ input }) =>
-    `${show(input)} is not a breaker's name: use '<name>', 'capability:<name>', '<capability>@<agent>' or 'tenant:<capability>:<tenant>'`,
-});
+const ofRelease = '(/[A-Za-z0-9][\\w.+-]{0,63})?';
+export const breakerName = z
+  .string()
+  .regex(new RegExp(`^(${part}|capability:${part}${ofRelease}|${ofAgent}|${ofTenant}${ofRelease})$`), {
+    error: ({ input }) =>
+      `${show(input)} is not a breaker's name: use '<name>', 'capability:<name>', '<capability>@<agent>' or 'tenant:<capability>:<tenant>'`,
+  });
 
 /** A breaker in `breaker show --json` and in the API. */
 export const breaker = z.strictObject({
@@ -80,6 +83,6 @@ export type Breaker = z.infer<typeof breaker>;
 export function tenantOf(
   name: string,
 ): { readonly capability: string; readonly tenant: string; readonly agent: string | undefined } | undefined {
-  const [, capability, agent, tenant] = /^tenant:([^.:]+)(?:\.([^:]+))?:(.+)$/.exec(name) ?? [];
+  const [, capability, agent, tenant] = /^tenant:([^.:]+)(?:\.([^:]+))?:([^/]+)/.exec(name) ?? [];
   return capability === undefined || tenant === undefined ? undefined : { capability, tenant, agent };
 }

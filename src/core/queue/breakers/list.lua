@@ -9,8 +9,7 @@ local DAY_MS, UNPROBED_MS = 86400000, 300000
 
 -- Whether it is the breaker of a capability that its agent, or the whole fleet, no longer offers.
 local function is_orphaned(name)
-  local fleet_wide = string.match(name, '^capability:(.*)$')
-  if fleet_wide then return redis.call('HLEN', PREFIX .. ':offers:' .. fleet_wide) == 0 end
+  if string.find(name, '^capability:') then return count_agents(name) == 0 end
   local capability, agent = string.match(name, '^([^@]*)@(.*)$')
   return agent and redis.call('HEXISTS', PREFIX .. ':offers:' .. capability, agent) == 0
 end

@@ -48,14 +48,20 @@ export async function openBreaker(
   return answer;
 }
 
-/** Closes the breaker and resets its trip count. The result lacks `changed` if it was already closed. */
+/** Closes the breaker, in every release, and resets its trip count. The result lacks `changed` if it was already closed. */
 export async function closeBreaker(
   { breakers, ports, taskCommands }: CoreInstance,
   name: string,
   order: { readonly by: string; readonly reason: string },
 ): Promise<BreakerAnswer> {
-  const answer = await ports.breakers.close(name, order);
+  let answer = await ports.breakers.close(name, order);
   breakers.accept(answer);
+  for (const other of isFleetWide(name) ? await ports.breakers.list() : []) {
+    if (!other.name.startsWith(`${name}/`)) continue;
+    const closed = await ports.breakers.close(other.name, order);
+    breakers.accept(closed);
+    if (answer.changed === undefined && closed.changed !== undefined) answer = closed;
+  }
   if (answer.changed !== undefined && isFleetWide(name)) await taskCommands.releaseDue();
   return answer;
 }

@@ -12,12 +12,14 @@ import {
   fails,
   fleetBreaker,
   heldOpen,
+  inRelease,
   isFleetWide,
   majorityFails,
   opened,
   probed,
   probing,
   releasedBy,
+  releaseOfBreaker,
 } from './rules.js';
 import type { BreakerAnswer, BreakerChange, BreakerReport, BreakerState, BreakerStore, ProbeAnswer } from './store.js';
 
@@ -42,7 +44,7 @@ export class MemoryBreakerWorld {
   #onAgent: (agent: string, capability: string, open: boolean) => void = () => undefined;
   #onFleetWide: () => void = () => undefined;
   /** The ids of the agents that offer a capability. */
-  offering: (capability: string) => readonly string[] = () => [];
+  offering: (capability: string, release?: string) => readonly string[] = () => [];
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -126,7 +128,7 @@ export class MemoryBreakerWorld {
         majorityFails(
           [...window.reporters.values(), ...this.#silentAgents(name, since)],
           since,
-          this.offering((capabilityOf(name) ?? tenantOf(name))?.capability ?? '').length,
+          this.offering((capabilityOf(name) ?? tenantOf(name))?.capability ?? '', releaseOfBreaker(name)).length,
           rules.volume,
         ))
     );
@@ -137,7 +139,7 @@ export class MemoryBreakerWorld {
     const capability = tenantOf(name)?.capability;
     if (capability === undefined) return [];
     const ofTenant = this.windows.get(name)?.reporters;
-    return [...(this.windows.get(fleetBreaker(capability))?.reporters ?? [])]
+    return [...(this.windows.get(inRelease(fleetBreaker(capability), releaseOfBreaker(name)))?.reporters ?? [])]
       .filter(([agent]) => (ofTenant?.get(agent)?.at ?? since) <= since)
       .map(([, { at }]) => ({ at, failing: false, outcomes: 0 }));
   }

@@ -27,10 +27,10 @@ export const breakersOpen = gauge(
   read('openBreakers', (n) => [[{}, n]]),
 );
 
-/** Omits the tenant. Tenants are unbounded, and would displace the other breakers from the capped label. */
+/** Omits the tenant and the release. Both are unbounded, and would displace the other breakers from the capped label. */
 function labelsOf({ breaker }: { readonly breaker: string }): { breaker: string } {
   const capability = tenantOf(breaker)?.capability;
-  return { breaker: capability === undefined ? breaker : `tenant:${capability}` };
+  return { breaker: capability === undefined ? breaker.replace(/^(capability:.*)\/.*/, '$1') : `tenant:${capability}` };
 }
 
 export const counts: Counts<typeof breakerEvents> = {

@@ -73,9 +73,9 @@ local function majority_fails(name, key, since, volume)
       if fails == '1' then failing = failing + 1 end
     end
   end
-  local capability = string.match(name, '^%a+:([^:]+)') or ''
-  if string.sub(name, 1, 7) == 'tenant:' then agents = agents + silent_agents(capability, key, since) end
-  if agents == 1 and redis.call('HLEN', PREFIX .. ':offers:' .. capability) > 1 then return false end
+  local capability, of_release = string.match(name, '^tenant:([^:]+)[^/]*(.*)$')
+  if capability then agents = agents + silent_agents(capability .. of_release, key, since) end
+  if agents == 1 and count_agents(name) > 1 then return false end
   return agents == 0 or failing * 2 > agents and (agents == 1 or calls >= volume)
 end
 

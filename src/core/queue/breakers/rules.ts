@@ -220,19 +220,20 @@ export function closedAsIdle(
   name: string,
   before: BreakerState,
   now: number,
-  offering: (capability: string) => readonly string[],
+  offering: (capability: string, release?: string) => readonly string[],
 ): BreakerState | undefined {
   if (admission(before, now - UNPROBED_MS) !== 'probe') return undefined;
   const of = capabilityOf(name);
   const isOrphaned =
-    of !== undefined && !offering(of.capability).some((id) => of.agent === undefined || id === of.agent);
+    of !== undefined &&
+    !offering(of.capability, releaseOfBreaker(name)).some((id) => of.agent === undefined || id === of.agent);
   if (tenantOf(name) === undefined && !isOrphaned) return undefined;
   return { state: 'closed', version: next(before), since: now, trips: 0, by: before.by, rules: before.rules };
 }
 
 /** Parses 'capability:deploy' (fleet-wide) or 'deploy@ann' (one agent). undefined for any other breaker. */
 export function capabilityOf(name: string): { readonly capability: string; readonly agent?: string } | undefined {
-  if (name.startsWith('capability:')) return { capability: name.slice('capability:'.length) };
+  if (name.startsWith('capability:')) return { capability: name.split(/[:/]/)[1]! };
   const at = name.indexOf('@');
   return at < 0 ? undefined : { capability: name.slice(0, at), agent: name.slice(at + 1) };
 }
@@ -246,3 +247,20 @@ export const tenantBreaker = (capability: string, tenant: string, agent?: string
 
 /** Whether the breaker concerns the tasks of a capability, or of one of its tenants, on all agents. */
 export const isFleetWide = (name: string): boolean => /^(capability|tenant:[^.:]+):/.test(name);
+
+/** The agents of a release open fleet-wide breakers of their own, such as 'capability:deploy/v2'. */
+export const inRelease = (breaker: string, release: string | undefined): string =>
+  release === undefined ? breaker : `${breaker}/${release}`;
+
+export const releaseOfBreaker = (name: string): string | undefined =>
+  isFleetWide(name) ? name.split('/')[1] : undefined;
+
+/** The fleet-wide breakers of a task. One that names no release applies to all. */
+export function fleetWideBreakers(
+  capability: string,
+  tenant: string | undefined,
+  release: string | undefined,
+): string[] {
+  const names = [fleetBreaker(capability), ...(tenant === undefined ? [] : [tenantBreaker(capability, tenant)])];
+  return release === undefined ? names : names.flatMap((name) => [name, inRelease(name, release)]);
+}

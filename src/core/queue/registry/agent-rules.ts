@@ -65,6 +65,15 @@ export function unavailability({ isDraining, isStalled, isOnline }: Condition, v
   return isOnline ? undefined : 'offline';
 }
 
+/** A replica shares the breakers of its agent, unless it is on another release. */
+function breakerOwner(facts: AgentFacts, instance: string, capability: string): string | undefined {
+  const { name } = facts.conditionOf(instance);
+  if (!instance.startsWith(OVER_HTTP)) return name;
+  const first = facts.offers(capability).find((offer) => offer.name === agentOf(instance));
+  const shared = first && facts.fleet.traitsOf(first.instance).release;
+  return shared === facts.fleet.traitsOf(instance).release ? agentOf(instance) : name;
+}
+
 /** Why an agent may not take a task; undefined if it may. */
 export function refusal(facts: AgentFacts, instance: string, demand: Demand, via: Via): Refusal | undefined {
   const condition = facts.conditionOf(instance);
@@ -76,8 +85,8 @@ export function refusal(facts: AgentFacts, instance: string, demand: Demand, via
   if (address !== undefined && (condition.name ?? address) !== address && sharedName !== address) return 'unfit';
   if (!fits(facts.fleet, instance, needs)) return 'unfit';
   if (leastConnections && address === undefined && condition.isUnhealthy) return 'unhealthy';
-  if (via !== 'message' && sharedName !== undefined && facts.isBlocking(agentBreaker(capability, sharedName)))
-    return 'breaker';
+  const owner = via === 'message' ? undefined : breakerOwner(facts, instance, capability);
+  if (owner !== undefined && facts.isBlocking(agentBreaker(capability, owner))) return 'breaker';
   if (!mayAwaitPeer || !failedOn.includes(instance)) return undefined;
   const peers = facts.offers(capability).filter((peer) => !failedOn.includes(peer.instance));
   return peers.some((peer) => refusal(facts, peer.instance, demand, 'choice') === undefined) ? 'failed' : undefined;

@@ -1,18 +1,26 @@
 // The releases, and the traits of the agents, in memory. The model of routes/traits.lua and of the scripts of releases.
 import { agentOf, OVER_HTTP } from '../../../base/instances.js';
-import { releaseOf } from '../releases/rules.js';
-import type { ReleaseRecord } from '../releases/store.js';
+import {
+  firstCapabilities,
+  isRolledBack,
+  RELIEVED,
+  recordsOf,
+  type StoredRelease,
+  type StoredService,
+  serviceIn,
+} from '../releases/records.js';
+import { couldRun, releaseOf } from '../releases/rules.js';
+import type { PromotionScope, ReleaseRecord } from '../releases/store.js';
 import { writeTags, writeVersion } from '../routes/names.js';
 import { type Fleet, NO_TRAITS, type Traits } from '../routes/rules.js';
 import type { AgentCard, AgentRecord } from './contract.js';
 import type { MemoryRegistryWorld } from './memory-world.js';
 
 export class MemoryFleet implements Fleet {
-  readonly releases = new Map<string, ReleaseRecord>();
+  releases: readonly ReleaseRecord[] = [];
   /** By instance. */
   readonly traits = new Map<string, Traits>();
-  /** By release: '<capability>?<tag>'. */
-  readonly #offeredTags = new Map<string, Set<string>>();
+  readonly #stored = new Map<string, StoredRelease>();
   readonly #world: MemoryRegistryWorld;
 
   constructor(world: MemoryRegistryWorld) {
@@ -23,8 +31,9 @@ export class MemoryFleet implements Fleet {
     return this.traits.get(instance) ?? NO_TRAITS;
   }
 
-  hasOfferedTag(release: string, capability: string, tag: string): boolean {
-    return this.#offeredTags.get(release)?.has(`${capability}?${tag}`) === true;
+  processesOf(capability: string, agent: string): readonly Traits[] {
+    const own = this.#world.offers(capability).filter(({ instance }) => this.isProcessOf(instance, agent));
+    return own.filter(({ instance }) => this.#world.alive(instance)).map(({ instance }) => this.traitsOf(instance));
   }
 
   ready(capability: string): readonly Traits[] {
@@ -44,33 +53,90 @@ export class MemoryFleet implements Fleet {
       capabilities.map(({ name, workflow_versions = [] }) => [name, workflow_versions.map(writeVersion)]),
     );
     this.traits.set(instance, { release, tags: writeTags(tags).split(','), versions });
-    if (release === undefined) return;
-    const offered = [...versions.keys()].flatMap((name) => this.traitsOf(instance).tags.map((tag) => `${name}?${tag}`));
-    this.#offeredTags.set(release, new Set([...(this.#offeredTags.get(release) ?? []), ...offered]));
-    const record = this.releases.get(release) ?? this.#newest(release);
-    this.releases.set(release, {
-      ...record,
-      capabilities: [...new Set([...record.capabilities, ...versions.keys()])].sort(),
-    });
+    const names = [...versions.keys()].sort();
+    const own = release === undefined ? undefined : this.#joinService(release, names);
+    for (const name of names) {
+      own?.offers.add(name);
+      for (const tag of this.traitsOf(instance).tags) own?.offers.add(`${name}?${tag}`);
+      if (own === undefined || (serviceIn(own, name) ?? own).percent > 0) this.#relieve(name);
+    }
+    this.#listRecords();
   }
 
-  promote(name: string, percent: number, note: string | undefined): void {
-    const newest = this.#newest(name);
-    const { firstSeenAt, capabilities, rank } = this.releases.get(name) ?? newest;
-    const record = { name, firstSeenAt, rank: percent === 0 ? rank : newest.rank, percent, capabilities };
-    this.releases.set(name, note ? { ...record, note } : record);
+  #joinService(name: string, capabilities: readonly string[]): StoredRelease {
+    const release = this.#findOrCreate(name);
+    const added = capabilities.filter((each) => !release.offers.has(each) && serviceIn(release, each) === undefined);
+    const known = capabilities.find((each) => !added.includes(each));
+    if (known !== undefined) Object.assign(serviceIn(release, known)?.capabilities ?? {}, setOf(added));
+    else if (added.length > 0 && release.offers.size + release.services.length > 0) this.#beginService(release, added);
+    return release;
+  }
+
+  #beginService(release: StoredRelease, added: readonly string[]): void {
+    const service = addService(release, added, this.#world.clock.now());
+    const previous = this.releases.find((record) => added.some((capability) => couldRun(record, capability)));
+    if (previous === undefined) return;
+    if (previous.rank > service.rank) service.rank = this.#nextRank();
+    if (isRolledBack(service) && this.#stored.get(previous.name)!.services.length === 0)
+      Object.assign(service, { percent: 100, note: '' });
+  }
+
+  #relieve(capability: string): void {
+    for (const { name, standsInFor } of this.releases)
+      if (standsInFor.includes(capability)) this.#stored.get(name)!.offers.add(capability + RELIEVED);
+  }
+
+  promote(name: string, percent: number, note = '', { capability, relieved = [] }: PromotionScope = {}): void {
+    const rank = this.#nextRank();
+    const release = this.#findOrCreate(name);
+    const changed = capability === undefined ? [release, ...release.services] : [this.#separate(release, capability)];
+    for (const service of changed) {
+      Object.assign(service, { percent, note });
+      if (percent === 0) continue;
+      service.rank = rank;
+      for (const each of 'offers' in service ? firstCapabilities(release) : Object.keys(service.capabilities))
+        release.offers.delete(each + RELIEVED);
+    }
+    for (const each of relieved) release.offers.add(each + RELIEVED);
+    this.#listRecords();
+  }
+
+  #separate(release: StoredRelease, capability: string): StoredService {
+    const service = serviceIn(release, capability);
+    if (service !== undefined) return service;
+    if (release.offers.has(capability)) return addService(release, firstCapabilities(release), release.firstSeenAt);
+    return addService(release, [capability], this.#world.clock.now());
   }
 
   remove(name: string): boolean {
     const hasAgent = [...this.traits].some(
       ([instance, { release }]) => release === name && this.#world.leases.has(instance),
     );
-    if (!hasAgent) this.#offeredTags.delete(name);
-    return !hasAgent && this.releases.delete(name);
+    if (hasAgent || !this.#stored.delete(name)) return false;
+    this.#listRecords();
+    return true;
   }
 
-  #newest(name: string): ReleaseRecord {
-    const rank = Math.max(0, ...[...this.releases.values()].map((release) => release.rank)) + 1;
-    return { name, firstSeenAt: this.#world.clock.now(), rank, percent: 100, capabilities: [] };
+  #nextRank(): number {
+    const shares = [...this.#stored.values()].flatMap((release) => [release, ...release.services]);
+    return Math.max(0, ...shares.map(({ rank }) => rank)) + 1;
   }
+
+  #findOrCreate(name: string): StoredRelease {
+    const share = { firstSeenAt: this.#world.clock.now(), rank: this.#nextRank(), percent: 100, note: '' };
+    if (!this.#stored.has(name)) this.#stored.set(name, { ...share, services: [], offers: new Set() });
+    return this.#stored.get(name)!;
+  }
+
+  #listRecords(): void {
+    this.releases = [...this.#stored].flatMap(([name, each]) => recordsOf(name, each)).sort((a, b) => b.rank - a.rank);
+  }
+}
+
+const setOf = (names: readonly string[]): Record<string, true> => Object.fromEntries(names.map((name) => [name, true]));
+
+function addService(release: StoredRelease, capabilities: readonly string[], firstSeenAt: number): StoredService {
+  const { rank, percent, note, services } = release;
+  services.push({ firstSeenAt, rank, percent, note, capabilities: setOf(capabilities) });
+  return services.at(-1)!;
 }

@@ -11,6 +11,10 @@ export const releaseKeys = {
     'set per release; the capabilities that its agents have offered, and "<capability>?<tag>" for their tags; with the release',
   ),
   pinned: key((release: string) => `waiters:#pinned:${release}`, 'set per release; ids of its unfinished pinned tasks'),
+  releaseRuns: key(
+    (release: string) => `waiters:#runs:${release}`,
+    'set per release; "<run id> <capability>" of the unfinished runs that have chosen it',
+  ),
   traits: key(
     'waiters:#traits',
     'hash; instance -> "<release> <workflow versions> <tags>" of an agent that has any; until the instance is removed',

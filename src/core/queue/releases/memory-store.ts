@@ -3,7 +3,7 @@ import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import { waitingRouteOf } from '../routes/names.js';
 import { isSuperseded } from '../routes/rules.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import type { ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
+import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
 
 export class MemoryReleaseStore implements ReleaseStore {
   readonly #agents: MemoryRegistryWorld;
@@ -15,11 +15,11 @@ export class MemoryReleaseStore implements ReleaseStore {
   }
 
   async all(): Promise<readonly ReleaseRecord[]> {
-    return structuredClone([...this.#agents.fleet.releases.values()]).sort((a, b) => b.rank - a.rank);
+    return this.#agents.fleet.releases;
   }
 
-  async promote(name: string, percent: number, note?: string): Promise<void> {
-    this.#agents.fleet.promote(name, percent, note);
+  async promote(name: string, percent: number, note?: string, scope?: PromotionScope): Promise<void> {
+    this.#agents.fleet.promote(name, percent, note, scope);
     this.#agents.announce({ kind: 'promoted', release: name });
   }
 
@@ -36,7 +36,25 @@ export class MemoryReleaseStore implements ReleaseStore {
   }
 
   async pinned(name: string): ReturnType<ReleaseStore['pinned']> {
-    return { ids: this.#pinned(name) };
+    const ids = this.#pinned(name);
+    return { ids, capabilities: ids.map((id) => this.#tasks.model.tasks.get(id)!.task.capability) };
+  }
+
+  async runs(name: string): Promise<readonly OpenRun[]> {
+    return [...this.#tasks.model.runs].flatMap(([id, { state, choices = [] }]) =>
+      choices
+        .filter(({ release }) => state === 'running' && release === name)
+        .map(({ capability }) => ({ id, capability })),
+    );
+  }
+
+  async moveRun({ id, capability }: OpenRun, from: string, to: string | undefined): Promise<void> {
+    const run = this.#tasks.model.runs.get(id);
+    if (run?.choices === undefined) return;
+    run.choices = run.choices.flatMap((choice) => {
+      if (choice.capability !== capability || choice.release !== from) return choice;
+      return to === undefined ? [] : { capability, release: to };
+    });
   }
 
   async countPinned(names: readonly string[]): Promise<readonly number[]> {

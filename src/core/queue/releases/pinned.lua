@@ -2,21 +2,26 @@
 -- that an earlier version has ended.
 --
 -- ARGV[3..]: release, cursor, the size of a page
--- Reply: next cursor, {ids}, the number of all its tasks
+-- Reply: next cursor, {ids}, the number of all its tasks, {their capabilities}
 
 -- @include core/queue/registry/common
 
 local release, cursor, size = unpack(ARGV, 3, 5)
-local key, ids = PREFIX .. ':waiters:#pinned:' .. release, {}
+local key, ids, capabilities = PREFIX .. ':waiters:#pinned:' .. release, {}, {}
 local page = redis.call('SSCAN', key, cursor, 'COUNT', size)
 for _, id in ipairs(page[2]) do
   local run, name = string.match(id, '^([^.]*)%.?(.*)$')
-  local task =
-    HMGET(PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name), TASK.release, TASK.finished_at)
+  local task = HMGET(
+    PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name),
+    TASK.release,
+    TASK.finished_at,
+    TASK.capability
+  )
   if task.release == release and not task.finished_at then
     ids[#ids + 1] = id
+    capabilities[#ids] = task.capability
   else
     redis.pcall('SREM', key, id)
   end
 end
-return { page[1], ids, redis.call('SCARD', key) }
+return { page[1], ids, redis.call('SCARD', key), capabilities }

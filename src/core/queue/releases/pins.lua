@@ -1,6 +1,7 @@
 -- Pins tasks to releases. A lazy module of the task scripts, used as pins(); tasks/memory/pins.ts is its model.
 
 -- @include core/queue/tasks/redis/lua/common
+-- @include choice
 
 local function pinned_key(release) return PREFIX .. ':waiters:#pinned:' .. release end
 
@@ -18,7 +19,7 @@ end
 local function to_holder(id)
   local task = HMGET(key_of('task', id), TASK.holder, TASK.release)
   local release = routes().traits_of(task.holder).release
-  if release and release ~= task.release then set(id, task, release) end
+  if release ~= task.release then set(id, task, release) end
   return release
 end
 
@@ -26,8 +27,16 @@ end
 local function inherit(id, task)
   if task.release then return set(id, task, task.release) end
   if not task.parent or task.detached or task.assigned_to then return end
-  local release = redis.call('HGET', key_of('task', task.parent), TASK.release)
-  if release and routes().could_run(release, task) then set(id, task, release) end
+  local parent = HMGET(key_of('task', task.parent), TASK.release, TASK.capability, TASK.submitted_at)
+  if parent.release and extends_to(task, parent.release, parent.capability, parent.submitted_at) then
+    set(id, task, parent.release)
+  end
+end
+
+-- For a run that waits for its release, so that limits, counts and explanations see what its task needs.
+local function to_run(id, task)
+  local release = release_of_run(id, task)
+  if release then set(id, task, release) end
 end
 
 -- Call it when an attempt ends but its task does not. A workflow has begun on its agent's current version, unless the
@@ -41,6 +50,11 @@ local function keep_version(id, task)
 end
 
 return {
+  needs_of = needs_of,
+  release_for = release_for,
+  started = started,
+  run_ended = run_ended,
+  to_run = to_run,
   set = set,
   to_holder = to_holder,
   inherit = inherit,

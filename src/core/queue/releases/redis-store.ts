@@ -4,13 +4,16 @@ import { type Argument, loadReader, loadScript, type Reply, runScript } from '..
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { waitingRouteOf } from '../routes/names.js';
-import type { ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
+import { parseRelease, recordsOf } from './records.js';
+import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
 
 const FOLDER = 'core/queue/releases';
 const scripts = {
   promote: loadScript(FOLDER, 'promote'),
   remove: loadScript(FOLDER, 'remove'),
   pinned: loadReader(FOLDER, 'pinned'),
+  runs: loadReader(FOLDER, 'runs'),
+  moveRun: loadScript(FOLDER, 'move-run'),
   superseded: loadReader(FOLDER, 'superseded'),
 };
 
@@ -34,25 +37,20 @@ export class RedisReleaseStore implements ReleaseStore {
   all(): Promise<readonly ReleaseRecord[]> {
     return withStoreErrors(async () => {
       const stored = Object.entries(await this.#redis.hgetall(this.#keys.releases));
-      const records = stored.map(async ([name, text]): Promise<ReleaseRecord> => {
-        const [, seen, rank, percent, note] = /^(\d+) (\d+) (\d+) (.*)$/s.exec(text)!;
-        const offers = await this.#redis.smembers(this.#keys.releaseCapabilities(name));
-        const capabilities = offers.filter((offer) => !offer.includes('?')).sort();
-        return {
-          name,
-          firstSeenAt: Number(seen),
-          rank: Number(rank),
-          percent: Number(percent),
-          capabilities,
-          ...(note && { note }),
-        };
-      });
-      return (await Promise.all(records)).sort((a, b) => b.rank - a.rank);
+      const records = stored.map(async ([name, text]) =>
+        recordsOf(name, parseRelease(text, await this.#redis.smembers(this.#keys.releaseCapabilities(name)))),
+      );
+      return (await Promise.all(records)).flat().sort((a, b) => b.rank - a.rank);
     }, 'releases');
   }
 
-  async promote(name: string, percent: number, note = ''): Promise<void> {
-    await this.#run('promote', [name, percent, note]);
+  async promote(
+    name: string,
+    percent: number,
+    note = '',
+    { capability = '', relieved = [] }: PromotionScope = {},
+  ): Promise<void> {
+    await this.#run('promote', [name, percent, note, capability, ...relieved]);
   }
 
   async remove(name: string): Promise<boolean> {
@@ -60,13 +58,33 @@ export class RedisReleaseStore implements ReleaseStore {
   }
 
   async pinned(name: string, cursor = '0'): ReturnType<ReleaseStore['pinned']> {
-    const [next, ids] = (await this.#run('pinned', [name, cursor, PAGE_SIZE])) as [string, string[]];
-    return next === '0' ? { ids } : { ids, next };
+    const [next, ids, , capabilities] = (await this.#run('pinned', [name, cursor, PAGE_SIZE])) as [
+      string,
+      string[],
+      number,
+      string[],
+    ];
+    return next === '0' ? { ids, capabilities } : { ids, capabilities, next };
   }
 
   async countPinned(names: readonly string[]): Promise<readonly number[]> {
     const replies = await Promise.all(names.map((name) => this.#run('pinned', [name, '0', CHECKED_IN_COUNT])));
     return replies.map((reply) => (reply as [string, string[], number])[2]);
+  }
+
+  async runs(name: string, count: number): Promise<readonly OpenRun[]> {
+    const found: OpenRun[] = [];
+    let cursor = '0';
+    do {
+      const [next, page] = (await this.#run('runs', [name, cursor, PAGE_SIZE])) as [string, [string, string][]];
+      found.push(...page.map(([id, capability]) => ({ id, capability })));
+      cursor = next;
+    } while (cursor !== '0' && found.length < count);
+    return found;
+  }
+
+  async moveRun({ id, capability }: OpenRun, from: string, to = ''): Promise<void> {
+    await this.#run('moveRun', [id, capability, from, to]);
   }
 
   async superseded(instance: string, capabilities: readonly string[]): Promise<readonly string[]> {

@@ -18,5 +18,5 @@ for i = 1, #traits, 2 do
     return 0
   end
 end
-redis.call('DEL', PREFIX .. ':waiters:#release:' .. name)
+redis.call('DEL', offers_key(name))
 return redis.call('HDEL', RELEASES, name)

@@ -14,6 +14,7 @@ export interface RequestBreakersDeps {
   readonly clock: Clock;
   /** The limits that the agent declares for the capability. */
   readonly limitsOf: (of: AgentCapability) => false | BreakerLimits;
+  readonly releaseOf: (agent: string) => string | undefined;
 }
 
 export class RequestBreakers {
@@ -29,12 +30,13 @@ export class RequestBreakers {
    * Sends the request, and counts the reply as `judge` decides. Returns 'blocked' without sending if a breaker is open.
    */
   async ask<R>(
-    of: AgentCapability,
+    target: AgentCapability,
     parameters: unknown,
     ask: () => Promise<R>,
     judge: (reply: R) => CountedResult,
   ): Promise<R | 'blocked'> {
     const { breakers } = this.#deps;
+    const of = { ...target, release: this.#deps.releaseOf(target.agent) };
     const probes = openOf(breakers, of).length === 0 ? [] : await reserveProbes(breakers, of);
     if (probes instanceof Error) return 'blocked';
     if (probes.length > 0) return this.#probe(of, probes, ask, judge);
@@ -77,7 +79,8 @@ export class RequestBreakers {
   /** The error CIRCUIT_OPEN for the first open breaker. */
   refusal(of: AgentCapability): Error {
     const { breakers } = this.#deps;
-    return breakers.known.refusal(openOf(breakers, of)[0] ?? of.capability);
+    const release = this.#deps.releaseOf(of.agent);
+    return breakers.known.refusal(openOf(breakers, { ...of, release })[0] ?? of.capability);
   }
 }
 

@@ -1,6 +1,17 @@
 // Finds the agents that fit a task from their records, for explanations. rules.ts has the rules that the stores enforce.
 import type { AgentRecord } from '../registry/contract.js';
-import { type Ranked, releaseOf, standingOf } from '../releases/rules.js';
+import {
+  couldRun,
+  type Ranked,
+  rankedAs,
+  releaseOf,
+  standingAmong,
+  standingOf,
+  takersOf,
+  takesNewWork,
+} from '../releases/rules.js';
+import type { ReleaseRecord } from '../releases/store.js';
+import { writeTags } from './names.js';
 
 export interface Requirements {
   readonly capability: string;
@@ -23,8 +34,29 @@ export function fittingAgents(
   );
   if (pinnedTo !== undefined) return tagged.filter((agent) => releaseOf(agent) === pinnedTo);
   const { current, canary } = standingOf(capability, tagged, releases);
-  if (current === undefined && canary === undefined) return tagged;
+  const isHeld = (name: string | undefined) =>
+    name !== undefined && !takesNewWork(rankedAs(releases, name, capability), capability);
+  if (current === undefined && canary === undefined) return tagged.filter((agent) => !isHeld(releaseOf(agent)));
   return tagged.filter((agent) => [undefined, current].includes(releaseOf(agent)));
+}
+
+/**
+ * The percentage of new work that each release gets. The key undefined stands for agents without a release. If no agent
+ * is ready for the work, the result names the releases whose agents should be started.
+ */
+export function sharesOfNewWork(
+  { capability, requires = [] }: Omit<Requirements, 'pinnedTo'>,
+  agents: readonly AgentRecord[],
+  releases: readonly ReleaseRecord[],
+): Map<string | undefined, number> {
+  const tagged = agents.filter(({ tags }) => requires.every((tag) => tags.includes(tag)));
+  const ready = takersOf(capability, tagged, releases);
+  const able = releases.filter(
+    (each) => couldRun(each, capability, writeTags(requires)) && takesNewWork(each, capability),
+  );
+  const { current, canary } = standingAmong(ready.length > 0 ? ready : able);
+  const shares = new Map([[current, 100 - (canary?.percent ?? 0)]]);
+  return canary === undefined ? shares : shares.set(canary.name, canary.percent);
 }
 
 /** The tags that no agent of the capability has. Empty if each is on some agent, although none may have all. */

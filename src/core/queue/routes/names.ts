@@ -10,7 +10,7 @@ export interface Needs {
   readonly tags?: string | undefined;
   /** The only release that may run it. */
   readonly release?: string | undefined;
-  /** That release is a canary, which the task leaves if the canary ends. */
+  /** The task is not pinned to that release, and leaves it if the release has no agent. */
   readonly isDrawn?: boolean | undefined;
   /** The version of a workflow that has begun. It counts only while a ready agent has it. */
   readonly version?: string | undefined;

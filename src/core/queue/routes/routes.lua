@@ -3,8 +3,11 @@
 --
 -- traits: { release | false, versions: ',ship=2,ship=1,', tags: ',eu,gpu,' }
 -- needs: { capability, tags, release, version, rejected_by, agent }; unset ones are false or nil. In the name of a
--- route, '~' marks a release that was drawn as the canary.
-local TRAITS, RELEASES = PREFIX .. ':waiters:#traits', PREFIX .. ':waiters:#releases'
+-- route, '~' marks a release that the task is not pinned to.
+
+-- @include core/queue/releases/records
+
+local TRAITS = PREFIX .. ':waiters:#traits'
 
 local function parse_traits(text)
   local release, versions, tags, instance = string.match(text, '^(%S+) (%S+) (%S+) ?(%S*)$')
@@ -18,19 +21,29 @@ local function traits_of(instance)
   return traits_by_instance[instance]
 end
 
-local function parse_release(name, text)
-  local seen, rank, percent = string.match(text or '0 0 100', '^(%d+) (%d+) (%d+)')
-  return { name = name, first_seen_at = tonumber(seen), rank = tonumber(rank), percent = tonumber(percent) }
-end
-
 local releases = {}
-local function release_of(name)
+local function service_of(name, capability)
   releases[name] = releases[name] or parse_release(name, redis.call('HGET', RELEASES, name))
-  return releases[name]
+  return service_in(releases[name], capability)
 end
 
-local function has_offered(release, capability)
-  return redis.call('SISMEMBER', PREFIX .. ':waiters:#release:' .. release, capability) == 1
+local all_releases
+local function apart_since(name, caller, called)
+  local from, to = service_of(name, caller), service_of(name, called)
+  if from == to then return nil end
+  if to.percent == 0 and from.percent > 0 then return 0 end
+  local function succeeds(other, own, capability)
+    local service = service_in(other, capability)
+    return service.percent > 0 and service.rank > own.rank and has_offered(other.name, capability)
+  end
+  local since
+  all_releases = all_releases or read_releases()
+  for _, other in pairs(all_releases) do
+    if succeeds(other, to, called) and not succeeds(other, from, caller) then
+      since = math.min(since or math.huge, service_in(other, called).firstSeenAt)
+    end
+  end
+  return since
 end
 
 local function could_run(release, task)
@@ -93,34 +106,48 @@ local function is_candidate(traits, needs)
     and (not needs.version or has_version(traits, needs) or not is_version_offered(needs))
 end
 
+local function is_held(traits, needs)
+  local service = traits.release and service_of(traits.release, needs.capability)
+  if not service or service.percent > 0 then return false end
+  return needs.rejected_by or not is_rolled_back(service) or has_offered(service.name, needs.capability .. RELIEVED)
+end
+
+local function ready_for(needs)
+  local found = {}
+  for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
+    if is_candidate(kind, needs) then found[#found + 1] = kind end
+  end
+  return found
+end
+
 local function newer(best, release) return best and best.rank > release.rank and best or release end
 
 -- -> { current: name | nil, canary: a release | nil, is_served: some ready agent is a candidate }
 local function standing_of(needs)
   if needs.standing then return needs.standing end
-  local full, partial, has_unreleased
-  for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
-    if is_candidate(kind, needs) then
-      local release = kind.release and release_of(kind.release)
+  local full, partial, stand_in, has_unreleased
+  for _, kind in ipairs(ready_for(needs)) do
+    if not is_held(kind, needs) then
+      local release = kind.release and service_of(kind.release, needs.capability)
       if not release then
         has_unreleased = true
       elseif release.percent == 100 then
         full = newer(full, release)
+      elseif release.percent == 0 then
+        stand_in = newer(stand_in, release)
       else
         partial = newer(partial, release)
       end
     end
   end
-  local current = full or not has_unreleased and partial
+  local current = full or not has_unreleased and (partial or stand_in)
   needs.standing = {
     current = current and current.name,
-    is_served = full or partial or has_unreleased,
+    is_served = current or has_unreleased,
     canary = partial and partial ~= current and newer(full, partial) == partial and partial,
   }
   return needs.standing
 end
-
-local function draw(canary, key) return tonumber(string.sub(redis.sha1hex(canary .. ' ' .. key), 1, 6), 16) % 100 end
 
 -- Tasks with equal needs share one table, which caches what follows from them.
 local known_needs = {}
@@ -148,37 +175,33 @@ local function needs_of_new_work(capability)
   return new_work[capability]
 end
 
-local may_have_canary
-local function canary_for(needs)
-  if may_have_canary == nil then may_have_canary = redis.call('EXISTS', RELEASES) == 1 end
-  return may_have_canary and not needs.version and standing_of(needs).canary
-end
-
-local function needs_of(id, task)
-  local capability, tags, agent = task.capability, task.requires, task.assigned_to
-  local release = task.release and has_offered(task.release, capability) and task.release
-  if release or agent then return needs_like(capability, tags, release, nil, nil, agent) end
-  local needs = (tags or task.version or task.rejected_by)
-      and needs_like(capability, tags, nil, task.version, task.rejected_by)
-    or needs_of_new_work(capability)
-  local canary = canary_for(needs)
-  if canary and draw(canary.name, task.order_key or task.root or string.match(id, '^[^.]*')) < canary.percent then
-    return needs_like(capability, tags, '~' .. canary.name)
-  end
-  return needs
-end
-
 local function traits_fit(traits, needs)
   if needs.release then return traits.release == needs.release and has_tags(traits, needs) end
   if not is_candidate(traits, needs) then return false end
   if not traits.release or needs.agent then return true end
   local standing = standing_of(needs)
-  return traits.release == standing.current or not standing.is_served
+  return traits.release == standing.current or not standing.is_served and not is_held(traits, needs)
 end
 
 local function is_meant(instance, agent)
   return redis.call('HGET', PREFIX .. ':owners', instance) == agent
     or string.match(instance, '^http:(.*)%-%w+$') == agent
+end
+
+-- The release of an agent. Among those of its replicas, `wanted` prevails. -> name | false: it has none | nil: it is absent
+local function release_at(capability, agent, wanted)
+  local function is_live(instance) return (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance)) or 0) > now end
+  local first = string.match(redis.call('HGET', PREFIX .. ':offers:' .. capability, agent) or '', '^%S+ (%S+)')
+  local found
+  if first and is_live(first) then found = traits_of(first).release end
+  if not wanted or found == wanted then return found end
+  for _, entry in ipairs(redis.call('ZRANGE', PREFIX .. ':waiters:#kinds:' .. capability, 0, -1)) do
+    local kind = parse_traits(entry)
+    if found ~= wanted and string.match(kind.instance, '^http:(.*)%-%w+$') == agent and is_live(kind.instance) then
+      found = kind.release
+    end
+  end
+  return found
 end
 
 local function has_own_route(needs) return needs.tags or needs.release end
@@ -205,8 +228,7 @@ local function is_shared(needs)
 end
 
 -- -> the name of the task's route | false: it takes its usual queue
-local function route_of(id, task)
-  local needs = needs_of(id, task)
+local function route_of(task, needs)
   return (task.least_connections and not needs.agent or not is_shared(needs)) and needs.route
 end
 
@@ -234,14 +256,10 @@ local function is_superseded(instance, capability) return not fits(instance, nee
 
 -- -> name | nil
 local function accepting_release(task)
-  local stored, best = redis.call('HGETALL', RELEASES), nil
-  for i = 1, #stored, 2 do
-    local release = parse_release(stored[i], stored[i + 1])
-    if
-      release.first_seen_at <= tonumber(task.submitted_at)
-      and release.percent > 0
-      and could_run(release.name, task)
-    then
+  local best
+  for _, stored in pairs(read_releases()) do
+    local release = service_in(stored, task.capability)
+    if release.firstSeenAt <= tonumber(task.submitted_at) and release.percent > 0 and could_run(release.name, task) then
       best = newer(best, release)
     end
   end
@@ -252,7 +270,13 @@ return {
   traits_of = traits_of,
   has_offered = has_offered,
   could_run = could_run,
-  needs_of = needs_of,
+  has_rejected = has_rejected,
+  service_of = service_of,
+  apart_since = apart_since,
+  release_at = release_at,
+  ready_for = ready_for,
+  needs_like = needs_like,
+  needs_of_new_work = needs_of_new_work,
   standing_of = standing_of,
   fits = fits,
   route_of = route_of,

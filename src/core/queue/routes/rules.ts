@@ -1,9 +1,7 @@
 // Decides which agents may run a task, and whether it can take its usual queue (docs/internals/adr/0027). The memory
 // stores use these rules, and routes.lua has the same.
-import { splitTaskId } from '../../../base/names.js';
-import { type Standing, standingAmong, unrecorded } from '../releases/rules.js';
+import { couldRun, rankedAs, recordOf, type Standing, standingAmong, takesNewWork } from '../releases/rules.js';
 import type { ReleaseRecord } from '../releases/store.js';
-import { draw } from './draw.js';
 import { type Needs, writeRoute } from './names.js';
 
 /** What an agent has, in the encodings of names.ts. */
@@ -17,10 +15,11 @@ export interface Traits {
 export const NO_TRAITS: Traits = { release: undefined, tags: [], versions: new Map() };
 
 export interface Fleet {
-  readonly releases: ReadonlyMap<string, ReleaseRecord>;
+  /** Newest first. */
+  readonly releases: readonly ReleaseRecord[];
   traitsOf(instance: string): Traits;
-  /** Whether an agent of the release has ever offered the capability with this tag. */
-  hasOfferedTag(release: string, capability: string, tag: string): boolean;
+  /** The live processes of an agent that offer the capability. */
+  processesOf(capability: string, agent: string): readonly Traits[];
   /** The agents of a capability that have their lease and are not draining. */
   ready(capability: string): readonly Traits[];
   /** Whether the instance is this agent, or one of its replicas. */
@@ -28,32 +27,15 @@ export interface Fleet {
 }
 
 export const NO_FLEET: Fleet = {
-  releases: new Map(),
+  releases: [],
   traitsOf: () => NO_TRAITS,
-  hasOfferedTag: () => false,
+  processesOf: () => [],
   ready: () => [],
   isProcessOf: () => false,
 };
 
-/** The fields of a task that decide where it runs. */
-export interface RoutedTask {
-  readonly id: string;
-  readonly capability: string;
-  readonly requires?: string | undefined;
-  readonly release?: string | undefined;
-  readonly version?: string | undefined;
-  readonly rejectedBy?: string | undefined;
-  readonly assignedTo?: string | undefined;
-  readonly orderKey?: string | undefined;
-}
-
-export const hasOffered = (fleet: Fleet, release: string, capability: string): boolean =>
-  fleet.releases.get(release)?.capabilities.includes(capability) === true;
-
-/** A pool with a tag may be on another release than the rest of the fleet. */
-export const couldRun = (fleet: Fleet, release: string, { capability, requires }: RoutedTask): boolean =>
-  hasOffered(fleet, release, capability) &&
-  (requires?.split(',') ?? []).every((tag) => fleet.hasOfferedTag(release, capability, tag));
+export const hasOffered = (fleet: Fleet, release: string, capability: string, tags?: string): boolean =>
+  couldRun(recordOf(fleet.releases, release, capability), capability, tags);
 
 const hasTags = (traits: Traits, { tags }: Needs): boolean =>
   tags === undefined || tags.split(',').every((tag) => traits.tags.includes(tag));
@@ -61,7 +43,7 @@ const hasTags = (traits: Traits, { tags }: Needs): boolean =>
 const hasVersion = ({ versions }: Traits, { capability, version }: Needs): boolean =>
   versions.get(capability)?.includes(version!) === true;
 
-const hasRejected = (release: string | undefined, { rejectedBy }: Pick<Needs, 'rejectedBy'>): boolean =>
+export const hasRejected = (release: string | undefined, { rejectedBy }: Pick<Needs, 'rejectedBy'>): boolean =>
   release !== undefined && rejectedBy?.includes(`,${release},`) === true;
 
 /** If no agent has the version of a workflow, any may receive it, and reports that the version is unavailable. */
@@ -71,25 +53,22 @@ function isCandidate(fleet: Fleet, traits: Traits, needs: Needs): boolean {
   return !fleet.ready(needs.capability).some((other) => hasTags(other, needs) && hasVersion(other, needs));
 }
 
-/** Only the agents that could run the task count, so a pool with a tag may be deployed later than the others. */
-export function standingFor(fleet: Fleet, needs: Needs): Standing & { readonly isServed: boolean } {
-  const releases = fleet
-    .ready(needs.capability)
-    .filter((traits) => isCandidate(fleet, traits, needs))
-    .map(({ release }) => (release === undefined ? undefined : (fleet.releases.get(release) ?? unrecorded(release))));
-  return { ...standingAmong(releases), isServed: releases.length > 0 };
+/** A release that stands in after a rollback does not get the input that another has rejected. */
+function isHeld(fleet: Fleet, { release }: Traits, { capability, rejectedBy }: Needs): boolean {
+  if (release === undefined) return false;
+  const ranked = rankedAs(fleet.releases, release, capability);
+  return rejectedBy === undefined ? !takesNewWork(ranked, capability) : ranked.percent === 0;
 }
 
-/** `root`: the root of the task's tree, or ''. */
-export function needsOf(fleet: Fleet, task: RoutedTask, root: string): Needs {
-  const { capability, requires: tags, assignedTo: agent, release, version, rejectedBy } = task;
-  // A handoff or a replay may have moved the task to a capability of another service.
-  if (release !== undefined && hasOffered(fleet, release, capability)) return { capability, tags, agent, release };
-  if (agent !== undefined) return { capability, tags, agent };
-  const needs = { capability, tags, version, rejectedBy };
-  const canary = version === undefined && fleet.releases.size > 0 ? standingFor(fleet, needs).canary : undefined;
-  const isDrawn = canary && draw(canary.name, task.orderKey ?? (root || splitTaskId(task.id).run)) < canary.percent;
-  return isDrawn ? { capability, tags, release: canary.name, isDrawn } : needs;
+export const readyFor = (fleet: Fleet, needs: Needs): Traits[] =>
+  fleet.ready(needs.capability).filter((traits) => isCandidate(fleet, traits, needs));
+
+/** Only the agents that could run the task count, so a pool with a tag may be deployed later than the others. */
+export function standingFor(fleet: Fleet, needs: Needs): Standing & { readonly isServed: boolean } {
+  const releases = readyFor(fleet, needs)
+    .filter((traits) => !isHeld(fleet, traits, needs))
+    .map(({ release }) => (release === undefined ? undefined : rankedAs(fleet.releases, release, needs.capability)));
+  return { ...standingAmong(releases), isServed: releases.length > 0 };
 }
 
 function traitsFit(fleet: Fleet, traits: Traits, needs: Needs): boolean {
@@ -97,7 +76,7 @@ function traitsFit(fleet: Fleet, traits: Traits, needs: Needs): boolean {
   if (!isCandidate(fleet, traits, needs)) return false;
   if (traits.release === undefined || needs.agent !== undefined) return true;
   const { current, isServed } = standingFor(fleet, needs);
-  return traits.release === current || !isServed;
+  return traits.release === current || (!isServed && !isHeld(fleet, traits, needs));
 }
 
 /** Otherwise the inbox alone ensures that an addressed task reaches its agent. */
@@ -127,11 +106,9 @@ export const routeFor = (fleet: Fleet, needs: Needs, leastConnections = false): 
   (leastConnections && needs.agent === undefined) || !isShared(fleet, needs) ? writeRoute(needs) : undefined;
 
 /** The newest release that could run a task when it was accepted, unless it has rejected the task or was rolled back. */
-export function acceptingRelease(fleet: Fleet, task: RoutedTask, submittedAt: number): string | undefined {
-  const [newest] = [...fleet.releases.values()]
-    .filter(
-      ({ name, firstSeenAt, percent }) => firstSeenAt <= submittedAt && percent > 0 && couldRun(fleet, name, task),
-    )
-    .sort((a, b) => b.rank - a.rank);
-  return hasRejected(newest?.name, task) ? undefined : newest?.name;
+export function acceptingRelease(fleet: Fleet, needs: Needs, submittedAt: number): string | undefined {
+  const newest = fleet.releases.find(
+    (each) => each.firstSeenAt <= submittedAt && each.percent > 0 && couldRun(each, needs.capability, needs.tags),
+  );
+  return hasRejected(newest?.name, needs) ? undefined : newest?.name;
 }

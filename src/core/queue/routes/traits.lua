@@ -3,8 +3,9 @@
 -- Redis users created by an earlier version may lack these keys, so agents without traits access them with redis.pcall.
 
 -- @include core/queue/registry/common
+-- @include core/queue/releases/services
 
-local TRAITS, RELEASES = PREFIX .. ':waiters:#traits', PREFIX .. ':waiters:#releases'
+local TRAITS = PREFIX .. ':waiters:#traits'
 local NO_TRAITS = '- , ,'
 
 -- Agents with the same traits are neighbors in the sorted set of a capability.
@@ -27,15 +28,6 @@ end
 
 local function forget_traits(instance) redis.pcall('HDEL', TRAITS, instance) end
 
--- The rank of a release that becomes the newest.
-local function next_rank()
-  local top, stored = 0, redis.call('HGETALL', RELEASES)
-  for i = 2, #stored, 2 do
-    top = math.max(top, tonumber(string.match(stored[i], '^%d+ (%d+)')))
-  end
-  return top + 1
-end
-
 -- `capabilities`: a set of names.
 local function record_traits(instance, traits, capabilities)
   if traits == NO_TRAITS then
@@ -44,10 +36,14 @@ local function record_traits(instance, traits, capabilities)
     redis.call('HSET', TRAITS, instance, traits)
   end
   local release = string.match(traits, '^[^-]%S*')
-  if release and redis.call('HEXISTS', RELEASES, release) == 0 then
-    redis.call('HSET', RELEASES, release, string.format('%.0f %d 100 ', now, next_rank()))
-  end
+  local all, names = read_releases(), {}
   for capability in pairs(capabilities) do
+    names[#names + 1] = capability
+  end
+  table.sort(names)
+  if release then join_service(all, release, names) end
+  for _, capability in ipairs(names) do
+    if not release or service_in(all[release], capability).percent > 0 then relieve(all, capability) end
     local key, entry = kind_entry(traits, capability, instance)
     redis.pcall('ZADD', key, 0, entry)
     if release then
@@ -55,7 +51,7 @@ local function record_traits(instance, traits, capabilities)
       for tag in string.gmatch(string.match(traits, '%S+$'), '[^,]+') do
         offers[#offers + 1] = capability .. '?' .. tag
       end
-      redis.call('SADD', PREFIX .. ':waiters:#release:' .. release, unpack(offers))
+      redis.call('SADD', offers_key(release), unpack(offers))
     end
   end
 end

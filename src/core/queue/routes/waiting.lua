@@ -49,7 +49,7 @@ local function wait_in_list(id, task, route)
   -- Agents that know the first task of a list follow the list until it is empty. The regular dispatch repeats the notice.
   if not is_first or is_announced[route] then return end
   is_announced[route] = true
-  local needs = routes().needs_of(id, task)
+  local needs = pins().needs_of(id, task)
   for _, agent in ipairs(agents().offering(task.capability, MAX_NOTIFIED)) do
     if routes().fits(agent.instance, needs) then notify(agent.instance, '{"kind":"picks"}') end
   end

@@ -245,6 +245,10 @@ export const runSpec = z.strictObject({
   on_failure: failureRule
     .optional()
     .meta({ description: 'The failure rule for dependencies that do not set one. Default: fail.' }),
+  wait_for_release: z.boolean().optional().meta({
+    description:
+      'If true, the run waits while the release that began it has no agent. Default: it continues on the current release.',
+  }),
   /** Its tasks. See docs/guides/runs.md. */
   tasks: z.array(withAlternatives(taskSpec, RUN_TASK_ALTERNATIVES)).min(1).max(200_000),
   ...budgetFields,
@@ -416,6 +420,10 @@ export const task = z.strictObject({
   release: z.string().optional().meta({
     description: 'The release that the task is pinned to, or else that of the agent of its latest attempt.',
   }),
+  first_release: z
+    .string()
+    .optional()
+    .meta({ description: 'The release of its first attempt, if a later attempt ran on another.' }),
   pinned: z.boolean().optional().meta({ description: 'True if only agents of `release` may run the task.' }),
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({

@@ -238,7 +238,7 @@ export function prepareRun(
     return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits);
   });
   validateOrder(tasks);
-  return tasks;
+  return spec.wait_for_release ? tasks.map((task) => ({ ...task, waitsForRelease: true })) : tasks;
 }
 
 /** Gives random keys to tasks without one, to avoid collisions with the run's existing tasks. */

@@ -30,6 +30,8 @@ export interface NewTask {
   readonly leastConnections?: boolean;
   /** A result of writeTags(). */
   readonly requires?: string;
+  /** It waits while the release of its run has no agent. */
+  readonly waitsForRelease?: true;
   /** Only the store and a recovery set these three: see Needs in routes/names.ts. */
   readonly release?: string | undefined;
   readonly version?: string;

@@ -9,6 +9,8 @@ import { readRelease, readReleases } from './read.js';
 import { type Requester, remoteChecker } from './remote-checker.js';
 
 export interface PromoteOptions {
+  /** Changes only the service that offers this capability. Default: all services of the release. */
+  readonly capability?: string;
   /** Its share of new work. 100 (default) makes it the current release, 1 to 99 a canary, and 0 holds it back. */
   readonly percent?: number;
   /** When a manager rolls the canary back. Default: never. */
@@ -60,8 +62,8 @@ export class Releases {
 
   /** Sets a release's share of new work. Below 100 percent, it need not have had an agent yet. */
   async promote(name: string, options: PromoteOptions = {}): Promise<Release> {
-    checkOptions('releases.promote', options, { percent: true, rollbackIf: true }, 'strict');
-    const { percent, rollbackIf: rule } = options;
+    checkOptions('releases.promote', options, { percent: true, rollbackIf: true, capability: true }, 'strict');
+    const { percent, rollbackIf: rule, capability } = options;
     const limits = { maxExtraFailures: true, maxDurationRatio: true, maxCostRatio: true, minRequests: true } as const;
     if (rule !== undefined) checkOptions('rollbackIf', rule, limits, 'strict');
     const rollback_if = rule && {
@@ -70,13 +72,16 @@ export class Releases {
       max_cost_ratio: rule.maxCostRatio,
       min_requests: rule.minRequests,
     };
-    return promoteRelease(this.#instance, name, { percent, rollback_if }, this.#client.identity);
+    return promoteRelease(this.#instance, name, { percent, rollback_if, capability }, this.#client.identity);
   }
 
   /** Gives new work to the release before this one again. Its pinned tasks stay. Rejects with RELEASE_NOT_FOUND. */
-  async rollback(name: string, options: { readonly reason?: string } = {}): Promise<Release> {
-    checkOptions('releases.rollback', options, { reason: true }, 'strict');
-    return rollBackRelease(this.#instance, name, this.#client.identity, options.reason);
+  async rollback(
+    name: string,
+    options: { readonly reason?: string; readonly capability?: string } = {},
+  ): Promise<Release> {
+    checkOptions('releases.rollback', options, { reason: true, capability: true }, 'strict');
+    return rollBackRelease(this.#instance, name, this.#client.identity, options);
   }
 
   /** Moves the pinned tasks that provably fit the code of another release, and gives the reason why each other stays. */

@@ -1,6 +1,6 @@
 // Schemas of the state of releases, of the comparison of a canary, and of the result of a move.
 import { z } from 'zod';
-import { releaseName, taskId } from '../../../base/names.js';
+import { name, releaseName, taskId } from '../../../base/names.js';
 
 const factor = z.number().min(1).max(1000).optional();
 
@@ -21,7 +21,17 @@ export const rollbackRule = z.strictObject({
 });
 export type RollbackRule = z.infer<typeof rollbackRule>;
 
+const ofService = name.optional().meta({
+  description: 'Changes only the service that offers this capability. Default: all services of the release.',
+});
+
+export const rollbackOptions = z.strictObject({
+  reason: z.string().trim().min(1).max(500).optional(),
+  capability: ofService,
+});
+
 export const promotion = z.strictObject({
+  capability: ofService,
   percent: z.int().min(0).max(100).default(100).meta({
     description: 'Its share of new work. 100 makes it the current release, 1 to 99 a canary, and 0 holds it back.',
   }),
@@ -43,6 +53,11 @@ export const moveOptions = z.strictObject({
 const side = z.strictObject({
   requests: z.int().meta({ description: 'The number of finished requests that were read.' }),
   failed: z.int(),
+  unfinished: z.int().optional().meta({ description: 'Further requests that have started or are overdue.' }),
+  impaired: z.int().optional().meta({
+    description: 'Requests that are not dead, but have lost an agent, are overdue, or failed before a breaker opened.',
+  }),
+  lost: z.int().optional().meta({ description: 'Requests that have lost an agent.' }),
   median_ms: z.int().optional().meta({ description: 'From submission to completion. Absent if none has completed.' }),
   cost: z.record(z.string(), z.number()).meta({ description: 'The mean cost of a request, by unit.' }),
 });
@@ -51,12 +66,13 @@ export type Side = z.infer<typeof side>;
 export const comparison = z.strictObject({
   capability: z.string(),
   against: z.string().optional().meta({ description: 'The current release. Absent if its agents name no release.' }),
+  breaker_open: z.boolean().optional().meta({ description: "Set if the canary's circuit breaker is open." }),
   canary: side,
   current: side,
 });
 export type Comparison = z.infer<typeof comparison>;
 
-export const releaseState = z.strictObject({
+const serviceState = z.strictObject({
   /** As its agents state it. */
   name: z.string(),
   status: z.enum(['current', 'canary', 'standby', 'draining', 'stranded', 'retired']).meta({
@@ -67,6 +83,7 @@ export const releaseState = z.strictObject({
   percent: z.int().meta({ description: 'As it was promoted. 0: it is held or was rolled back.' }),
   agents: z.int().meta({ description: 'The number of its online agents.' }),
   pinned: z.int().meta({ description: 'The number of unfinished tasks that are pinned to it.' }),
+  has_runs: z.boolean().optional().meta({ description: 'Set if runs that began on it are unfinished.' }),
   capabilities: z.array(z.string()).meta({ description: 'All that it has offered.' }),
   current_for: z.array(z.string()).meta({ description: 'The capabilities whose current release it is.' }),
   current_for_tags: z.array(z.string()).optional().meta({
@@ -78,6 +95,14 @@ export const releaseState = z.strictObject({
   rollback_if: rollbackRule.optional(),
   /** Set from a rollback until the next promotion. */
   rolled_back: z.strictObject({ by: z.string(), at: z.string(), reason: z.string().optional() }).optional(),
+});
+export type ServiceRelease = z.infer<typeof serviceState>;
+
+export const releaseState = serviceState.extend({
+  services: z
+    .array(serviceState)
+    .optional()
+    .meta({ description: 'The state of each service, if several use this name.' }),
 });
 export type Release = z.infer<typeof releaseState>;
 

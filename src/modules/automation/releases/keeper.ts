@@ -1,9 +1,13 @@
-// A manager service that rolls back a canary which exceeds its limits, and removes unused releases. Only the leader acts.
+// A manager service that rolls back a canary which exceeds its limits, pins the workflows from before the first
+// release, and removes unused releases. Only the leader acts.
 
+import { isDeepStrictEqual } from 'node:util';
 import { repeat, type Service } from '../../../base/async/service.js';
-import type { Release } from './contract.js';
+import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import { adopter } from './adopt.js';
 import { breachOf } from './judge.js';
 import { rollBackRelease } from './manage.js';
+import { noteOf } from './note.js';
 import type { ReleaseHost } from './ports.js';
 import { readComparisons, readSnapshot, type Snapshot } from './read.js';
 import { supersededAt } from './rules.js';
@@ -17,16 +21,16 @@ export function releaseKeeper(instance: ReleaseHost): Service {
   const { ports, emitter } = instance;
   /** By release, on the store's clock. */
   let unusedSince = new Map<string, number>();
+  const adopt = adopter(instance);
 
   const removeUnused = async ({ records, releases }: Snapshot): Promise<void> => {
     const unused = releases.filter(({ status, agents }) => status === 'retired' && agents === 0);
     const now = unused.length === 0 ? 0 : await ports.schedules.now();
     unusedSince = new Map(unused.map(({ name }) => [name, unusedSince.get(name) ?? now]));
-    for (const record of records) {
-      const isDue =
-        now - (unusedSince.get(record.name) ?? now) >= UNUSED_MS && now - supersededAt(record, records) >= KEPT_MS;
-      if (isDue && (await ports.releases.remove(record.name)))
-        emitter.emit('release.removed', { release: record.name });
+    for (const [name, since] of unusedSince) {
+      const isOld = records.every((record) => record.name !== name || now - supersededAt(record, records) >= KEPT_MS);
+      if (isOld && now - since >= UNUSED_MS && (await ports.releases.remove(name)))
+        emitter.emit('release.removed', { release: name });
     }
   };
 
@@ -37,7 +41,8 @@ export function releaseKeeper(instance: ReleaseHost): Service {
     }
     const began = ports.clock.monotonic();
     const snapshot = await readSnapshot(ports);
-    for (const release of snapshot.releases) if (!signal.aborted) await judge(instance, snapshot, release);
+    for (const record of snapshot.records) if (!signal.aborted) await judge(instance, snapshot, record);
+    await adopt(snapshot, signal);
     if (!signal.aborted) await removeUnused(snapshot);
     // In a busy fleet, comparisons take at most a tenth of the time.
     return Math.max(INTERVAL_MS, 9 * (ports.clock.monotonic() - began));
@@ -45,18 +50,21 @@ export function releaseKeeper(instance: ReleaseHost): Service {
   return repeat('releases', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }
 
-async function judge(
-  instance: ReleaseHost,
-  snapshot: Snapshot,
-  { name, status, rollback_if: rule }: Release,
-): Promise<void> {
-  if (status !== 'canary' || rule === undefined) return;
+async function judge(instance: ReleaseHost, snapshot: Snapshot, record: ReleaseRecord): Promise<void> {
+  const { name } = record;
+  const rule = noteOf(record).rollbackIf;
+  if (rule === undefined) return;
   const { ports, emitter } = instance;
-  const [reason] = (await readComparisons(ports, snapshot, name)).flatMap((each) => breachOf(rule, each) ?? []);
+  const [reason] = (await readComparisons(ports, snapshot, record)).flatMap((each) => breachOf(rule, each) ?? []);
   if (reason === undefined) return;
   // An operator may have promoted it during the comparison.
-  const noteIn = (records: Snapshot['records']) => records.find((each) => each.name === name)?.note;
-  if (noteIn(await ports.releases.all()) !== noteIn(snapshot.records)) return;
-  await rollBackRelease(instance, name, 'manager', reason);
+  const services = (await ports.releases.all()).filter((each) => each.name === name);
+  const isOfPromotion = (each: ReleaseRecord): boolean => isDeepStrictEqual(noteOf(each), noteOf(record));
+  const promoted = services.filter(isOfPromotion);
+  if (promoted.length === 0) return;
+  // Services that were promoted together are rolled back together.
+  const scopes =
+    promoted.length === services.length ? [undefined] : promoted.map(({ capabilities }) => capabilities[0]);
+  for (const capability of scopes) await rollBackRelease(instance, name, 'manager', { reason, capability });
   emitter.emit('release.rolled_back', { release: name, reason });
 }

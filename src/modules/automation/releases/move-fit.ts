@@ -4,6 +4,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import { isReady, releaseOf, standingOf } from '../../../core/queue/releases/rules.js';
+import type { OpenRun } from '../../../core/queue/releases/store.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import { versionOf } from '../../../core/runtime/workflows/rules.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
@@ -107,7 +108,8 @@ async function decideOne(
     return stays('unproven', 'the agents that take new work name no release, so their code may differ');
   if (undoes !== undefined) return stays('unproven', 'compensation cannot be checked');
   const isWorkflow = versionsAt(agents[0]!) !== undefined;
-  if (task.attempt > 0 && (!isWorkflow || version === undefined))
+  const isReplayable = isWorkflow && (version !== undefined || (history?.entries === 0 && !history.isHidden));
+  if (task.attempt > 0 && !isReplayable)
     return stays('unproven', 'a plain handler or a graph that has started cannot be replayed without its effects');
   if (!isWorkflow && agents.every(({ kind }) => kind !== 'full'))
     return (await inputRefusal(instance, task, agents)) ?? { to };
@@ -119,9 +121,14 @@ async function decideOne(
   );
 }
 
+export function decideRun(context: MoveContext, { capability }: OpenRun): Decision {
+  if (context.isForced) return targetOf(context, { capability, requires: [] });
+  return stays('unproven', 'the remaining tasks of a run may depend on the results of this release');
+}
+
 function targetOf(
   { from, to: named, agents, records }: MoveContext,
-  { capability, requires }: Candidate,
+  { capability, requires }: Pick<Candidate, 'capability' | 'requires'>,
 ): Refusal | { readonly to: string | undefined; readonly agents: readonly AgentRecord[] } {
   const fitting = agents.filter(
     (agent) =>

@@ -7,12 +7,14 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { releaseName } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { recorded } from '../../../core/queue/journal/record.js';
+import type { OpenRun } from '../../../core/queue/releases/store.js';
 import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { type MoveReport, moveOptions, type Stay } from './contract.js';
 import { ReleaseNotFound, ReleaseNotReady } from './errors.js';
-import { type Candidate, type Checker, type Decision, decide, type MoveContext } from './move-fit.js';
+import { type Candidate, type Checker, type Decision, decide, decideRun, type MoveContext } from './move-fit.js';
 import type { ReleaseHost } from './ports.js';
 import { readSnapshot } from './read.js';
+import { repin } from './repin.js';
 
 const BATCH_SIZE = 200;
 const MAX_LISTED = 1000;
@@ -41,7 +43,9 @@ export async function moveRelease(
     if (releases.some((each) => each.name === to && each.agents === 0))
       throw ReleaseNotReady(`Release '${to}' has no agent`, `start one with MUSTER_RELEASE=${to}`);
     const context = { instance, from, to, records, agents, isForced: force !== undefined, checker, signal };
-    return moveAll(context, selected(await readPinned(instance, from), from, ids), dry_run === true);
+    const runs = ids !== undefined ? [] : await instance.ports.releases.runs(from, Number.POSITIVE_INFINITY);
+    const tasks = selected(await readPinned(instance, from), from, ids);
+    return moveAll(context, runs, tasks, dry_run === true);
   };
   if (dry_run) return move();
   const act = { actor, action: 'release.move', object: from, ...(force !== undefined && { reason: force }) };
@@ -86,19 +90,29 @@ function selected(all: ReadonlyMap<string, Candidate>, from: string, ids: Option
 }
 
 /** From the top of each tree down. */
-async function moveAll(context: MoveContext, tasks: readonly Candidate[], isDryRun: boolean): Promise<MoveReport> {
+async function moveAll(
+  context: MoveContext,
+  runs: readonly OpenRun[],
+  tasks: readonly Candidate[],
+  isDryRun: boolean,
+): Promise<MoveReport> {
   const moved = new Map<string, number>();
   const stayed: MoveReport['stayed'] = {};
   const listed: Stay[] = [];
   const ids = new Set(tasks.map(({ id }) => id));
   const decided = new Map<string, Decision>();
-  const record = ({ id, capability }: Candidate, decision: Decision): void => {
-    decided.set(id, decision);
+  const record = ({ id, capability }: Candidate | OpenRun, decision: Decision): void => {
     if ('to' in decision)
       return void moved.set(decision.to ?? NO_RELEASE, (moved.get(decision.to ?? NO_RELEASE) ?? 0) + 1);
     stayed[decision.reason] = (stayed[decision.reason] ?? 0) + 1;
     if (listed.length < MAX_LISTED) listed.push({ id, capability, ...decision });
   };
+  for (const run of runs) {
+    context.signal?.throwIfAborted();
+    const decision = decideRun(context, run);
+    if ('to' in decision && !isDryRun) await context.instance.ports.releases.moveRun(run, context.from, decision.to);
+    record(run, decision);
+  }
   const isDue = ({ id, owner = '' }: Candidate): boolean => !decided.has(id) && (!ids.has(owner) || decided.has(owner));
   for (let level = tasks.filter(isDue); level.length > 0; level = tasks.filter(isDue))
     for (const batch of batches(level)) {
@@ -107,7 +121,10 @@ async function moveAll(context: MoveContext, tasks: readonly Candidate[], isDryR
       const applied = isDryRun
         ? decisions
         : await Promise.all(batch.map((task, i) => apply(context, task, decisions[i]!)));
-      for (const [i, task] of batch.entries()) record(task, applied[i]!);
+      for (const [i, task] of batch.entries()) {
+        decided.set(task.id, applied[i]!);
+        record(task, applied[i]!);
+      }
     }
   return { release: context.from, dry_run: isDryRun, moved: Object.fromEntries(moved), stayed, tasks: listed };
 }
@@ -118,11 +135,10 @@ async function apply(
   decision: Decision,
 ): Promise<Decision> {
   if (!('to' in decision)) return decision;
-  const { outcome, ready } = await instance.ports.tasks.repin({ id, from, to: decision.to, attempt });
-  instance.taskCommands.release(ready);
-  return outcome === 'moved' ? decision : { reason: 'changed', message: 'it ran during the check. Repeat the move' };
+  const isMoved = await repin(instance, { id, from, to: decision.to, attempt });
+  return isMoved ? decision : { reason: 'changed', message: 'it ran during the check. Repeat the move' };
 }
 
-function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
+export function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
   for (let from = 0; from < items.length; from += BATCH_SIZE) yield items.slice(from, from + BATCH_SIZE);
 }

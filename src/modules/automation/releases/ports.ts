@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { BreakerStore } from '../../../core/queue/breakers/store.js';
 import type { CostStore } from '../../../core/queue/costs/store.js';
 import type { Journal } from '../../../core/queue/journal/store.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
@@ -15,6 +16,7 @@ import type { WorkflowStore } from '../../../core/runtime/workflows/store.js';
 export interface ReleaseStores {
   readonly releases: ReleaseStore;
   readonly agents: AgentStore;
+  readonly breakers: BreakerStore;
   readonly tasks: TaskStore;
   readonly workflows: WorkflowStore;
   readonly costs: CostStore;

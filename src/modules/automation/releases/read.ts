@@ -1,20 +1,23 @@
 // Reads the state of releases.
 
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { standingOf } from '../../../core/queue/releases/rules.js';
+import { standingAmong, takersOf } from '../../../core/queue/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { compareCanary } from './compare.js';
-import type { Comparison, Release, ReleaseDetails } from './contract.js';
+import type { Comparison, Release, ReleaseDetails, ServiceRelease } from './contract.js';
 import { ReleaseNotFound } from './errors.js';
 import { noteOf } from './note.js';
 import type { ReleaseStores } from './ports.js';
-import { statesOf } from './rules.js';
+import { statesOf, summaryOf } from './rules.js';
+import { readWork } from './work.js';
 
-type Source = Pick<ReleaseStores, 'releases' | 'agents' | 'tasks' | 'costs'>;
+type Source = Pick<ReleaseStores, 'releases' | 'agents' | 'tasks' | 'costs' | 'breakers' | 'schedules'>;
 
 export interface Snapshot {
   readonly records: readonly ReleaseRecord[];
   readonly agents: readonly AgentRecord[];
+  /** For each record. */
+  readonly services: ServiceRelease[];
   /** Newest first. */
   readonly releases: Release[];
 }
@@ -22,12 +25,18 @@ export interface Snapshot {
 /** `known`: the agents, if the caller has read them. */
 export async function readSnapshot(stores: Source, known?: readonly AgentRecord[]): Promise<Snapshot> {
   const records = await stores.releases.all();
-  if (records.length === 0) return { records, agents: [], releases: [] };
-  const [agents, pinned] = await Promise.all([
-    known ?? stores.agents.all(),
-    stores.releases.countPinned(records.map(({ name }) => name)),
-  ]);
-  return { records, agents, releases: statesOf(records, agents, pinned) };
+  if (records.length === 0) return { records, agents: [], services: [], releases: [] };
+  const [agents, work] = await Promise.all([known ?? stores.agents.all(), readWork(stores, records)]);
+  const services = statesOf(records, agents, work);
+  const pinned = new Map(records.map((record) => [record.name, work.get(record)!.allPinned]));
+  const releases = [...pinned].map(([name, count]) =>
+    summaryOf(
+      services.filter((each) => each.name === name),
+      count,
+      agents,
+    ),
+  );
+  return { records, agents, services, releases };
 }
 
 export const readReleases = async (stores: Source, known?: readonly AgentRecord[]): Promise<Release[]> =>
@@ -38,21 +47,22 @@ export async function readRelease(stores: Source, name: string): Promise<Release
   const snapshot = await readSnapshot(stores);
   const release = snapshot.releases.find((each) => each.name === name);
   if (release === undefined) throw ReleaseNotFound(name);
-  return { ...release, comparisons: await readComparisons(stores, snapshot, name) };
+  const own = snapshot.records.filter((each) => each.name === name);
+  const comparisons = await Promise.all(own.map((record) => readComparisons(stores, snapshot, record)));
+  return { ...release, comparisons: comparisons.flat() };
 }
 
-/** Empty unless the release is a canary. */
+/** Empty unless the release is a canary. It needs no agent, since its agents may have crashed. */
 export async function readComparisons(
   stores: Source,
   { records, agents }: Snapshot,
-  name: string,
+  record: ReleaseRecord,
 ): Promise<Comparison[]> {
-  const record = records.find((each) => each.name === name)!;
   const against = new Map(
     record.capabilities.flatMap((capability) => {
-      const { current, canary } = standingOf(capability, agents, records);
-      return canary?.name === name && canary.percent > 0 ? [[capability, current] as const] : [];
+      const { current, canary } = standingAmong([...takersOf(capability, agents, records), record]);
+      return canary === record ? [[capability, current] as const] : [];
     }),
   );
-  return against.size === 0 ? [] : compareCanary(stores, name, against, noteOf(record).since ?? record.firstSeenAt);
+  return against.size === 0 ? [] : compareCanary(stores, record, against, noteOf(record).since ?? record.firstSeenAt);
 }

@@ -1,26 +1,41 @@
 // Derives the state of each release from its record, the agents and its pinned tasks. Pure functions.
 import { isoTime } from '../../../base/time/clock.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { releaseOf, type Standing, standingAmong, standingOf } from '../../../core/queue/releases/rules.js';
+import { apartSince, releaseOf, type Standing, standingAmong, standingOf } from '../../../core/queue/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
-import type { Release } from './contract.js';
+import type { Release, ServiceRelease } from './contract.js';
 import { noteOf } from './note.js';
+import type { Work } from './work.js';
 
-/** `pinned`: for each record. */
+/** For each record. */
 export function statesOf(
   records: readonly ReleaseRecord[],
   agents: readonly AgentRecord[],
-  pinned: readonly number[],
-): Release[] {
+  work: ReadonlyMap<ReleaseRecord, Work>,
+): ServiceRelease[] {
   const offered = [...new Set(records.flatMap(({ capabilities }) => capabilities))];
   const now = new Map(offered.map((name) => [name, standingOf(name, agents, records)]));
   /** As if every release had a ready agent. */
   const intended = new Map(
     offered.map((name) => [name, standingAmong(records.filter(({ capabilities }) => capabilities.includes(name)))]),
   );
-  return records.map((record, i) => {
+  const onlineOf = ({ name, capabilities }: ReleaseRecord): AgentRecord[] =>
+    agents.filter(
+      (agent) =>
+        agent.status !== 'offline' &&
+        releaseOf(agent) === name &&
+        (agent.capabilities.length === 0 || agent.capabilities.some((each) => capabilities.includes(each.name))),
+    );
+  const isBusy = (record: ReleaseRecord): boolean => {
+    const { pinned, hasRuns, isUncertain } = work.get(record)!;
+    return pinned > 0 || hasRuns || isUncertain || onlineOf(record).some(({ in_flight }) => in_flight > 0);
+  };
+  return records.map((record) => {
     const { name, percent, capabilities } = record;
-    const online = agents.filter((agent) => agent.status !== 'offline' && releaseOf(agent) === name);
+    const { pinned, hasRuns } = work.get(record)!;
+    const online = onlineOf(record);
+    const mayCall = (other: ReleaseRecord): boolean =>
+      other.name === name && apartSince(records, name, other.capabilities[0]!, capabilities[0]!) === undefined;
     const currentFor = capabilities.filter((each) => now.get(each)!.current === name);
     const tags = currentFor.length > 0 ? [] : tagsOfOwnPools(name, online, agents, records);
     const isCanaryIn = ({ canary }: Standing): boolean => canary?.name === name && percent > 0;
@@ -28,10 +43,10 @@ export function statesOf(
     const statusOf = (): Release['status'] => {
       if (capabilities.some((each) => isCanaryIn(now.get(each)!))) return 'canary';
       if (currentFor.length + tags.length > 0) return 'current';
-      if (pinned[i]! > 0 && online.length === 0) return 'stranded';
+      if (pinned > 0 && online.length === 0) return 'stranded';
       // Every one, or a capability that later releases have dropped would keep the release forever.
       if (percent > 0 && capabilities.every((each) => isIntended(intended.get(each)!))) return 'standby';
-      return pinned[i]! > 0 || online.some(({ in_flight }) => in_flight > 0) ? 'draining' : 'retired';
+      return records.filter(mayCall).some(isBusy) ? 'draining' : 'retired';
     };
     const status = statusOf();
     const { rollbackIf, rolledBack } = noteOf(record);
@@ -41,7 +56,8 @@ export function statesOf(
       can_shut_down: status === 'retired',
       percent,
       agents: online.length,
-      pinned: pinned[i]!,
+      pinned,
+      ...(hasRuns && { has_runs: true }),
       capabilities: [...capabilities],
       current_for: currentFor,
       ...(tags.length > 0 && { current_for_tags: tags }),
@@ -50,6 +66,24 @@ export function statesOf(
       ...(rolledBack && { rolled_back: rolledBack }),
     };
   });
+}
+
+const PRECEDENCE: readonly Release['status'][] = ['canary', 'current', 'stranded', 'standby', 'draining', 'retired'];
+
+/** A release has the state of its most needed service. */
+export function summaryOf(services: ServiceRelease[], pinned: number, agents: readonly AgentRecord[]): Release {
+  if (services.length === 1) return services[0]!;
+  const [first] = services.toSorted((a, b) => PRECEDENCE.indexOf(a.status) - PRECEDENCE.indexOf(b.status));
+  return {
+    ...first!,
+    agents: agents.filter((agent) => agent.status !== 'offline' && releaseOf(agent) === first!.name).length,
+    pinned,
+    ...(services.some(({ has_runs }) => has_runs) && { has_runs: true }),
+    capabilities: services.flatMap(({ capabilities }) => capabilities).sort(),
+    current_for: services.flatMap(({ current_for }) => current_for).sort(),
+    first_seen_at: services.map(({ first_seen_at }) => first_seen_at).sort()[0]!,
+    services,
+  };
 }
 
 /** The tags of the release's agents whose work no newer release could run: a pool may be deployed later than the rest. */

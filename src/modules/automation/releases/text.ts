@@ -37,8 +37,27 @@ export function releaseText(release: Release): string {
   return percent === 0 ? `${roleText(release)}; held back` : roleText(release);
 }
 
-export const failuresText = ({ requests, failed }: Side): string =>
-  requests === 0 ? '-' : `${failed} (${Math.round((1000 * failed) / requests) / 10}%)`;
+export interface ReleaseRow extends Release {
+  readonly label: string;
+  /** Selects its service in a command. */
+  readonly capability?: string;
+}
+
+/** A release, or its services if their states differ. */
+export function rowsOf(release: Release): ReleaseRow[] {
+  const { name, status, percent, services = [] } = release;
+  if (services.every((each) => each.status === status && each.percent === percent))
+    return [{ ...release, label: name }];
+  return services.map((each) => {
+    const [capability, ...more] = each.capabilities;
+    return { ...each, capability, label: `${name} (${capability}${more.length > 0 ? ', ...' : ''})` };
+  });
+}
+
+export function failuresText({ requests, failed, impaired }: Side): string {
+  const dead = requests === 0 ? '-' : `${failed} (${Math.round((1000 * failed) / requests) / 10}%)`;
+  return impaired ? `${dead}, ${impaired} impaired` : dead;
+}
 
 export function moveText({ dry_run: isDry, moved, stayed }: MoveReport): string {
   if (total(moved) + total(stayed) === 0) return 'No task is pinned to this release.';

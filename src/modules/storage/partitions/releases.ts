@@ -19,11 +19,13 @@ export function joinReleaseStores(stores: readonly ReleaseStore[]): ReleaseStore
     async pinned(name, cursor = '0') {
       const [at, own] = cursor.split(' ');
       const partition = Number(at);
-      const { ids, next } = await stores[partition]!.pinned(name, own);
-      if (next !== undefined) return { ids, next: `${partition} ${next}` };
-      return partition + 1 < stores.length ? { ids, next: String(partition + 1) } : { ids };
+      const { next, ...page } = await stores[partition]!.pinned(name, own);
+      if (next !== undefined) return { ...page, next: `${partition} ${next}` };
+      return partition + 1 < stores.length ? { ...page, next: String(partition + 1) } : page;
     },
     countPinned,
+    runs: async (...args) => (await router.all((store) => store.runs(...args))).flat(),
+    moveRun: (run, ...rest) => router.of(run.id).moveRun(run, ...rest),
     superseded: (...args) => first.superseded(...args),
     waitingRoutes: async () => (await router.all((store) => store.waitingRoutes())).flat(),
   };

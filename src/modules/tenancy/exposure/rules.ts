@@ -10,6 +10,8 @@ import {
 } from '../../../core/ports/exposure/contract.js';
 import type { Amounts } from '../../../core/queue/budgets/contract.js';
 import type { AgentRecord, CapabilityRecord } from '../../../core/queue/registry/contract.js';
+import { type Ranked, rankedAs } from '../../../core/queue/releases/rules.js';
+import { fittingAgents } from '../../../core/queue/routes/fitting.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 
 /** `parameters` and `result` are JSON Schemas. */
@@ -20,15 +22,25 @@ export interface ExposedCapability
 }
 
 /**
- * By name. Where agents describe a capability differently, the one that joined last decides. `left`: the records of
+ * By name. Where agents describe a capability differently, the current release decides, and within it the agent that
+ * joined last. `left`: the records of
  * agents that have stopped, which count only if no agent offers the capability.
  */
 export function currentRecords(
   agents: readonly AgentRecord[],
   left: readonly CapabilityRecord[],
+  releases: readonly Ranked[],
 ): ReadonlyMap<string, CapabilityRecord> {
   const oldestFirst = [...agents].sort((a, b) => Date.parse(a.updated_at) - Date.parse(b.updated_at));
-  return new Map([...left, ...oldestFirst.flatMap(({ capabilities }) => capabilities)].map((one) => [one.name, one]));
+  const records = new Map(left.map((one) => [one.name, one]));
+  for (const capability of new Set(agents.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)))) {
+    const fitting = fittingAgents({ capability }, oldestFirst, releases);
+    const rankOf = ({ release }: AgentRecord) =>
+      release === undefined ? 0 : rankedAs(releases, release, capability).rank;
+    const decider = fitting.sort((a, b) => rankOf(a) - rankOf(b)).at(-1);
+    if (decider !== undefined) records.set(capability, decider.capabilities.find(({ name }) => name === capability)!);
+  }
+  return records;
 }
 
 export function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapability | undefined {

@@ -4,12 +4,14 @@ import { count, list } from '../../../base/wording.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import type { WaitingRoute } from '../../../core/queue/releases/store.js';
 import type { Release } from '../../automation/releases/contract.js';
+import { rowsOf } from '../../automation/releases/text.js';
 import type { Need } from './contract.js';
 
 const tasksWait = (tasks: number): string => `${count(tasks, 'task')} ${tasks === 1 ? 'waits' : 'wait'}`;
 
 export function releaseNeeds(releases: readonly Release[]): Need[] {
   return releases
+    .flatMap(rowsOf)
     .filter(({ status }) => status === 'stranded')
     .map(({ name, pinned }) => ({
       kind: 'release_stranded',

@@ -3,7 +3,7 @@
 import { similarNames } from '../../../base/validation/closest.js';
 import { count, list, shorten } from '../../../base/wording.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
-import { capabilityOf } from '../../../core/queue/breakers/rules.js';
+import { capabilityOf, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
 import type { BreakerChange } from '../../../core/queue/breakers/store.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import { countLimited, waitingForAgents } from '../../../core/queue/limits/backlog.js';
@@ -381,7 +381,9 @@ function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
     if (state === undefined || state.state === 'closed') return [];
     const ofTenant = tenantOf(name);
     const { capability, agent } = ofTenant ?? capabilityOf(name) ?? {};
-    const tasks = ofTenant === undefined ? capability : `${capability} for tenant ${ofTenant.tenant}`;
+    const release = releaseOfBreaker(name);
+    const scope = release === undefined ? capability : `${capability} in release ${release}`;
+    const tasks = ofTenant === undefined ? scope : `${scope} for tenant ${ofTenant.tenant}`;
     // An agent's breaker holds up no tasks, since other agents can run them. A tenant's tasks are deferred.
     const waits =
       capability === undefined || agent !== undefined || ofTenant !== undefined ? undefined : waiting.get(capability);

@@ -44,7 +44,9 @@ export function stallsOf({
   routes = [],
 }: Seen): Stall[] {
   if (broker !== 'ready') return [];
-  const open = new Set(breakers.filter(({ state }) => state && state.state !== 'closed').map(({ name }) => name));
+  const open = new Set(
+    breakers.filter(({ state }) => state && state.state !== 'closed').map(({ name }) => name.split('/')[0]),
+  );
   return [...waiting].flatMap(([capability, { since }]) => {
     if (since === undefined || paused.has(capability) || open.has(fleetBreaker(capability))) return [];
     // Its free agents may lack the tags or the release that the waiting tasks need.

@@ -1,12 +1,13 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
-import { fleetBreaker, tenantBreaker } from '../../../core/queue/breakers/rules.js';
+import { tenantOf } from '../../../core/queue/breakers/contract.js';
+import { fleetWideBreakers, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
 import { approvalKeyOf } from '../../../core/queue/budgets/rules.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { Ranked } from '../../../core/queue/releases/rules.js';
+import { type Ranked, standingOf } from '../../../core/queue/releases/rules.js';
 import { fittingAgents, requirementsOf } from '../../../core/queue/routes/fitting.js';
 import { dataTermsOf, questionsOf } from '../../../core/queue/tasks/approvals/questions.js';
 import { markOver } from '../../../core/queue/tasks/cancellation/members.js';
@@ -94,10 +95,9 @@ async function readFleet({ agents, config, now }: CoreReader): Promise<Fleet> {
 
 async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<WhySnapshot> {
   const waiting = task.status === 'ready' || task.status === 'dispatched';
-  const [fleet, paused, breaker, broker, dependencies, origin, limited, locks, rule, question] = await Promise.all([
+  const [fleet, paused, broker, dependencies, origin, limited, locks, rule, question] = await Promise.all([
     readFleet(stores),
     stores.agents.pauses(),
-    waiting ? breakerOf(stores, task) : undefined,
     waiting ? stores.broker() : ('ready' as const),
     dependenciesOf(stores, task),
     task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
@@ -107,6 +107,8 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     questionOf(stores, task),
   ]);
   const releases = waiting && fleet.agents.some(({ release }) => release) ? await stores.releases.all() : [];
+  const release = task.pinned ? task.release : standingOf(task.capability, fleet.agents, releases).current;
+  const breaker = waiting ? await breakerOf(stores, task, release) : undefined;
   const surroundings = { ...fleet, releases, paused, hasOpenBreaker: breaker !== undefined };
   const position = waiting ? await positionOf(stores, task, surroundings) : { ahead: NONE_AHEAD.ahead };
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
@@ -219,14 +221,20 @@ async function questionOf({ tasks }: CoreReader, task: Task): Promise<Pick<WhySn
 }
 
 /** The open breaker of the task's capability, or else that of its tenant. */
-async function breakerOf({ breakers }: CoreReader, task: Task): Promise<WhySnapshot['breaker']> {
+async function breakerOf(
+  { breakers }: CoreReader,
+  task: Task,
+  release: string | undefined,
+): Promise<WhySnapshot['breaker']> {
   const { id, capability, tenant, parameters } = task;
   if (isCompensation(id, parameters)) return undefined;
   const all = await breakers.list();
   const find = (name: string) =>
     all.find((breaker) => breaker.name === name && breaker.state?.state !== 'closed')?.state;
-  const ofTenant = tenant === undefined ? undefined : find(tenantBreaker(capability, tenant));
-  return find(fleetBreaker(capability)) ?? (ofTenant && { ...ofTenant, tenant });
+  const name = fleetWideBreakers(capability, tenant, release).find(find);
+  return name === undefined
+    ? undefined
+    : { ...find(name)!, tenant: tenantOf(name)?.tenant, release: releaseOfBreaker(name) };
 }
 
 /** The limit at which the task waits and its position there, or undefined if it waits at none. */

@@ -5,9 +5,10 @@ import { explain } from '../../../../src/modules/views/why/read.js';
 import { eventually } from '../../../support/eventually.js';
 import { caseCount } from '../../../support/seeds.js';
 import { world } from '../../../support/world.js';
-import { releasesSuite } from './releases.suite.js';
+import { deploymentsSuite } from './deployments.suite.js';
+import { releasesSuite, type Stage } from './releases.suite.js';
 
-releasesSuite(async () => {
+async function open(): Promise<Stage> {
   const live = await world();
   await live.manager();
   return {
@@ -18,4 +19,7 @@ releasesSuite(async () => {
     why: (id) => explain(storeReader(live.client.instance), id),
     close: () => live.close(),
   };
-}, caseCount(3));
+}
+
+releasesSuite(open, caseCount(3));
+deploymentsSuite(open);

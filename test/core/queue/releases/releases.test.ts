@@ -5,10 +5,12 @@ import { sleep } from '../../../../src/base/time/clock.js';
 import { agent } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
-import { caseCount } from '../../../support/seeds.js';
-import { releasesSuite } from './releases.suite.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { deploymentsSuite } from './deployments.suite.js';
+import { Month, type MonthStage } from './month.js';
+import { releasesSuite, type Stage } from './releases.suite.js';
 
-releasesSuite(async () => {
+async function open(): Promise<Stage & MonthStage> {
   const world = await ManualWorld.open();
   const { client, clock } = world;
   const poll = async <T>(holds: () => Promise<T>): Promise<T> => {
@@ -24,6 +26,23 @@ releasesSuite(async () => {
     until: (what) => world.until(what instanceof Promise ? what : poll(what), 60_000),
     sleep: (ms) => sleep(clock, ms),
     why: (id) => explain(storeReader(client.instance), id),
+    night: () => world.advance(86_400_000),
     close: () => world.close(),
   };
-}, caseCount(20));
+}
+
+releasesSuite(open, caseCount(20));
+deploymentsSuite(open);
+
+it.each(testSeeds(caseCount(5)))(
+  'follows the rules through a month of deployments (seed %d)',
+  async (seed) => {
+    const stage = await open();
+    try {
+      await new Month(stage).run(seed, 30);
+    } finally {
+      await stage.close();
+    }
+  },
+  120_000,
+);

@@ -2,8 +2,8 @@
 
 import { AVOID_MS, type Demand, LAST_AVOID_MS, unavailability, type Via } from '../../registry/agent-rules.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
+import { needsOfTask } from '../../tasks/memory/choice.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
-import { needsOfTask } from '../../tasks/memory/routes.js';
 import { hasBusOnlyAgent } from './invitations.js';
 
 export function demandOf(model: TaskModel, record: TaskRecord): Demand {

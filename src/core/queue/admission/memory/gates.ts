@@ -3,9 +3,10 @@
 
 import { CLASSES } from '../../../../base/bus/names.js';
 import type { PriorityClass } from '../../../../base/priority.js';
-import { fleetBreaker, probeAt, tenantBreaker } from '../../breakers/rules.js';
+import { fleetWideBreakers, probeAt, releaseOfBreaker } from '../../breakers/rules.js';
 import { pauseGate } from '../../registry/keys.js';
 import { pathOf } from '../../tasks/lineage.js';
+import { releaseFor } from '../../tasks/memory/choice.js';
 import { leaveAttemptLocks } from '../../tasks/memory/locks.js';
 import { earliest, type Index, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { type Changes, makeReady, moveTo } from '../../tasks/memory/moves.js';
@@ -54,13 +55,13 @@ const entriesOf = (model: TaskModel, gate: string, priority: PriorityClass, limi
   earliest(model.withheld.get(listName(gate, priority)) ?? new Map(), NEVER, limit);
 
 /** The closed gates of a task. Compensation is exempt from breakers. */
-function gatesOf({ closedGates }: TaskModel, { task }: TaskRecord): string[] {
-  const { id, capability, tenant, body } = task;
+function gatesOf(model: TaskModel, record: TaskRecord): string[] {
+  const { closedGates } = model;
+  const { id, capability, tenant, body } = record.task;
   if (closedGates.size === 0) return [];
   if (closedGates.has(pauseGate(capability))) return [pauseGate(capability)];
   if (hasUndoKey(id) && body.includes('"parameters":{"$undo":"')) return [];
-  const breakers = [fleetBreaker(capability), ...(tenant === undefined ? [] : [tenantBreaker(capability, tenant)])];
-  return breakers.filter((name) => closedGates.has(name));
+  return fleetWideBreakers(capability, tenant, releaseFor(model, record)).filter((name) => closedGates.has(name));
 }
 
 const isProbeDue = (model: TaskModel, gate: string): boolean => model.now >= model.closedGates.get(gate)!.probeAt;
@@ -230,6 +231,22 @@ function releaseSuspects(model: TaskModel, changes: Changes, budget: number): nu
   return left;
 }
 
+/** Releases the tasks at the breaker of a release that go to another release by now. */
+function releaseRerouted(model: TaskModel, gate: string, changes: Changes, budget: number): number {
+  const own = releaseOfBreaker(gate);
+  if (own === undefined) return budget;
+  let left = budget;
+  for (const priority of CLASSES) {
+    for (const entry of entriesOf(model, gate, priority, NEVER)) {
+      const record = model.tasks.get(entry.slice(0, entry.indexOf(' ')));
+      if (left <= 0 || (record?.withheldBy === gate && releaseFor(model, record) === own)) continue;
+      release(model, gate, priority, entry, changes);
+      left -= 1;
+    }
+  }
+  return left;
+}
+
 /** Releases up to `budget` tasks of the gates that are due, and returns the remaining budget. */
 export function releaseGates(model: TaskModel, changes: Changes, budget: number): number {
   const { now, gateChecks } = model;
@@ -237,6 +254,8 @@ export function releaseGates(model: TaskModel, changes: Changes, budget: number)
   for (const gate of earliest(gateChecks, now, GATE_BATCH_SIZE)) {
     if (left <= 0) break;
     const closed = model.closedGates.get(gate);
+    if (closed !== undefined) left = releaseRerouted(model, gate, changes, left);
+    if (left <= 0) break;
     if (gate === SUSPECTS) {
       reviewSeats(model);
       left = releaseSuspects(model, changes, left);

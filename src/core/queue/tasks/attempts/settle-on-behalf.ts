@@ -9,7 +9,14 @@ import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../../base/instan
 import { toPriority } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
 import { addProcessSpan } from '../../../spans.js';
-import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
+import {
+  type AgentCapability,
+  breakerOwner,
+  breakerRulesWith,
+  count,
+  limitsOf,
+  namesOf,
+} from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
@@ -152,7 +159,7 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
 async function judge(instance: CoreInstance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;
   const { id, capability, startedAt, tenant, token } = attempt;
-  const of = { capability, agent: agentOf(holder), tenant };
+  const of = { capability, tenant, ...breakerOwner(await instance.agents(), holder) };
   const limits = limitsOf((await instance.agents()).offered(of.agent, capability));
   const ignore = limits === false ? [] : limits.ignore;
   const judgement = breakerResult(end, ignore, attempt.policy);

@@ -91,6 +91,7 @@ export interface TaskRecord {
   withheldBy?: string | undefined;
   /** The release of the agent of its latest attempt. */
   ranOn?: string | undefined;
+  firstRelease?: string;
   /** The pick list that has an entry for it. */
   listedIn?: string | undefined;
   startedAt?: number;
@@ -169,6 +170,8 @@ export interface RunRecord {
   readonly budgeted: boolean;
   /** Task keys in order of submission. */
   readonly members: string[];
+  /** One release for each service, under the capability of the task that started first. */
+  choices?: { capability: string; release: string }[];
   finishedAt?: number;
   /** Its retention period has expired, and some of its tasks are already deleted. */
   halfDeleted?: boolean;

@@ -11,6 +11,7 @@ import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isAllowed, type StoredState } from '../rules/states.js';
 import type { Assignment, ReadyTask, SettleAnswer, StoreNotice } from '../store-types.js';
+import { releaseOfRun } from './choice.js';
 import {
   HISTORY,
   MAX_ENDINGS,
@@ -81,6 +82,8 @@ export function enterOutbox(model: TaskModel, task: TaskRecord, isStarted = fals
 /** Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet. */
 export function unblock(model: TaskModel, task: TaskRecord, changes: Changes): void {
   if (task.continues && waitsUpstream(model, task)) return;
+  const release = task.task.waitsForRelease && releaseOfRun(model, task);
+  if (release !== undefined) task.task = { ...task.task, release };
   const { notBefore } = task.task;
   if (notBefore !== undefined && notBefore > model.now) {
     moveTo(task, 'scheduled');

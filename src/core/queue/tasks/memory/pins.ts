@@ -5,11 +5,12 @@ import { admitFreed } from '../../admission/memory/limits.js';
 import { queueAtLimits, stopWaiting } from '../../admission/memory/slots.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { writeVersion } from '../../routes/names.js';
-import { acceptingRelease, couldRun, standingFor } from '../../routes/rules.js';
+import { acceptingRelease, standingFor } from '../../routes/rules.js';
 import type { Repin, RepinAnswer } from '../store-types.js';
+import { releaseOfParent } from './choice.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
-import { accepted, newChanges, placeReady } from './moves.js';
+import { accepted, makeReady, newChanges, placeReady } from './moves.js';
 import { fleetOf } from './routes.js';
 
 interface OfAttempt {
@@ -24,17 +25,14 @@ function running(model: TaskModel, { id, token }: OfAttempt): TaskRecord | undef
 
 export function pinToHolder(model: TaskModel, record: TaskRecord): string | undefined {
   const { release } = fleetOf(model).traitsOf(record.holder!);
-  if (release !== undefined) record.task = { ...record.task, release };
+  if (release !== record.task.release) record.task = { ...record.task, release };
   return release;
 }
 
 export function inheritPin(model: TaskModel, record: TaskRecord): void {
-  const { lineage = {}, assignedTo } = record.task;
-  if (record.task.release !== undefined) return;
-  if (lineage.parent === undefined || lineage.detached === true || assignedTo !== undefined) return;
-  const release = model.tasks.get(lineage.parent)?.task.release;
-  if (release !== undefined && couldRun(fleetOf(model), release, record.task))
-    record.task = { ...record.task, release };
+  if ((record.task.release ?? record.task.assignedTo) !== undefined) return;
+  const release = releaseOfParent(model, record, ({ task }) => task.release);
+  if (release !== undefined) record.task = { ...record.task, release };
 }
 
 /** Call it when an attempt ends but its task does not. */
@@ -58,8 +56,9 @@ export function rejectInput(model: TaskModel, attempt: OfAttempt): boolean {
   if (own === undefined) return false;
   const { capability, requires: tags, rejectedBy: earlier = ',' } = record.task;
   const task = { ...record.task, rejectedBy: earlier.includes(`,${own},`) ? earlier : `${earlier}${own},` };
-  const { isServed } = standingFor(fleet, { capability, tags, rejectedBy: task.rejectedBy });
-  const release = isServed ? undefined : acceptingRelease(fleet, task, record.submittedAt);
+  const needs = { capability, tags, rejectedBy: task.rejectedBy };
+  const { isServed } = standingFor(fleet, needs);
+  const release = isServed ? undefined : acceptingRelease(fleet, needs, record.submittedAt);
   if (!isServed && release === undefined) return false;
   record.task = { ...task, release };
   return true;
@@ -81,6 +80,9 @@ export function repin(model: TaskModel, { id, from, to, attempt }: Repin): Repin
   if (isAtLimit && !(waitedAt === LOCKS_PLACE && waitForLocksAgain(model, record))) {
     dropLocks(model, record);
     if (queueAtLimits(model, record)) placeReady(model, record, changes);
+  } else if (record.state === 'ready' && record.withheldBy?.includes('/')) {
+    model.ready[record.task.priority].delete(id);
+    makeReady(model, record, changes);
   } else if (record.state === 'ready' && record.withheldBy === undefined) {
     model.slotsFreed.push(id);
     placeReady(model, record, changes);

@@ -2,9 +2,10 @@
 
 import { pauseGate } from '../../registry/keys.js';
 import { isRoute, type Needs, readRoute } from '../../routes/names.js';
-import { type Fleet, fits, needsOf, routeFor } from '../../routes/rules.js';
+import { type Fleet, fits, routeFor } from '../../routes/rules.js';
 import { bandOf, listOfAgent } from '../rules/pick-lists.js';
 import { agentsOf } from './assign.js';
+import { needsOfTask } from './choice.js';
 import { DEPENDENT_BATCH_SIZE, earliest, type TaskModel, type TaskRecord } from './model.js';
 import { listIn, removeEntry, unlist } from './pick-lists.js';
 
@@ -14,9 +15,6 @@ const PARKED_MS = 600_000;
 const ALL = Number.POSITIVE_INFINITY;
 
 export const fleetOf = (model: TaskModel): Fleet => agentsOf(model).fleet;
-
-export const needsOfTask = (model: TaskModel, { task, context }: TaskRecord): Needs =>
-  needsOf(fleetOf(model), task, context.root);
 
 const fitsTask = (model: TaskModel, record: TaskRecord, instance: string): boolean =>
   fits(fleetOf(model), instance, needsOfTask(model, record));

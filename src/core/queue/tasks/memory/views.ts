@@ -97,6 +97,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     assigned_to: task.assignedTo,
     requires: task.requires,
     release: task.release,
+    first_release: record.firstRelease,
     ran_on: record.ranOn,
     deadline_at: task.deadlineAt,
     reason: record.reason,

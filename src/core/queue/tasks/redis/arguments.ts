@@ -88,6 +88,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     least_connections: task.leastConnections,
     requires: task.requires,
     release: task.release,
+    waits_for_release: task.waitsForRelease,
     limit: task.limit,
     locks: task.locks?.join('\n'),
     tenant: task.tenant,

@@ -90,7 +90,7 @@ export class Intake {
       else scheduler.add(work);
     };
     const update = (): void => this.#fillSlots();
-    const gates = new OpenCapabilities({ instance, agentId, offers, scheduler });
+    const gates = new OpenCapabilities({ instance, agentId, release: options.release, offers, scheduler });
     const verifier = new ClaimVerifier(instance);
     this.cache = new WorkflowCache(clock, scheduler, config.MUSTER_WORKFLOW_CACHE);
     const attempt: ExecutorDeps = {

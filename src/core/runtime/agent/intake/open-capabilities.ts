@@ -37,6 +37,7 @@ const DATABASE_CHECK_MS = 1000;
 export interface OpenCapabilitiesDeps {
   readonly instance: CoreInstance;
   readonly agentId: string;
+  readonly release?: string | undefined;
   readonly offers: ReadonlyMap<string, Offer>;
   readonly scheduler: Scheduler;
 }
@@ -128,7 +129,7 @@ export class OpenCapabilities {
   }
 
   #scopeOf({ offer }: Gate, tenant?: string) {
-    return { capability: offer.name, agent: this.#deps.agentId, tenant };
+    return { capability: offer.name, agent: this.#deps.agentId, release: this.#deps.release, tenant };
   }
 
   /** Blocks or unblocks the capability. */
@@ -148,8 +149,8 @@ export class OpenCapabilities {
   }
 
   mayBeProbe({ capability }: LocalWork): boolean {
-    const { instance, agentId: agent } = this.#deps;
-    return capability !== undefined && openOf(instance.breakers, { capability, agent }).length > 0;
+    const { instance, agentId: agent, release } = this.#deps;
+    return capability !== undefined && openOf(instance.breakers, { capability, agent, release }).length > 0;
   }
 
   /** Call it when work gets a slot. While the agent's own probe is due, this blocks all other work of the capability. */
@@ -180,7 +181,7 @@ export class OpenCapabilities {
 
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */
   async offer(work: LocalWork): Promise<GatedOffer | undefined> {
-    const { instance, agentId: agent } = this.#deps;
+    const { instance, agentId: agent, release } = this.#deps;
     const { breakers } = instance;
     const { grant, message, root } = work.task!;
     const { capability, tenant, parameters } = message;
@@ -193,7 +194,7 @@ export class OpenCapabilities {
       if (refusal !== undefined) return refusing(gate!.offer, refusal);
     }
     if (gate === undefined || breakers.known.isQuiet || isCompensation(task, parameters)) return gate?.offer;
-    const isStuck = () => isProbeStuck(instance, { id: task, root, agent, awaited: work.attempt?.awaited });
+    const isStuck = () => isProbeStuck(instance, { id: task, root, agent, release, awaited: work.attempt?.awaited });
     const probes = await reserveProbes(breakers, this.#scopeOf(gate, tenant), { isStuck });
     if (probes instanceof Error) return refusing(gate.offer, probes);
     if (probes.length > 0) this.#probes.set(task, probes);

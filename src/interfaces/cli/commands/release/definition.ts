@@ -6,10 +6,15 @@ export function registerReleases(program: Command): void {
   const release = program.command('release').description('list, promote and roll back releases, and move their work');
   const module = () => import('./release.js');
   const named = (command: string) => release.command(command).argument('<release>', 'the name of the release');
+  const scoped = (command: string) =>
+    named(command).option(
+      '--capability <name>',
+      'only the service that offers this capability (default: all services)',
+    );
   withAction(release.command('list'), async () => (await module()).releaseList);
   withAction(named('show'), async () => (await module()).releaseShow);
   withAction(
-    named('promote')
+    scoped('promote')
       .option('--percent <number>', 'its share of new work: 1 to 99 for a canary, or 0 to hold it back (default: 100)')
       .option('--max-extra-failures <points>', 'roll the canary back if it fails more often, by more percentage points')
       .option('--max-duration-ratio <factor>', 'roll it back if its median request takes more times as long')
@@ -18,7 +23,7 @@ export function registerReleases(program: Command): void {
     async () => (await module()).releasePromote,
   );
   withAction(
-    named('rollback').option('--reason <text>', "the reason, shown by 'muster release list'"),
+    scoped('rollback').option('--reason <text>', "the reason, shown by 'muster release list'"),
     async () => (await module()).releaseRollback,
   );
   withAction(

@@ -6,7 +6,13 @@ import { count, list } from '../../../../base/wording.js';
 import type { Comparison, MoveReport, Release, Side } from '../../../../modules/automation/releases/contract.js';
 import { moveRelease as move } from '../../../../modules/automation/releases/move.js';
 import type { Checker } from '../../../../modules/automation/releases/move-fit.js';
-import { failuresText, moveText, releaseText, stayGroups } from '../../../../modules/automation/releases/text.js';
+import {
+  failuresText,
+  moveText,
+  releaseText,
+  rowsOf,
+  stayGroups,
+} from '../../../../modules/automation/releases/text.js';
 import { durationSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
@@ -30,14 +36,16 @@ const MAX_GROUPS = 20;
 export function releaseList(output: Output): Promise<number> {
   return withStores(async (stores) => {
     const [answer, nowMs] = await Promise.all([listReleases.run(stores, {}), stores.now()]);
-    const rows = answer.items.map((each) => [
-      each.name,
-      each.status,
-      String(each.agents),
-      String(each.pinned),
-      `${durationSince(each.first_seen_at, nowMs)} ago`,
-      releaseText(each),
-    ]);
+    const rows = answer.items
+      .flatMap(rowsOf)
+      .map((each) => [
+        each.label,
+        each.status,
+        String(each.agents),
+        String(each.pinned),
+        `${durationSince(each.first_seen_at, nowMs)} ago`,
+        releaseText(each),
+      ]);
     output.result(answer, () =>
       rows.length === 0
         ? 'There are no releases. Start an agent with MUSTER_RELEASE, such as its commit.'
@@ -63,7 +71,9 @@ export function releaseShow(output: Output, [release]: Args): Promise<number> {
         ['capabilities', shown.capabilities.join(', ')],
         ...(limits.length > 0 ? [['rollback', limits.join(', ')] as [string, string]] : []),
       ]),
-      ...(shown.status === 'canary' ? ['', ...comparisonLines(shown.name, shown.comparisons)] : []),
+      ...(rowsOf(shown).some(({ status }) => status === 'canary')
+        ? ['', ...comparisonLines(shown.name, shown.comparisons)]
+        : []),
     ]);
     return EXITS.ok.code;
   });
@@ -103,14 +113,23 @@ export function releasePromote(output: Output, [release]: Args, options: Options
   const hasRule = Object.values(rule).some((value) => value !== undefined);
   const given = checked(
     promoteRelease,
-    { release, percent: number('percent'), ...(hasRule && { rollback_if: rule }) },
+    {
+      release,
+      capability: text(options, 'capability'),
+      percent: number('percent'),
+      ...(hasRule && { rollback_if: rule }),
+    },
     'The promotion',
   );
   return withClient(async (client) => report(output, await perform(promoteRelease, cliCaller(client), given)));
 }
 
 export function releaseRollback(output: Output, [release]: Args, options: Options): Promise<number> {
-  const given = checked(rollBackRelease, { release, reason: text(options, 'reason') }, 'The rollback');
+  const given = checked(
+    rollBackRelease,
+    { release, capability: text(options, 'capability'), reason: text(options, 'reason') },
+    'The rollback',
+  );
   return withClient(async (client) => report(output, await perform(rollBackRelease, cliCaller(client), given)));
 }
 

@@ -5,7 +5,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list, shorten } from '../../../../base/wording.js';
-import { fleetBreaker, tenantBreaker, triedIn } from '../../../../core/queue/breakers/rules.js';
+import { fleetBreaker, inRelease, tenantBreaker, triedIn } from '../../../../core/queue/breakers/rules.js';
 import { type AgentRecord, areAllLazy, busySlots, isProcessOf } from '../../../../core/queue/registry/contract.js';
 import { stuckText } from '../../../../core/queue/registry/stuck-slots.js';
 import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
@@ -139,8 +139,11 @@ function pauseText({ pause, nowMs }: StoredTaskSnapshot): string {
 function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
-  const { tenant } = breaker;
-  const name = tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant);
+  const { tenant, release } = breaker;
+  const name = inRelease(
+    tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant),
+    release,
+  );
   const inMs = triedIn(breaker, nowMs);
   const why =
     breaker.reason !== undefined

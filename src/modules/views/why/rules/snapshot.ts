@@ -67,7 +67,7 @@ export interface WhySnapshot {
   /** The known details of the pause. */
   readonly pause?: Pause;
   /** The capability's circuit breaker, or that of `tenant`, unless it is closed. Times are on the store's clock. */
-  readonly breaker?: BreakerState & { readonly tenant?: string };
+  readonly breaker?: BreakerState & { readonly tenant?: string | undefined; readonly release?: string | undefined };
   /** Ready tasks of the same capability that are ahead, for P0 to P3. `atLeast`: not all tasks were read. */
   readonly ahead: { readonly byClass: readonly [number, number, number, number]; readonly atLeast: boolean };
   readonly queue?: QueuePosition;

@@ -17,7 +17,8 @@ export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefine
   const { capability, requires = [], pinnedTo } = needs;
   const offering = agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
   const counts = (agent: AgentRecord): boolean => pinnedTo === undefined || agent.status !== 'offline';
-  if (offering.filter(counts).some(isMeant) || (pinnedTo === undefined && requires.length === 0)) return undefined;
+  if (offering.filter(counts).some(isMeant) || (pinnedTo === undefined && requires.length + unfit.length === 0))
+    return undefined;
   if (assignee !== undefined && unfit.length === 0) return undefined;
   const from = task.ready_at ?? task.submitted_at;
   const explained = (text: string, facts: object): Explained => ({
@@ -33,6 +34,11 @@ export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefine
     return explained(`it stays on release '${pinnedTo}', which has no agent for '${capability}'${ways}`, {
       release: pinnedTo,
     });
+  }
+  const held = unfit.find(({ tags }) => requires.every((tag) => tags.includes(tag)))?.release;
+  if (pinnedTo === undefined && held !== undefined) {
+    const ways = commandText(snapshot, `; start an agent of another release, or run 'muster release promote ${held}'`);
+    return explained(`release '${held}' could run it, but takes no new work${ways}`, { release: held });
   }
   const missing = missingTags(needs, unfit);
   const tags = (names: readonly string[]): string =>

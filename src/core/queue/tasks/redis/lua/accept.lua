@@ -138,7 +138,7 @@ local function accept(submission, watermark, lineage)
       }
       if record then
         task.release, task.root, task.order_key = record.release, record.root, record.order_key
-        task.version = record.version
+        task.version, task.parent, task.detached = record.version, record.parent, record.detached
       end
       for i = 1, #fields, 2 do
         if fields[i] == TASK.defaults then task.defaults = fields[i + 1] end

@@ -233,7 +233,9 @@ NEW_SCOPE()
 
 -- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
 local function has_needs(task) return task.requires or task.version or has_releases() end
-local function route_for(id, task) return (task.least_connections or has_needs(task)) and routes().route_of(id, task) end
+local function route_for(id, task)
+  return (task.least_connections or has_needs(task)) and routes().route_of(task, pins().needs_of(id, task))
+end
 
 -- @include ready-task
 
@@ -380,6 +382,7 @@ end
 local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and module(load_upstream)(id, task) then return end
+  if task.waits_for_release then pins().to_run(id, task) end
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('HSET', key_of('task', id), TASK.state, 'scheduled')
@@ -449,6 +452,7 @@ local function finish_run(id)
   local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
   local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
   redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
+  if has_releases() then pins().run_ended(id) end
   redis.call('ZADD', PREFIX .. ':retention', now + RETENTION, id)
   if is_archiving() then redis.call('ZADD', ARCHIVE_DUE, NOW, id) end
   redis.pcall('HDEL', PREFIX .. ':underway', id)

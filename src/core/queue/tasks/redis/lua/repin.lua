@@ -28,7 +28,11 @@ if task.state == 'limited' and task.limit then
   if limits().wait_again(id, task, waited_at) then place_ready(id, task, ready) end
 else
   store_release()
-  if task.state == 'ready' and not task.withheld_by then
+  if task.state == 'ready' and string.find(task.withheld_by or '', '/', 1, true) then
+    -- It has waited for a breaker of the release that it leaves.
+    redis.call('ZREM', ready_key(task.priority), id)
+    make_ready(id, ready, task)
+  elseif task.state == 'ready' and not task.withheld_by then
     release_reservation(id, task)
     place_ready(id, task, ready)
   end

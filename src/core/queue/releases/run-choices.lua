@@ -1,0 +1,28 @@
+-- The releases that a run has chosen: one for each service, under the capability of the task that started first.
+
+local function runs_key(release) return PREFIX .. ':waiters:#runs:' .. release end
+
+-- -> its fields, and `choices`: { { capability, release }, ... }
+local runs = {}
+local function read_run(id)
+  if runs[id] then return runs[id] end
+  local run = HMGET(PREFIX .. ':run:{' .. id .. '}', RUN.releases, RUN.submitted_at, RUN.state)
+  run.choices = {}
+  for capability, release in string.gmatch(run.releases or '', '(%S+)=(%S+)') do
+    table.insert(run.choices, { capability = capability, release = release })
+  end
+  runs[id] = run
+  return run
+end
+
+-- `choice`: one of the run's choices. `release`: nil withdraws it.
+local function set_choice(id, choice, release, capability)
+  if choice.release then redis.call('SREM', runs_key(choice.release), id .. ' ' .. choice.capability) end
+  if release then redis.call('SADD', runs_key(release), id .. ' ' .. capability) end
+  choice.release, choice.capability = release, capability
+  local entries = {}
+  for _, each in ipairs(read_run(id).choices) do
+    if each.release then entries[#entries + 1] = each.capability .. '=' .. each.release end
+  end
+  redis.call('HSET', PREFIX .. ':run:{' .. id .. '}', RUN.releases, table.concat(entries, ' '))
+end
