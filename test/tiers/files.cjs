@@ -43,6 +43,8 @@ const EXTENDED = [
 
 /** Only in `npm run test:full`: further tests of subjects that have a test in CI. */
 const LONG = [
+  // CI has the same month in memory.
+  'faults/releases-month.test.ts',
   // Adapters. CI has their unit tests and the promise sample.
   'integrations/ai/killed.live.test.ts',
   'integrations/langgraph/killed.live.test.ts',

@@ -21,7 +21,11 @@ for i = 1, #all, 2 do
   local state = cjson.decode(json)
   local due_at = is_open(state) and free_at(state)
   local is_unprobed = due_at and now - due_at >= UNPROBED_MS
-  if MAY_WRITE and is_unprobed and (string.sub(name, 1, 7) == 'tenant:' or is_orphaned(name)) then
+  if
+    MAY_WRITE
+    and is_unprobed
+    and (string.sub(name, 1, 7) == 'tenant:' or string.find(name, '^capability:.*/') or is_orphaned(name))
+  then
     json = write(name, state, { state = 'closed', since = now, trips = 0, by = state.by, rules = state.rules })
   end
   if state.state == 'closed' and now - state.since >= DAY_MS then

@@ -213,21 +213,20 @@ export function releasedBy(
 }
 
 /**
- * The state of a breaker whose probe has long been due and may never come, or undefined for any other. A tenant may
- * submit no further task, and an agent or a capability may be gone. `offering`: the agents that offer a capability.
+ * The state of a breaker whose probe has long been due and may never come, or undefined for any other. A tenant or a
+ * release may get no further task, and an agent or a capability may be gone. `offering`: the agents that offer a capability.
  */
 export function closedAsIdle(
   name: string,
   before: BreakerState,
   now: number,
-  offering: (capability: string, release?: string) => readonly string[],
+  offering: (capability: string) => readonly string[],
 ): BreakerState | undefined {
   if (admission(before, now - UNPROBED_MS) !== 'probe') return undefined;
   const of = capabilityOf(name);
   const isOrphaned =
-    of !== undefined &&
-    !offering(of.capability, releaseOfBreaker(name)).some((id) => of.agent === undefined || id === of.agent);
-  if (tenantOf(name) === undefined && !isOrphaned) return undefined;
+    of !== undefined && !offering(of.capability).some((id) => of.agent === undefined || id === of.agent);
+  if ((tenantOf(name) ?? releaseOfBreaker(name)) === undefined && !isOrphaned) return undefined;
   return { state: 'closed', version: next(before), since: now, trips: 0, by: before.by, rules: before.rules };
 }
 

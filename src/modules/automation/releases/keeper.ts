@@ -42,6 +42,8 @@ export function releaseKeeper(instance: ReleaseHost): Service {
     const began = ports.clock.monotonic();
     const snapshot = await readSnapshot(ports);
     for (const record of snapshot.records) if (!signal.aborted) await judge(instance, snapshot, record);
+    // Listing closes the breakers of releases that no longer get a probe.
+    if (snapshot.records.length > 0) await ports.breakers.list();
     await adopt(snapshot, signal);
     if (!signal.aborted) await removeUnused(snapshot);
     // In a busy fleet, comparisons take at most a tenth of the time.
