@@ -736,6 +736,7 @@ export class Client {
       parent: true,
       labels: true,
       tenant: true,
+      assignedTo: true,
       since: true,
       until: true,
     });

@@ -6,7 +6,7 @@ import { reportFailure } from '../../base/async/service.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { json } from '../../base/json/value.js';
-import { name, runId, taskId } from '../../base/names.js';
+import { agentName, name, runId, taskId } from '../../base/names.js';
 import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { PRIORITIES, priorityInput, toPriority } from '../../base/priority.js';
 import { redactText } from '../../base/telemetry/redact.js';
@@ -235,6 +235,7 @@ const listTasks = storeQuery({
     agent: z.string().min(1).max(128).optional().meta({
       description: 'The agent, or the instance, that runs the task or ran it last.',
     }),
+    assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
     text: z.string().min(1).max(500).optional().meta({
       description:
         'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',
@@ -243,8 +244,8 @@ const listTasks = storeQuery({
   output: taskPage,
   answer: 'A page of tasks.',
   errors: [],
-  run: async ({ tasks }, { label, ...query }) =>
-    pageOfTasks(tasks, await withRoot(tasks, { ...query, labels: readLabels(label) })),
+  run: async ({ tasks }, { label, assigned_to: assignedTo, ...query }) =>
+    pageOfTasks(tasks, await withRoot(tasks, { ...query, assignedTo, labels: readLabels(label) })),
 });
 
 const getReadyTasks = storeQuery({

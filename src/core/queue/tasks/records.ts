@@ -255,6 +255,7 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (states?.includes(task.status) ?? true) &&
     (capability === undefined || task.capability === capability) &&
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
+    (filter.assignedTo === undefined || task.assigned_to === filter.assignedTo) &&
     (filter.tenant === undefined || task.tenant === filter.tenant) &&
     (filter.exceptTenant === undefined || task.tenant !== filter.exceptTenant) &&
     (filter.root === undefined || rootOfTask(task) === filter.root) &&

@@ -838,6 +838,8 @@ export interface PageFilter extends TaskFilter {
   readonly until?: number | undefined;
   /** The agent or instance that runs the task, or ran it last. */
   readonly agent?: string | undefined;
+  /** The agent that the task is addressed to. */
+  readonly assignedTo?: string | undefined;
   /** A case-insensitive substring of the id, capability, step name, label values or error message. */
   readonly text?: string | undefined;
   /** If true, excludes the tasks that handlers submitted. */

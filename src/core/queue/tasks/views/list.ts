@@ -1,6 +1,6 @@
 // Lists tasks by filter, for the SDK, the CLI and the HTTP API.
 import { z } from 'zod';
-import { limitKey, splitTaskId, taskId } from '../../../../base/names.js';
+import { agentName, limitKey, splitTaskId, taskId } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import type { Task } from '../contract.js';
 import { rootOfTask } from '../records.js';
@@ -17,6 +17,8 @@ export interface TaskListOptions extends Partial<TaskFilter> {
   readonly labels?: LabelFilter;
   /** The tasks of this tenant. */
   readonly tenant?: string;
+  /** The tasks that are addressed to this agent. */
+  readonly assignedTo?: string;
   /** Inclusive bounds on the submission time. A task that was added to a run from before `since` is not found. */
   readonly since?: Date;
   /** The latest submission time; see `since`. */
@@ -31,6 +33,7 @@ const listOptions = z.looseObject({
   parent: taskId.optional(),
   labels: labelFilter.optional(),
   tenant: limitKey.optional(),
+  assignedTo: agentName.optional(),
   since: z.date().optional(),
   until: z.date().optional(),
 });

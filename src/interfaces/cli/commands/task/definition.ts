@@ -19,6 +19,7 @@ export function registerTasks(program: Command): void {
       .option('--since <age>', 'only submitted since this time: a duration such as 2h, or ISO 8601')
       .option('--until <age>', 'only submitted up to this time')
       .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')
+      .option('--assigned-to <agent>', 'only tasks that are addressed to this agent')
       .option('--search <text>', 'only with this text in the id, the capability or the error')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
     async () => (await module()).taskList,

@@ -86,7 +86,7 @@ export async function taskList(output: Output, _words: Args, options: Options): 
       return typed === undefined ? undefined : readPastTime(typed, `--${option}`, nowMs).getTime();
     });
     const sought = { since, until, agent, root, parent, labels, tenant, text: text(options, 'search') };
-    const found = await findTasks(tasks, { ...filter, ...sought });
+    const found = await findTasks(tasks, { ...filter, ...sought, assignedTo: text(options, 'assignedTo') });
     output.redactedResult(await tasksWithPaths(tasks, found, tenant), (shown) =>
       found.length === 0
         ? 'No tasks found.'
