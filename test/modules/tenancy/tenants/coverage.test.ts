@@ -32,7 +32,7 @@ const REDIS = {
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
     'relays relayQuestions relayAnswer erasedEvents',
-    'releases releaseCapabilities pinned traits kinds routes',
+    'releases releaseCapabilities releaseRuns pinned traits kinds routes',
   ),
   expiringWithinAMinute: words('outageWait'),
   ofTheInstallation: words(
