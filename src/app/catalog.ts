@@ -88,6 +88,7 @@ import { exposureKeys } from '../modules/tenancy/exposure/keys.js';
 import { erasureKeys } from '../modules/tenancy/tenants/data/keys.js';
 import * as tenantErrors from '../modules/tenancy/tenants/errors.js';
 import { auditEvents } from '../modules/views/audit/events.js';
+import type * as backlogMetrics from '../modules/views/backlog/metrics.js';
 import { overviewEvents } from '../modules/views/overview/events.js';
 import { overviewKeys } from '../modules/views/overview/keys.js';
 import { throughputKeys } from '../modules/views/throughput/keys.js';
@@ -237,6 +238,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('../modules/collaboration/handoffs/metrics.js'),
     require('../modules/automation/autonomy/metrics.js'),
     require('../modules/automation/releases/metrics.js'),
+    require('../modules/views/backlog/metrics.js'),
     require('../core/runtime/workflows/metrics.js'),
     require('../integrations/langgraph/graphs/metrics.js'),
     require('../modules/automation/triggers/metrics.js'),
@@ -267,6 +269,7 @@ export interface GaugeSources
     subscriptionMetrics.SubscriptionSources,
     autonomyMetrics.AutonomySources,
     releaseMetrics.ReleaseSources,
+    backlogMetrics.BacklogSources,
     triggerMetrics.TriggerSources,
     outboxMetrics.OutboxSources,
     generalMetrics.GeneralSources {}

@@ -32,6 +32,7 @@ import { MemoryTaskWorld } from '../core/queue/tasks/memory/store.js';
 import { useBudgets } from '../core/queue/tasks/memory/suspended.js';
 import { useVotes } from '../core/queue/tasks/memory/votes.js';
 import { MemoryMismatchStore } from '../core/runtime/mismatches/memory-store.js';
+import type { Alarms } from '../core/runtime/outages/alarms.js';
 import type { OutageWaits } from '../core/runtime/outages/waits.js';
 import { MemoryWorkflowStore } from '../core/runtime/workflows/memory-store.js';
 import { MemoryAnswerCache } from '../integrations/ai/models/memory-store.js';
@@ -102,6 +103,7 @@ export class MemoryWorld {
   readonly returnAddresses: MemoryExpiringStore<string>;
   /** @internal */
   readonly outageWaits: OutageWaits;
+  readonly alarms: Alarms;
   /** @deprecated Use `ManualWorld.client`. */
   readonly blobIndex: MemoryBlobIndex;
   /** @deprecated Use `ManualWorld.client`. */
@@ -199,6 +201,7 @@ export class MemoryWorld {
     this.journal = new MemoryJournal(this.clock);
     for (const store of [this.tasks, this.budgets, this.sessions]) store.recordDecision = this.journal.record;
     this.streamTokens = new MemoryExpiringStore(this.clock);
+    this.alarms = new MemoryExpiringStore(this.clock);
     this.outageWaits = new MemoryExpiringStore(this.clock);
     this.returnAddresses = new MemoryExpiringStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
@@ -276,6 +279,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     apiKeys: world.apiKeys,
     tenants: world.tenants,
     streamTokens: world.streamTokens,
+    alarms: world.alarms,
     outageWaits: world.outageWaits,
     returnAddresses: world.returnAddresses,
     blobIndex: world.blobIndex,

@@ -19,6 +19,7 @@ import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from '../c
 import { RedisAgentStore } from '../core/queue/registry/redis-store.js';
 import { redisTaskStore } from '../core/queue/tasks/redis/store.js';
 import type { Values } from '../core/queue/values/values.js';
+import { brokerStateOf } from '../core/runtime/outages/alarms.js';
 import type { CoreStores, Reading } from '../core/stores.js';
 import type { AnswerCache } from '../integrations/ai/models/store.js';
 import type { ConversationStore } from '../integrations/chat/conversations/store.js';
@@ -95,7 +96,7 @@ interface ReaderDeps {
 
 export function storeReader({ config, ports, values }: ReaderDeps): StoreReader {
   const { schedules, bus } = ports;
-  const broker = async () => (bus.state === 'ready' || bus.state === 'blocked' ? bus.state : 'unreachable');
+  const broker = async () => brokerStateOf(bus.state);
   const inspectQueues = (queues: readonly string[]) => Promise.all(queues.map((queue) => bus.inspect(queue)));
   return { ...ports, config, values, now: () => schedules.now(), broker, inspectQueues };
 }
@@ -314,6 +315,7 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisTenantStore(redis, keys);
     }),
     streamTokens: redisExpiringStore(redis, keys.prefix, keys.streamToken, 'stream tokens'),
+    alarms: redisExpiringStore(redis, keys.prefix, keys.alarm, 'alarms'),
     outageWaits: redisExpiringStore(redis, keys.prefix, keys.outageWait, 'outages'),
     returnAddresses: redisExpiringStore(redis, keys.prefix, keys.returnAddress, 'requests'),
     votes: atFirstUse(() => {

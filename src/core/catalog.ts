@@ -5,6 +5,7 @@ import type { EventKind } from '../base/telemetry/define-event.js';
 import { generalEvents } from '../base/telemetry/events.js';
 import { tenantKeys } from './ports/tenants/keys.js';
 import { accessKeys } from './queue/access/keys.js';
+import { backlogKeys } from './queue/backlog/keys.js';
 import { blobEvents } from './queue/blobs/events.js';
 import { blobKeys } from './queue/blobs/keys.js';
 import { breakerEvents } from './queue/breakers/events.js';
@@ -50,6 +51,7 @@ export const CORE_KEYS = {
   ...registryKeys,
   ...releaseKeys,
   ...formatKeys,
+  ...backlogKeys,
   ...breakerKeys,
   ...lockKeys,
   ...letterKeys,

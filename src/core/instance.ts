@@ -43,6 +43,7 @@ import { Outcomes } from './queue/tasks/outcomes.js';
 import { PendingTasks } from './queue/tasks/pending.js';
 import { Watermark } from './queue/tasks/watermark.js';
 import { Values } from './queue/values/values.js';
+import { recordAlarms } from './runtime/outages/alarms.js';
 import type { WorkflowBackup } from './runtime/workflows/backup.js';
 import { historyRecorder } from './runtime/workflows/outside.js';
 import type { CoreStores } from './stores.js';
@@ -142,6 +143,7 @@ export abstract class CoreInstance {
   #outputWriter: OutputWriter | undefined;
   #outputWakeups: Wakeups | undefined;
   #offRegistry: Cancel | undefined;
+  #stopAlarms: Cancel | undefined;
   #unregisterFormat: Cancel | undefined;
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
@@ -294,6 +296,7 @@ export abstract class CoreInstance {
 
   /** Opens the mailbox and listens for outcomes. */
   protected async start(): Promise<void> {
+    this.#stopAlarms = recordAlarms(this.ports, this.emitter);
     try {
       // The format first: an instance that listens for outcomes without one is taken for an earlier version.
       await waitForAll([this.#registerFormat(), this.mailbox.open(), this.outcomes.start()]);
@@ -403,6 +406,7 @@ export abstract class CoreInstance {
     this.dispatcher.stop();
     this.outcomes.stop(error);
     this.#unregisterFormat?.();
+    this.#stopAlarms?.();
     this.requests.stop(error);
     await this.#locks?.stop(error);
     this.feed.stop();

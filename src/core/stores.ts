@@ -29,6 +29,7 @@ import type { SubscriptionStore } from './queue/subscriptions/store.js';
 import type { TaskStore } from './queue/tasks/store.js';
 import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
+import type { Alarms } from './runtime/outages/alarms.js';
 import type { OutageWaits } from './runtime/outages/waits.js';
 import type { WorkflowStore } from './runtime/workflows/store.js';
 
@@ -80,6 +81,7 @@ export interface CoreStores extends ModuleReads, WithPermissions {
   readonly workflows: WorkflowStore;
   readonly mismatches: MismatchStore;
   readonly outageWaits: OutageWaits;
+  readonly alarms: Alarms;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
   /** Set only with PostgreSQL. */

@@ -298,6 +298,25 @@ describe.each(['subtask', 'keyed', 'once', 'flow'] as const)('an order that pays
   );
 });
 
+it.each([0, 1, 3, 10, 100])('does not pay through the loser of a race, whose wait begins %d microtasks late', (ticks) =>
+  withOrder(
+    'keyed',
+    async ({ context: { client }, pay, debit }) => {
+      const submitted = client.submit('slow-card', { usd: 1, ms: 5000 }, { ...ONCE, idempotencyKey: 'pay 1' });
+      const paying = submitted.then(async (task) => {
+        for (let n = 0; n < ticks; n++) await undefined;
+        return client.result(task);
+      });
+      await Promise.race([paying, debit(1)]);
+      await pay(2, 3000);
+    },
+    async ({ replay, paid }) => {
+      await replay();
+      expect(paid.sort()).toEqual(['card 2', 'debit 1']);
+    },
+  ),
+);
+
 it('completes a handler that reported the failure of a group of subtasks', () =>
   withOrder(
     'subtask',

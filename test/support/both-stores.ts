@@ -7,11 +7,13 @@ import type { Keys } from '../../src/app/catalog.js';
 import { agentOf } from '../../src/base/instances.js';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
 import type { Reviewed } from '../../src/core/ports/retention/contract.js';
+import type { Backlog } from '../../src/core/queue/backlog/groups.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/core/queue/locks/memory-store.js';
 import { type WorkKind, workIndexes } from '../../src/core/queue/pending-work/indexes.js';
 import { MemoryRegistryWorld } from '../../src/core/queue/registry/memory-world.js';
 import type { StoredSchedule } from '../../src/core/queue/schedules/store.js';
 import { type AgentView, NO_AGENTS, useAgents } from '../../src/core/queue/tasks/memory/assign.js';
+import { backlogOf } from '../../src/core/queue/tasks/memory/backlog.js';
 import { handoffsOf } from '../../src/core/queue/tasks/memory/handoffs.js';
 import { locksOf, useLocks } from '../../src/core/queue/tasks/memory/locks.js';
 import { apply, type Command } from '../../src/core/queue/tasks/memory/machine.js';
@@ -348,12 +350,19 @@ async function compareState(live: LiveTasks, model: TaskModel): Promise<string |
     difference('schedules', byName(await live.schedules.list()), byName([...model.schedules.values()])) ??
     difference('limited', await store.list(LIMITED), views.listTasks(model, LIMITED)) ??
     difference('locks', await live.locks.list({}, 100), await memoryLocks(model).list({}, 100)) ??
+    difference('backlog', withoutStarts(await store.backlog()), withoutStarts(backlogOf(model))) ??
     difference('counts', await store.counts(), views.countTasks(model)) ??
     difference('runs underway', sorted([...(await store.underway())]), sorted([...views.countRuns(model)])) ??
     difference('approvals', await store.approvals(100), views.waitingForApproval(model, 100)) ??
     difference('indexes', await indexesOf(live), indexesOfModel(model))
   );
 }
+
+/** The model derives the last start from the records that it still has. */
+const withoutStarts = ({ groups, ...rest }: Backlog) => ({
+  ...rest,
+  groups: groups.map(({ name, count, since, first }) => [name, count, since, first]),
+});
 
 const memoryLocks = (model: TaskModel): MemoryLockStore => new MemoryLockStore(locksOf(model) as MemoryLockWorld);
 
@@ -484,6 +493,7 @@ async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): P
       (name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes, keys.seats].includes(name),
     )
     .filter((name) => name !== keys.spare && !name.startsWith(keys.pickList('')))
+    .filter((name) => !name.startsWith(keys.backlogGroups))
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));

@@ -291,46 +291,51 @@ tests:
   - name: MusterNothingStarts
     interval: 1m
     input_series:
-      - series: 'muster_queue_ready{instance="m1:9464",job="muster",priority="P2"}'
-        values: '5x60'
-      - series: 'muster_queue_ready{instance="m2:9464",job="muster",priority="P2"}'
-        values: '5x60'
+      - series: 'muster_tasks_stuck{capability="export",instance="m1:9464",job="muster",kind="hung"}'
+        values: '_x20 5x40'
+      - series: 'muster_tasks_stuck{capability="export",instance="m2:9464",job="muster",kind="hung"}'
+        values: '_x20 5x40'
+      - series: 'muster_tasks_stuck{capability="mial",instance="m1:9464",job="muster",kind="no_agent"}'
+        values: '1x60'
       - series: 'muster_tasks_started_total{capability="build",instance="a1:9464",job="muster",priority="P2"}'
-        values: '0+10x20 200x40'
+        values: '0+10x60'
     alert_rule_test:
       - alertname: MusterNothingStarts
         eval_time: 20m
         exp_alerts: []
       - alertname: MusterNothingStarts
-        eval_time: 45m
+        eval_time: 26m
         exp_alerts:
           - exp_labels:
+              capability: 'export'
+              kind: 'hung'
               severity: 'critical'
             exp_annotations:
               runbook: 'docs/runbooks.md#musternothingstarts'
-              summary: '5 tasks are waiting, and none has started for ten minutes.'
+              summary: '5 tasks of export make no progress: hung.'
   - name: MusterUrgentWorkWaits
     interval: 1m
     input_series:
-      - series: 'muster_task_wait_seconds_bucket{capability="build",instance="a1:9464",job="muster",le="30",priority="P0"}'
-        values: '0+10x20 200x40'
-      - series: 'muster_task_wait_seconds_bucket{capability="build",instance="a1:9464",job="muster",le="60",priority="P0"}'
-        values: '0+10x60'
-      - series: 'muster_task_wait_seconds_bucket{capability="build",instance="a1:9464",job="muster",le="+Inf",priority="P0"}'
-        values: '0+10x60'
+      - series: 'muster_backlog_oldest_seconds{capability="export",instance="m1:9464",job="muster",priority="P0",reason="agents_full"}'
+        values: '_x20 0+60x40'
+      - series: 'muster_backlog_oldest_seconds{capability="build",instance="m1:9464",job="muster",priority="P2",reason="agents_full"}'
+        values: '0+60x60'
+      - series: 'muster_backlog_oldest_seconds{capability="refund",instance="m1:9464",job="muster",priority="P0",reason="blocked"}'
+        values: '0+60x60'
     alert_rule_test:
       - alertname: MusterUrgentWorkWaits
         eval_time: 20m
         exp_alerts: []
       - alertname: MusterUrgentWorkWaits
-        eval_time: 40m
+        eval_time: 30m
         exp_alerts:
           - exp_labels:
+              capability: 'export'
               priority: 'P0'
               severity: 'critical'
             exp_annotations:
               runbook: 'docs/runbooks.md#musterurgentworkwaits'
-              summary: 'Urgent tasks (P0) wait 58.5s before they start.'
+              summary: 'An urgent task (P0) of export has waited for 10m 0s.'
   - name: MusterBacklogGrows
     interval: 1m
     input_series:
@@ -463,20 +468,21 @@ tests:
   - name: MusterNobodyOffers
     interval: 1m
     input_series:
-      - series: 'muster_messages_parked_total{instance="m1:9464",job="muster"}'
-        values: '0x20 0+1x20'
+      - series: 'muster_tasks_stuck{capability="mial",instance="m1:9464",job="muster",kind="no_agent"}'
+        values: '_x20 2x120'
     alert_rule_test:
       - alertname: MusterNobodyOffers
         eval_time: 20m
         exp_alerts: []
       - alertname: MusterNobodyOffers
-        eval_time: 35m
+        eval_time: 120m
         exp_alerts:
           - exp_labels:
+              capability: 'mial'
               severity: 'warning'
             exp_annotations:
               runbook: 'docs/runbooks.md#musternobodyoffers'
-              summary: 'Tasks are parked because no agent offers their capability.'
+              summary: '2 tasks are waiting, and no online agent offers mial.'
   - name: MusterSchedulesMissed
     interval: 1m
     input_series:

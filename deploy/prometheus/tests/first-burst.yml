@@ -120,27 +120,6 @@ tests:
       - alertname: MusterMessagesUnreadable
         eval_time: 82m
         exp_alerts: []
-  - name: MusterNobodyOffers
-    interval: 1m
-    input_series:
-      - series: 'muster_messages_parked_total{instance="m1:9464",job="muster"}'
-        values: '_x20 1x60'
-    alert_rule_test:
-      - alertname: MusterNobodyOffers
-        eval_time: 19m
-        exp_alerts: []
-      - alertname: MusterNobodyOffers
-        eval_time: 26m
-        exp_alerts:
-          - exp_labels:
-              severity: 'warning'
-            exp_annotations:
-              runbook: 'docs/runbooks.md#musternobodyoffers'
-              summary: 'Tasks are parked because no agent offers their capability.'
-      # Resolves once the burst has left the alert's window.
-      - alertname: MusterNobodyOffers
-        eval_time: 82m
-        exp_alerts: []
   - name: MusterSchedulesMissed
     interval: 1m
     input_series:

@@ -443,6 +443,7 @@ export class Client {
     const spec = toSpec(named.name, input, transaction === undefined ? options : withoutTransaction(options));
     const { step } = this.#calls;
     spec.step ??= step;
+    const onStored = currentWork()?.submitting?.();
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
     if (transaction === undefined && (parent ?? after ?? options.dependencies) !== undefined)
@@ -457,6 +458,7 @@ export class Client {
       const task = await (transaction === undefined
         ? this.#sent(submitTask(this.#instance, spec, this.#origin, how))
         : outbox().submitInTransaction(this.#instance, transaction, spec, options, this.#origin, carried));
+      onStored?.([task.id]);
       if (!task.deduplicated) this.callerContext.recordStarted([task.id]);
       return task;
     };
@@ -479,6 +481,7 @@ export class Client {
     this.#checkOpen();
     checkJson(spec, 'The run');
     const checked = validateRunSpec(spec);
+    const onStored = currentWork()?.submitting?.();
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
     if (checked.parent !== undefined) await this.#awaitRelay([checked.parent]);
@@ -502,6 +505,7 @@ export class Client {
     return submitSpan(about, ports.random, async (traceparent) => {
       const from = { ...origin, traceparent, ...carriedBy(origin, carried) };
       const { run, tasks } = await this.#sent(taskCommands.submissions.submitRun(checked, from));
+      onStored?.([run, ...tasks]);
       this.callerContext.recordStarted(tasks);
       submittedRun(run);
       for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);

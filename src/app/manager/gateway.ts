@@ -13,13 +13,13 @@ import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } fr
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { isStoreFull } from '../../base/redis/memory.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
 import { areAllLazy } from '../../core/queue/registry/contract.js';
 import { AgentNotFound } from '../../core/queue/registry/errors.js';
 import { deadLetterMalformed } from '../../core/queue/tasks/attempts/dead-letter.js';
 import type { SettleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { hasNoRoom } from '../../core/queue/tasks/attempts/store-message.js';
 import type { ReportResponse, StartRequest } from '../../core/queue/tasks/bus-only/contract.js';
 import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
@@ -167,7 +167,7 @@ class Gateway implements Service {
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
       // The children of accepted tasks may be behind this run.
-      if (isStoreFull(error) && !isOrdered) return this.#defer(delivery, 'submit', message.routingKey);
+      if (hasNoRoom(error) && !isOrdered) return this.#defer(delivery, 'submit', message.routingKey);
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
       throw error;
     }

@@ -4,12 +4,12 @@ import { InvalidConfig } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { SlotReading } from '../../base/telemetry/metrics.js';
-import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
+import { brokerStateOf } from '../../core/runtime/outages/alarms.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
 import { readOutbox } from '../../modules/database/outbox/state.js';
-import { countUnpublished } from '../../modules/views/overview/load.js';
+import { WorkReader } from '../../modules/views/backlog/read.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
 import type { Exposition } from './exposition.js';
@@ -85,6 +85,7 @@ export async function metricsOf(
   );
   const slots = (): Map<string, SlotReading> => new Map([...meters].map(([id, meter]) => [id, meter.read()]));
   const registry = agents.length === 0 ? await instance.agents() : undefined;
+  const reader = new WorkReader();
   const fleet =
     registry === undefined
       ? {}
@@ -100,13 +101,8 @@ export async function metricsOf(
                 .all()
                 .map((agent) => [agent.agent_id, (ports.clock.now() - Date.parse(agent.last_heartbeat)) / 1000]),
             ),
-          counts: async () => {
-            const [counts, backlog] = await Promise.all([ports.tasks.counts(), ports.limits.backlog()]);
-            const limited = [...countLimited(backlog).values()];
-            const ready = counts.ready.map((tasks, i) => limited.reduce((sum, one) => sum + one.forAgents[i]!, tasks));
-            return { ...counts, ready };
-          },
-          unpublished: () => countUnpublished(ports),
+          counts: () => ports.tasks.counts(),
+          work: () => reader.read(ports, brokerStateOf(ports.bus.state)),
           workflows: async () => {
             const [runs, workflows] = await Promise.all([ports.tasks.underway(), ports.workflows.underway()]);
             const types = new Set([...runs.keys(), ...workflows.keys()]);

@@ -199,13 +199,19 @@ async function fill(spec: MetricSpec, metric: AnyMetric, rule: ReadingRule, read
 }
 
 /**
- * Keeps rows up to the cap, and merges the rest into an 'other' row: their sum if the rule has `sums`, otherwise their
- * maximum.
+ * Replaces the values of the first label beyond its cap by 'other'. Merges rows with the same labels into their sum if
+ * the rule has `sums`, and otherwise into their maximum.
  */
 function capped({ sums }: ReadingRule, rows: Reading, spec: MetricSpec): Reading {
   const [label, values] = Object.entries(spec.labels)[0] ?? [];
-  if (label === undefined || values === undefined || !('cap' in values) || rows.length <= values.cap) return rows;
-  const rest = rows.slice(values.cap).map(([, n]) => n);
-  const other = sums === true ? rest.reduce((sum, n) => sum + n) : Math.max(...rest);
-  return [...rows.slice(0, values.cap), [{ [label]: OTHER }, other]];
+  if (label === undefined || values === undefined || !('cap' in values)) return rows;
+  const kept = new Set([...new Set(rows.map(([labels]) => labels[label]))].slice(0, values.cap));
+  const merged = new Map<string, Reading[number]>();
+  for (const [given, n] of rows) {
+    const labels = kept.has(given[label]) ? given : { ...given, [label]: OTHER };
+    const key = JSON.stringify(labels);
+    const before = merged.get(key)?.[1];
+    merged.set(key, [labels, before === undefined ? n : sums ? before + n : Math.max(before, n)]);
+  }
+  return [...merged.values()];
 }

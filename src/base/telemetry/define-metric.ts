@@ -69,7 +69,7 @@ export type Reading = readonly (readonly [labels: Labels, value: number])[];
 export interface ReadingRule {
   readonly source: string;
   readonly read: (value: never) => Reading;
-  /** Rows beyond the cardinality cap are summed, instead of reporting their maximum. */
+  /** Rows with the same labels, or beyond the cardinality cap, are summed, instead of reporting their maximum. */
   readonly sums?: true;
 }
 

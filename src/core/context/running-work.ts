@@ -34,6 +34,8 @@ export interface RunningWork {
   readonly context?: object | undefined;
   /** The tasks that it has submitted without a parent. */
   started?: Set<string>;
+  /** Called when it submits tasks. The result is called with their ids once they are stored. */
+  submitting?(): (ids: readonly string[]) => void;
   /** Called before it gets untrusted data. The read rejects if this does. */
   onUntrusted(mark: Untrusted): Promise<void>;
 }

@@ -1,5 +1,8 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
+
 import { useEffect, useState } from 'preact/hooks';
+import { APPROXIMATE_COUNTS } from '../../core/queue/backlog/store.js';
+import { stateName } from '../../core/queue/tasks/rules/state-names.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';
 import { recount } from './approvals/count.js';
 import {
@@ -17,6 +20,7 @@ import {
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { at } from './router.js';
+import { type Filter, queryOf } from './work/filters.js';
 
 /** How many items of each kind are shown before the list is expanded. */
 const MAX_SHOWN = 3;
@@ -32,6 +36,9 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   tags_missing: 'alert',
   no_agent: 'alert',
   stalled: 'alert',
+  agents_unavailable: 'alert',
+  hung: 'alert',
+  backlog_full: 'alert',
   server_degraded: 'alert',
   breaker_open: 'alert',
   lock_wait: 'hold',
@@ -58,6 +65,7 @@ export function Now() {
         <>
           <h1>{headline(data)}</h1>
           <p class="soft">{fleet(data)}</p>
+          {data.counts_are_approximate && <p class="soft">{APPROXIMATE_COUNTS}</p>}
           <Needs overview={data} reload={overview.reload} />
           <Capabilities overview={data} />
         </>
@@ -153,7 +161,9 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'tags_missing':
     case 'no_agent':
     case 'stalled':
-      return <ViewLink to={at(['work'], { capability, state: 'ready' })} />;
+    case 'agents_unavailable':
+    case 'hung':
+      return <ViewLink to={urlOfTasks(need)} />;
     case 'workflow_mismatch':
     case 'workflow_held':
     case 'version_missing':
@@ -213,6 +223,14 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     default:
       return <code>{command}</code>;
   }
+}
+
+/** The overview counts the tasks of all tenants. */
+function urlOfTasks({ filter = {} }: Need): string {
+  const filters = Object.entries(filter).flatMap(([name, values]) =>
+    [...new Set(name === 'state' ? values.map(stateName) : values)].map((value): Filter => [name, value]),
+  );
+  return at(['work'], { tenant: undefined }) + queryOf({ list: 'tasks', filters });
 }
 
 const ViewLink = ({ to, label = 'View' }: { readonly to: string; readonly label?: string }) => (
@@ -277,6 +295,11 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
         {isMore && '+'}
         {state.limited !== undefined &&
           ` (${state.limited.toLocaleString('en')}${state.limited_is_more ? '+' : ''} limited)`}
+        {state.waiting_since !== undefined && (
+          <div class="soft">
+            for <Elapsed from={state.waiting_since} />
+          </div>
+        )}
       </td>
       <td>
         <Slots state={state} />

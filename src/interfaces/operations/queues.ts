@@ -1,10 +1,12 @@
 // Operations on queues: list them, pause and resume a capability.
+
 import { z } from 'zod';
 import { name } from '../../base/names.js';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
 import { pauseRecord } from '../../core/queue/registry/contract.js';
 import { queues, setPaused } from '../../core/queue/tasks/views/queues.js';
+import { listCaps, removeCap, setCap } from './caps.js';
 import type { Change } from './journaled.js';
 import { operation } from './operation.js';
 
@@ -15,6 +17,10 @@ const queue = gives(
     paused: z.boolean(),
     pause: pauseRecord.optional().meta({ description: 'The reason, author and start time of the pause, if known.' }),
     agents: z.int().meta({ description: 'The number of online agents that offer the capability.' }),
+    counts_are_approximate: z
+      .literal(true)
+      .optional()
+      .meta({ description: 'Set beside processes of earlier versions.' }),
     classes: z.array(
       z.strictObject({
         priority: z.enum(['P0', 'P1', 'P2', 'P3']),
@@ -24,7 +30,7 @@ const queue = gives(
           .optional()
           .meta({ description: 'Not all ready tasks were counted, so `ready` is a lower bound.' }),
         limited: z.int().optional().meta({
-          description: 'The number of tasks in the wait queues of limits. Absent if there are none.',
+          description: 'The number of tasks that wait at limits or locks. Absent if there are none.',
         }),
         limited_is_more: z.literal(true).optional().meta({ description: 'Set if `limited` is a lower bound.' }),
         in_broker: z.int().nullable().meta({
@@ -111,4 +117,4 @@ export const resumeQueue = operation({
   }),
 });
 
-export const operations = [listQueues, pauseQueue, resumeQueue];
+export const operations = [listQueues, pauseQueue, resumeQueue, listCaps, setCap, removeCap];

@@ -57,6 +57,7 @@ const submitRun = operation({
     'SUBMISSION_IN_PROGRESS',
     'TASK_NOT_FOUND',
     'ORDER_KEY_FULL',
+    'BACKLOG_FULL',
     'THROTTLED',
     'BROKER_UNAVAILABLE',
   ],

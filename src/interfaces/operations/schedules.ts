@@ -155,7 +155,7 @@ export const runSchedule = operation({
   answer: 'The submitted task.',
   creates: { location: '/api/v1/tasks/{id}', locationMeans: 'The path of the task.' },
   idempotency: 'Repeating a request with the same key returns the same task. Keys are scoped to the caller.',
-  errors: ['SCHEDULE_NOT_FOUND', 'ORDER_KEY_FULL'],
+  errors: ['SCHEDULE_NOT_FOUND', 'ORDER_KEY_FULL', 'BACKLOG_FULL'],
   changes: ({ name }) => ({
     action: 'schedule.run',
     object: name,

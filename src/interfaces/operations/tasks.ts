@@ -188,6 +188,7 @@ const sendTask = operation({
     'DUPLICATE_TASK',
     'UNKNOWN_DEPENDENCY',
     'ORDER_KEY_FULL',
+    'BACKLOG_FULL',
     'THROTTLED',
     'BROKER_UNAVAILABLE',
   ],

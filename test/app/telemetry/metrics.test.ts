@@ -195,22 +195,15 @@ it('labels the same 500 capabilities in every metric, and groups the rest as oth
 });
 
 it('queries each source once per scrape for all its gauges', async () => {
-  const counts = jest.fn(async () => ({ ready: [1, 2, 3, 4], timers: 5, running: 6 }));
+  const counts = jest.fn(async () => ({ timers: 5, running: 6 }));
   const { samples } = setUp({
     counts,
     registrySize: () => ({ active: 2, busy: 1, offline: 0 }),
     deadLetters: () => 7,
     lostSpans: () => 8,
   });
-  expect([...(await samples('muster_queue')), ...(await samples('muster_tasks_'))]).toEqual([
-    'muster_queue_ready{priority="P0"} 1',
-    'muster_queue_ready{priority="P1"} 2',
-    'muster_queue_ready{priority="P2"} 3',
-    'muster_queue_ready{priority="P3"} 4',
-    'muster_tasks_running 6',
-    'muster_tasks_timed 5',
-  ]);
-  expect(counts).toHaveBeenCalledTimes(2);
+  expect(await samples('muster_tasks_')).toEqual(['muster_tasks_running 6', 'muster_tasks_timed 5']);
+  expect(counts).toHaveBeenCalledTimes(1);
   expect(await samples('agent_registry_size')).toEqual([
     'agent_registry_size{status="active"} 2',
     'agent_registry_size{status="busy"} 1',
@@ -234,7 +227,7 @@ it('serves the rest of a scrape when a source fails or hangs, and counts it', as
       if (broken) throw new Error('no broker');
       return 1;
     },
-    counts: () => (broken ? new Promise<never>(() => {}) : { ready: [0, 0, 0, 0], timers: 0, running: 1 }),
+    counts: () => (broken ? new Promise<never>(() => {}) : { timers: 0, running: 1 }),
     lostSpans: () => 2,
   });
   const first = samples('muster_');

@@ -592,6 +592,15 @@ describe('every operation', () => {
     expect((await call('showSchedule', { path, query: { next: 2 } })).body.next).toHaveLength(2);
     expect((await call('pauseSchedule', { path })).body.paused).toBe(true);
     expect((await call('resumeSchedule', { path })).body.paused).toBe(false);
+
+    const cap = { name: 'tenant:flood' };
+    const flood = { body: { capability: 'mill', tenant: 'flood', delay_ms: 3_600_000 } };
+    const { body: delayed } = await call('submitTask', flood);
+    expect((await call('setCap', { path: cap, body: { max: 1 } })).body).toEqual({ ...cap, max: 1, waiting: 1 });
+    expect((await call('submitTask', flood)).status).toBe(429);
+    expect((await call('listCaps')).body.items).toMatchObject([cap]);
+    expect((await call('removeCap', { path: cap })).body.existed).toBe(true);
+    await fleet.client.cancel(delayed.id);
     const { body: made } = await call('runSchedule', { path });
     expect((await call('taskResult', { path: { task_id: made.id }, query: { wait: 20 } })).status).toBe(200);
     expect((await call('removeSchedule', { path })).status).toBe(204);

@@ -183,6 +183,8 @@ class Agent(Listeners):
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
             record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, breaker)
+            if timeout is not None:
+                record = {**record, "timeout_ms": seconds(timeout) * 1000}
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 

@@ -158,7 +158,7 @@ local function withhold(id, task, gate)
   local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
   give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate
-  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.withheld_by, gate, TASK.ready_at, task.ready_at)
+  store_waiting(id, 'ready', TASK.withheld_by, gate, TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + RECHECK_MS), id)
   -- The last three digits keep the order of tasks that became ready in the same millisecond.
   redis.call('ZADD', list, 'NX', digits(first + earlier), id .. ' ' .. party_of(task))

@@ -65,6 +65,7 @@ local function begin_attempt(id, task, holder, level, unsaved)
     task.ready_at,
     unpack(unsaved or {})
   )
+  if task.counted_in or loaded[load_backlog] then backlog().started(id, task) end
   if task.listed_in then unlist(id, task) end
   release_reservation(id, task)
   if task.unique and string.sub(task.unique, 1, 1) == 's' then release_unique(id, task.unique) end
@@ -153,7 +154,7 @@ local function start_or_wait(id, task, holder, level, ready, batch)
   end
   if task.withheld_by then gates().forget(id, task) end
   task.state = 'limited'
-  redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+  store_waiting(id, 'limited')
   redis.call('ZREM', ready_key(task.priority), id)
   -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
   if has_started[task] then

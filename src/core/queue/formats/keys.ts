@@ -1,4 +1,4 @@
-// The Redis channel by which a process registers its format.
+// The Redis channels by which a process registers what it reads and writes.
 import { key } from '../../../base/redis/keys.js';
 
 export const formatKeys = {
@@ -6,5 +6,9 @@ export const formatKeys = {
   formatChannel: key(
     (format: number, instance: string) => `instance:#format:${format}:${instance}`,
     'channel per instance; no messages. The subscription registers the newest stored format that the process reads',
+  ),
+  countingChannel: key(
+    (instance: string) => `instance:#counts:${instance}`,
+    'channel per instance; no messages. The subscription registers that the process maintains the backlog index',
   ),
 };

@@ -6,5 +6,6 @@ export const memoryFormats = (): FormatStore => ({
   readers: async () => [],
   behind: async () => [],
   hasUnregisteredAgent: async () => false,
+  hasUncountingProcess: async () => false,
   copyEvent: async () => undefined,
 });

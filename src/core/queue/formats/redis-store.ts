@@ -32,24 +32,42 @@ export class RedisFormatStore implements FormatStore {
     this.#channels = new Channels(subscriber, () => []);
   }
 
-  register(instance: string, format: number): Promise<Cancel> {
+  async register(instance: string, format: number): Promise<Cancel> {
     const onReconnect = (): void => {
       this.#reconnectedAt = this.#clock.monotonic();
     };
-    return this.#channels.listen(this.#keys.formatChannel(format, instance), () => undefined, onReconnect);
+    const channels = [this.#keys.countingChannel(instance), this.#keys.formatChannel(format, instance)];
+    const cancels = await Promise.all(
+      channels.map((name) => this.#channels.listen(name, () => undefined, onReconnect)),
+    );
+    return () => {
+      for (const cancel of cancels) cancel();
+    };
   }
 
-  async readers(): Promise<readonly Reader[] | undefined> {
+  /** The channels of all instances, without their common prefix. */
+  async #channelNames(): Promise<string[] | undefined> {
     const family = this.#keys.instanceChannel('');
     const list = () =>
       this.#redis.pubsub('CHANNELS', `${family}*`).catch((error: Error) => {
         if (!error.message.startsWith('NOPERM')) throw error;
       });
     const channels = (await withStoreErrors(list, 'processes')) as string[] | undefined;
-    if (channels === undefined) return undefined;
+    return channels?.map((channel) => channel.slice(family.length));
+  }
+
+  async hasUncountingProcess(): Promise<boolean> {
+    const names = new Set(await this.#channelNames());
+    return [...names].some(
+      (name) => !name.startsWith('#') && keepsStoreConnection(name) && !names.has(`#counts:${name}`),
+    );
+  }
+
+  async readers(): Promise<readonly Reader[] | undefined> {
+    const names = await this.#channelNames();
+    if (names === undefined) return undefined;
     const formats = new Map<string, number | undefined>();
-    for (const channel of channels) {
-      const name = channel.slice(family.length);
+    for (const name of names) {
       const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
       if (registered !== undefined) formats.set(registered, Number(format));
       // An API process subscribes for its HTTP agents, which read nothing themselves.

@@ -31,6 +31,8 @@ export interface FormatStore {
    * agents and clients.
    */
   hasUnregisteredAgent(capability: string): Promise<boolean>;
+  /** Whether a connected process predates the backlog index. False if this Redis user may not list processes. */
+  hasUncountingProcess(): Promise<boolean>;
   /** Stores an event among the effects of an unfinished task, where agents of format 1 read it. `data` is JSON. */
   copyEvent(task: string, key: string, data: string): Promise<void>;
 }

@@ -103,7 +103,7 @@ export class MemoryOutputStore implements OutputStore {
     if (channel === 'chunks' && !fits(output, changes, maxBytes)) return 'full';
     if (known !== undefined && known !== output) this.#delete(known, known.records.length);
     this.#outputs.set(`${channel}:${id}`, isNotice ? output : Object.assign(output, { token, batch }));
-    if (channel === 'chunks') task.emitted = true;
+    if (channel === 'chunks') Object.assign(task, { emitted: true, activeAt: this.#clock.now() });
     if (channel === 'chunks' && followsOf(write) > lastBatch) {
       this.#position = this.#nextPosition();
       output.expired = this.#position;

@@ -74,8 +74,8 @@ local function write(from, to, channel, id, token, batch, follows, max)
     if tree_expired then redis.call('HSET', key, OUTPUT.tree_expired, tree_expired) end
     redis.call('HSET', key, OUTPUT.born, task.submitted_at, OUTPUT.root, root)
     redis.call('ZADD', DUE, NOW, channel .. ' ' .. id)
-    if is_chunks then redis.call('HSET', task_key(id), TASK.emitted, 1) end
   end
+  if is_chunks then redis.call('HSET', task_key(id), TASK.emitted, 1, TASK.active_at, NOW) end
   position = math.max(position, task.submitted_at * 1000)
   if is_chunks and follows > last_batch then
     position = position + 1

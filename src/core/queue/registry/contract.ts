@@ -35,6 +35,9 @@ export const capabilityRecord = z.looseObject({
     .loose()
     .optional()
     .meta({ description: "The default retry policy. A task's own policy overrides it field by field." }),
+  timeout_ms: z.number().optional().meta({
+    description: 'The timeout that the agent applies to tasks without one. Such tasks are never reported as hung.',
+  }),
   breaker: breakerRecord.optional().meta({
     description:
       "Overrides the circuit breaker settings. 'ignore' lists error codes that do not count as failures. false disables the breakers.",

@@ -35,7 +35,7 @@ export const scheduleEvents = {
   /** Occurrences were skipped because no manager was running, or the previous task was unfinished. */
   'schedule.skipped': event<{
     readonly schedule: string;
-    readonly reason: 'missed' | 'overlap' | 'order_full';
+    readonly reason: 'missed' | 'overlap' | 'order_full' | 'capped';
     readonly moments: number;
   }>({
     level: 'warn',

@@ -11,7 +11,7 @@ export const schedulesSkipped = counter(
   'Occurrences of a schedule that submitted no task.',
   {
     schedule: many,
-    reason: ['missed', 'overlap', 'order_full'],
+    reason: ['missed', 'overlap', 'order_full', 'capped'],
   },
 );
 export const scheduleDelaySeconds = histogram(

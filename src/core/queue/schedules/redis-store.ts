@@ -10,7 +10,7 @@ import type { CoreKeys } from '../../catalog.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
-import { fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
+import { cappedAnswer, fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
 import type { NewTask, SubmitContext } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
 import { SCHEDULE } from './keys.js';
@@ -110,6 +110,8 @@ export class RedisScheduleStore implements ScheduleStore {
           ? { outcome: 'fired', ready: accepted.ready }
           : { outcome: 'fired' };
       }
+      case 'capped':
+        return cappedAnswer(reply);
       case 'full':
         throw storeFull(fullAnswer(reply).memory);
       case 'stale':

@@ -18,6 +18,7 @@
 --   {"fired_before"}
 --   {"order_full"}
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
+--   {"capped", name, maximum}: a cap has refused the task, and the occurrence is skipped
 --   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
@@ -111,7 +112,7 @@ if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   return { 'fired', outcome }
 end
 if outcome[1] == 'full' then return outcome end
-if outcome[1] == 'order_full' then
+if outcome[1] == 'order_full' or outcome[1] == 'capped' then
   advance(kind == 'by_hand' and skipped or skipped + 1)
   return outcome
 end

@@ -113,11 +113,12 @@ class Scheduler {
     if (answer.outcome === 'fired' && backup !== undefined)
       inBackground(emitter, LOOP, backup.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, false));
     if (answer.outcome === 'skipped') this.#announceSkipped(spec.name, 'overlap', 1);
-    if (answer.outcome === 'order_full') this.#announceSkipped(spec.name, 'order_full', 1);
+    if (answer.outcome === 'order_full' || answer.outcome === 'capped')
+      this.#announceSkipped(spec.name, answer.outcome, 1);
     return answer.outcome;
   }
 
-  #announceSkipped(schedule: string, reason: 'missed' | 'overlap' | 'order_full', moments: number): void {
+  #announceSkipped(schedule: string, reason: 'missed' | 'overlap' | 'order_full' | 'capped', moments: number): void {
     if (moments > 0) this.#deps.emitter.emit('schedule.skipped', { schedule, reason, moments });
   }
 }

@@ -1,5 +1,6 @@
 // The interface of the store of schedules.
 
+import type { Capped } from '../backlog/caps.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
@@ -51,6 +52,7 @@ export type FireAnswer =
   | { readonly outcome: 'fired_before' }
   /** The order key of the task has too many unfinished tasks. The occurrence is skipped. */
   | { readonly outcome: 'order_full' }
+  | Capped
   /**
    * The tree of the earlier task `by` is unfinished. Depending on the overlap policy, the occurrence is skipped, is queued,
    * keeps waiting, or requires that tree to be cancelled first.

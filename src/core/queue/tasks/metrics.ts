@@ -23,10 +23,7 @@ const priority = PRIORITIES;
 
 /** Functions that return the current values of gauges. They are called at each scrape. */
 export interface TaskSources {
-  /** `ready` is by priority P0 to P3, and includes the limited tasks that lack only an agent. */
-  counts?(): Now<{ readonly ready: readonly number[]; readonly timers: number; readonly running: number }>;
-  /** The queued tasks that have no message, by capability. */
-  unpublished?(): Now<ReadonlyMap<string, number>>;
+  counts?(): Now<{ readonly timers: number; readonly running: number }>;
   /** Unfinished runs and workflows, by workflow_type. */
   workflows?(): Now<ReadonlyMap<string, number>>;
 }
@@ -99,20 +96,6 @@ export const taskDurationSeconds = histogram(
   'Duration of the attempts that completed a task.',
   USUAL,
   { capability },
-);
-export const queueReady = gauge(
-  'muster_queue_ready',
-  'Tasks waiting for an agent: ready, dispatched, or limited although their limits have room.',
-  { priority },
-  read('counts', ({ ready }) => ready.map((n, i) => [{ priority: PRIORITIES[i]! }, n] as const)),
-);
-export const queueUnpublished = gauge(
-  'muster_queue_unpublished',
-  'Tasks waiting for an agent that have no message in RabbitMQ: withheld by a pause or a breaker, or limited although their limits have room.',
-  { capability },
-  read('unpublished', (counts) => [...counts].map(([name, tasks]) => [{ capability: name }, tasks] as const), {
-    sums: true,
-  }),
 );
 export const tasksRunning = gauge(
   'muster_tasks_running',

@@ -4,6 +4,7 @@ import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { MemoryUse } from '../../../base/redis/memory.js';
+import type { Capped } from '../backlog/caps.js';
 import type { BreakerState } from '../breakers/store.js';
 import type { Decision } from '../journal/decisions.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
@@ -107,7 +108,7 @@ export interface SubmitContext {
   readonly mergeDigest?: string;
   /** The task comes from a message, not from a caller: it was accepted before, or another program has published it. */
   readonly isRestored?: boolean;
-  /** Set for new work: the percentage of `maxmemory` from which Redis refuses it. The memory store has no limit. */
+  /** Set for new work, to which caps apply too: the percentage of `maxmemory` from which Redis refuses it. */
   readonly watermark?: number | undefined;
 }
 
@@ -176,6 +177,7 @@ export type SubmitAnswer =
   /** Nothing was stored, because its order key has too many unfinished tasks. */
   | { readonly outcome: 'order_full' }
   | AboveWatermark
+  | Capped
   | InCancelledTree
   /**
    * Nothing was stored, because the task with this id holds the same unique key. `isRepeat`: the submission was merged
@@ -207,6 +209,7 @@ export type SubmitRunAnswer =
   /** `key`: the order key that would have too many unfinished tasks. */
   | { readonly outcome: 'order_full'; readonly key: string }
   | AboveWatermark
+  | Capped
   | { readonly outcome: 'task_exists'; readonly key: string }
   | { readonly outcome: 'unknown_dependency'; readonly task: string; readonly dependency: string };
 

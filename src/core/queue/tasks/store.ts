@@ -3,6 +3,7 @@
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { Purge, Reviewed } from '../../ports/retention/contract.js';
+import type { BacklogStore } from '../backlog/store.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';
@@ -83,7 +84,7 @@ import type { Untrusted } from './untrusted/contract.js';
  *
  * `token` identifies an attempt. Calls with a token are rejected as 'stale' once a newer attempt has started.
  */
-export interface TaskStore extends CancellationStore, TaskRepair {
+export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
   /**
    * Stores a standalone task. `digest` identifies a repeated submission. With `assigns`, the task may be assigned to an
    * agent with a free slot.

@@ -3,6 +3,7 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { storeFull } from '../../../base/redis/memory.js';
+import { backlogFull } from '../backlog/caps.js';
 import type { TaskCommandsDeps } from './commands.js';
 import type { RunSpec, SingleTaskSpec, TaskMessage } from './contract.js';
 import { IdempotencyConflict, OrderKeyFull } from './errors.js';
@@ -84,11 +85,12 @@ export class Submissions {
   async resubmit(
     task: NewTask,
     origin: Origin,
-  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full'>> {
+  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full' | 'capped'>> {
     await this.#deps.dispatcher.waitForCapacity();
     const answer = await this.#writer.store(withoutDebounce(task), origin, { mode: 'restored' });
     if (answer.outcome === 'tree_cancelled') throw await this.#writer.treeCancelled(origin, answer.top);
     if (answer.outcome === 'full') throw storeFull(answer.memory);
+    if (answer.outcome === 'capped') throw backlogFull(answer);
     const { outcome } = answer;
     if (outcome === 'too_many') throw this.#writer.tooMany(origin);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);

@@ -41,10 +41,10 @@ export class Watermark {
    * partition is always checked, because it holds the histories and events of all runs.
    */
   entrance(id: string, origin: Origin, writesFirst: boolean): Entrance | Promise<Entrance> {
-    if (this.#read === undefined || !isNewWork(origin)) return OPEN;
+    if (!isNewWork(origin)) return OPEN;
     const own = partitionOf(id);
     const partitions = [...(own === 0 ? [] : [0]), ...(writesFirst ? [own] : [])];
-    if (partitions.length === 0) return CHECKED;
+    if (this.#read === undefined || partitions.length === 0) return CHECKED;
     return Promise.all(partitions.map((partition) => this.full(partition))).then((found) => {
       const full = found.find((memory) => memory !== undefined);
       return full === undefined ? CHECKED : { watermark: 0, full };

@@ -129,6 +129,7 @@ function offer(
       cost_estimate: options.costEstimate,
       tags: [...(options.tags ?? [])],
       retry: options.retry,
+      ...(options.timeoutMs === undefined ? {} : { timeout_ms: options.timeoutMs }),
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
       ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
       ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),

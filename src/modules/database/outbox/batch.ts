@@ -25,7 +25,7 @@ import { type ClaimedRow, LANES, type OutboxStore, type Verdict } from './store.
 const DELETE: Verdict = { kind: 'delete' };
 const RELEASE: Verdict = { kind: 'release' };
 /** With these errors, nothing was stored or sent. */
-const REFUSALS: readonly unknown[] = ['ORDER_KEY_FULL', 'THROTTLED', 'BROKER_UNAVAILABLE'];
+const REFUSALS: readonly unknown[] = ['ORDER_KEY_FULL', 'BACKLOG_FULL', 'THROTTLED', 'BROKER_UNAVAILABLE'];
 
 export class Batch {
   /** The first error that has deferred a row. */
@@ -79,8 +79,7 @@ export class Batch {
       return DELETE;
     } catch (error) {
       const code = propertyOf(error, 'code');
-      if (!isWorthRetrying(error) && code !== 'ORDER_KEY_FULL' && code !== 'CLOSED')
-        return this.#reject(claimed, error);
+      if (!isWorthRetrying(error) && !REFUSALS.includes(code) && code !== 'CLOSED') return this.#reject(claimed, error);
       this.failure ??= errorMessage(error);
       return { kind: 'defer', blocks: lanesOf(row, code), isUnsure: !REFUSALS.includes(code) && !isStoreFull(error) };
     }

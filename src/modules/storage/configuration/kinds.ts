@@ -31,6 +31,7 @@ export const KINDS = {
   limit: { keys: ['limit', 'limits'], script: script('limit') },
   'limit-pause': { keys: ['limit', 'limits'], script: script('limit-pause') },
   pause: { keys: ['paused', 'pauses'], script: script('pause') },
+  cap: { keys: ['backlogCaps'], script: hash },
   breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker') },
   release: { keys: ['releases', 'releaseCapabilities'], script: script('release') },
 } as const satisfies Record<Kind, KindDeclaration>;

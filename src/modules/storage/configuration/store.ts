@@ -13,6 +13,7 @@ export type Kind =
   | 'limit'
   | 'limit-pause'
   | 'pause'
+  | 'cap'
   | 'breaker'
   | 'release';
 

@@ -82,6 +82,9 @@ export function withConfiguration<All extends ConfigurationStores>(stores: All, 
         return answer;
       },
     }),
+    tasks: overlay(stores.tasks, {
+      setCap: (name, max) => change('cap', name, () => stores.tasks.setCap(name, max)),
+    }),
     tenants: overlay(tenants, {
       swap: (name, from, to) => change('tenant', name, () => tenants.swap(name, from, to), isTrue),
     }),

@@ -1,6 +1,7 @@
-// Copies pauses and fleet-wide breakers from partition 0 to the others, whose task scripts enforce them. The process
+// Copies pauses, caps and fleet-wide breakers from partition 0 to the others, whose scripts enforce them. The process
 // that makes a change copies it. Managers repeat the copy, since that process may fail or be of an earlier version.
 
+import type { Cap } from '../../../core/queue/backlog/caps.js';
 import { isFleetWide } from '../../../core/queue/breakers/rules.js';
 import type { BreakerAnswer } from '../../../core/queue/breakers/store.js';
 import type { ClosedGates } from '../../../core/queue/tasks/store-types.js';
@@ -10,6 +11,15 @@ import { PartitionRouter, type Report } from './router.js';
 /** Managers call `release` ten times a second while no timer is due. */
 const RELEASES_PER_COPY = 10;
 
+type Copied = ClosedGates & { readonly caps: readonly Cap[] };
+
+async function copyTo({ tasks }: PartitionStores, { caps, ...gates }: Copied): Promise<void> {
+  const [stored] = await Promise.all([tasks.caps(), tasks.setGates(gates)]);
+  const [before, after] = [stored, caps].map((all) => new Map(all.map(({ name, max }) => [name, max])));
+  for (const name of new Set([...before!.keys(), ...after!.keys()]))
+    if (before!.get(name) !== after!.get(name)) await tasks.setCap(name, after!.get(name));
+}
+
 /** Returns `joined` with the methods that keep the copies current. */
 export function copyingGates<All extends PartitionStores>(
   joined: All,
@@ -18,19 +28,19 @@ export function copyingGates<All extends PartitionStores>(
 ): All {
   const { agents, breakers, tasks } = joined;
   const router = new PartitionRouter(partitions, report);
-  const read = async (): Promise<ClosedGates> => {
-    const [paused, all] = await Promise.all([agents.paused(), breakers.list()]);
+  const read = async (): Promise<Copied> => {
+    const [paused, all, caps] = await Promise.all([agents.paused(), breakers.list(), tasks.caps()]);
     const open = all.flatMap(({ name, state }) =>
       isFleetWide(name) && state !== undefined && state.state !== 'closed' ? [[name, state] as const] : [],
     );
-    return { paused: [...paused].sort(), breakers: open };
+    return { paused: [...paused].sort(), breakers: open, caps };
   };
   const copy = async (): Promise<void> => {
     let written: string | undefined;
     // Reads again after writing, since the write may have replaced a newer copy of another process.
     for (let gates = await read(); JSON.stringify(gates) !== written; gates = await read()) {
       written = JSON.stringify(gates);
-      await router.available(async (stores) => stores === router.first || stores.tasks.setGates(gates));
+      await router.available(async (stores) => stores === router.first || copyTo(stores, gates));
     }
   };
   const tryToCopy = (): Promise<void> => copy().catch(report);
@@ -70,6 +80,10 @@ export function copyingGates<All extends PartitionStores>(
     },
     tasks: {
       ...tasks,
+      async setCap(...args) {
+        await tasks.setCap(...args);
+        await tryToCopy();
+      },
       release(...args) {
         if (releases++ % RELEASES_PER_COPY === 0 && !isCopying) {
           isCopying = true;

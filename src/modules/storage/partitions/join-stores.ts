@@ -53,6 +53,7 @@ function joinFormatStores(stores: readonly FormatStore[]): FormatStore {
     register: (...args) => first.register(...args),
     readers: () => first.readers(),
     behind: (format) => first.behind(format),
+    hasUncountingProcess: () => router.first.hasUncountingProcess(),
     hasUnregisteredAgent: (capability) => first.hasUnregisteredAgent(capability),
     copyEvent: async (task, ...args) => router.of(task).copyEvent(task, ...args),
   };
@@ -198,16 +199,6 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
     recordMemory: async (limit) => (await router.available((store) => store.recordMemory(limit))).includes(true),
     lastLoss: async () => Math.max(0, ...(await router.available((store) => store.lastLoss()))),
     keyLabel: (id) => router.first.keyLabel(id),
-    async countReady(skip, limit) {
-      const answers = await router.all((store) => store.countReady(skip, limit));
-      return {
-        scanned: Math.max(...answers.map(({ scanned }) => scanned)),
-        counts: total(answers.map((one) => one.counts)),
-        withheld: total(answers.map((one) => one.withheld)),
-        // Of several entries for a capability, the map keeps the last.
-        oldest: new Map(answers.flatMap((one) => [...one.oldest]).sort(([, a], [, b]) => b - a)),
-      };
-    },
     async countDeferred() {
       const answers = await router.all((store) => store.countDeferred());
       return {
@@ -215,7 +206,14 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
         isMore: answers.some(({ isMore }) => isMore),
       };
     },
-    countRunning: async (instances) => total(await router.all((store) => store.countRunning(instances))),
+    async running(...args) {
+      const all = await router.all((store) => store.running(...args));
+      return {
+        counts: total(all.map(({ counts }) => counts)),
+        held: total(all.map(({ held }) => held)),
+        quiet: all.flatMap(({ quiet }) => quiet),
+      };
+    },
     reservedSlots: async (capability) => total(await router.all((store) => store.reservedSlots(capability))),
     async countApprovals() {
       return (await router.all((store) => store.countApprovals())).reduce((sum, count) => sum + count, 0);

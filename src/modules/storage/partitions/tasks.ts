@@ -1,6 +1,7 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
 import { CLASSES } from '../../../base/bus/names.js';
+import { joinGroups } from '../../../core/queue/backlog/groups.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import type { PickKind } from '../../../core/queue/tasks/rules/pick-lists.js';
 import { isInPartitionOf } from '../../../core/queue/tasks/rules/targets.js';
@@ -241,6 +242,29 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     async readyTasks(limit) {
       const found = (await router.all((store) => store.readyTasks(limit))).flat();
       return found.sort((a, b) => a.priority - b.priority || a.readyAt - b.readyAt).slice(0, limit);
+    },
+    async backlog() {
+      const all = await router.all((store) => store.backlog());
+      return {
+        groups: joinGroups(all.flatMap(({ groups }) => groups)),
+        isMore: all.some(({ isMore }) => isMore),
+        isOutdated: all.some(({ isOutdated }) => isOutdated),
+      };
+    },
+    caps: () => router.first.caps(),
+    setCap: (...args) => router.first.setCap(...args),
+    async capStates() {
+      const all = await router.all((store) => store.capStates());
+      const fullest = new Map(
+        all
+          .flat()
+          .sort((a, b) => a.waiting - b.waiting)
+          .map(({ name, waiting }) => [name, waiting]),
+      );
+      return all[0]!.map((cap) => ({ ...cap, waiting: fullest.get(cap.name)! }));
+    },
+    async repairBacklog(...args) {
+      await router.available((store) => store.repairBacklog(...args));
     },
     async counts() {
       const all = await router.all((store) => store.counts());

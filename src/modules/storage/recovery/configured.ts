@@ -55,6 +55,7 @@ export function withConfiguredReads<All extends RecoveryStores>(
     releases: after(ifPossible, stores.releases, 'all'),
     risks: after(ifPossible, stores.risks, 'rule', 'rules'),
     routing: after(ifPossible, stores.routing, 'modes'),
+    tasks: after(ifPossible, stores.tasks, 'caps', 'capStates'),
     tenants: after(ifPossible, stores.tenants, 'find', 'list'),
     triggers: after(ifPossible, stores.triggers, 'find', 'list'),
   };

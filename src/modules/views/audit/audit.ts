@@ -79,6 +79,8 @@ export interface AuditReport {
   readonly indexing: number;
   /** Runs that changed each time their tasks were counted. */
   readonly unsettled: number;
+  /** Tasks that the backlog index counts wrongly, as after an earlier version has changed them. They are no drift. */
+  readonly miscounted?: number;
   /** Number of findings. `findings` has the first thousand. */
   readonly drift: number;
   readonly findings: readonly AuditFinding[];
@@ -103,6 +105,7 @@ export class Audit {
   #unsettled = new Set<string>();
   #suspended = new Set<string>();
   #suspects = new Map<string, AuditSubject>();
+  #miscounted = 0;
   #drift = 0;
   #findings: Finding[] = [];
 
@@ -139,6 +142,7 @@ export class Audit {
       options.repair === true
         ? await repairAll(this.#deps, this.#findings, (looked) => this.#progress('repair', looked))
         : this.#findings;
+    if (options.repair === true) await this.#repairBacklog();
     const duration = Math.round(clock.monotonic() - began);
     const mended = findings.filter((finding) => finding.mended === true).length;
     emitter.emit('audit.finished', { tasks: this.#tasks, drift: this.#drift, mended, duration_ms: duration });
@@ -151,10 +155,18 @@ export class Audit {
       letters: this.#letters.indexed,
       indexing: this.#letters.indexing,
       unsettled: this.#unsettled.size,
+      ...(this.#miscounted > 0 && { miscounted: this.#miscounted }),
       drift: this.#drift,
       findings,
       duration_ms: duration,
     };
+  }
+
+  async #repairBacklog(): Promise<void> {
+    const { tasks } = this.#deps;
+    const { signal } = new AbortController();
+    await tasks.repairBacklog(signal, this.#miscounted > 0);
+    if (this.#miscounted > 0) await tasks.completeIndexes(signal);
   }
 
   #progress(step: AuditProgress['step'], looked: number): void {
@@ -186,9 +198,10 @@ export class Audit {
     return seen.status === undefined ? 'none' : checkRun(seen);
   }
 
-  #count({ record, ready }: TaskSnapshot): void {
+  #count({ record, ready, miscounted }: TaskSnapshot): void {
     if (record === undefined) return;
     this.#tasks += 1;
+    if (miscounted) this.#miscounted += 1;
     const confirmed = record.state === 'ready' && isConfirmed(ready[record.priority] ?? 0);
     const state = confirmed ? 'dispatched' : record.state;
     this.#states[state] = (this.#states[state] ?? 0) + 1;

@@ -1,10 +1,12 @@
 // The in-memory AuditStore, which reads the in-memory task model. The simulator and the rule tests also use it.
+
 import { joinTaskId } from '../../../base/names.js';
 import { needsCheck } from '../../../core/queue/admission/memory/capacity.js';
 import { lockPlaceOf } from '../../../core/queue/admission/memory/grace.js';
 import { isInLane, needsLane, queueOf } from '../../../core/queue/admission/memory/lanes.js';
 import { lentBy } from '../../../core/queue/admission/memory/lending.js';
 import { waitQueueName } from '../../../core/queue/limits/wait-queue-name.js';
+import { isRoute } from '../../../core/queue/routes/names.js';
 import type { TaskModel, TaskRecord } from '../../../core/queue/tasks/memory/model.js';
 import { isEndedByDependency, runOf } from '../../../core/queue/tasks/memory/moves.js';
 import { orderFaultOf } from '../../../core/queue/tasks/memory/order.js';
@@ -149,6 +151,7 @@ function snapshotRecord(
     notBefore: task.notBefore,
     reserved,
     withheldBy: record.withheldBy,
+    ...(isRoute(record.listedIn ?? '') && { isOnRoute: true }),
     ...(task.unique === undefined || typeof task.unique.until === 'number'
       ? {}
       : { unique: { digest: task.unique.digest, until: task.unique.until } }),

@@ -41,7 +41,7 @@ export function toTaskSnapshot(id: string, now: number, reply: TaskReply): TaskS
     lane,
     orderFault,
   ] = reply;
-  const [body, outcome, leased, isRun, runReleasing, after, hasOpen, unseen, unindexed] = flags.map(
+  const [body, outcome, leased, isRun, runReleasing, after, hasOpen, unseen, unindexed, miscounted] = flags.map(
     (flag) => flag === 1,
   );
   const [p0, p1, p2, p3, timer, deadline, releasing, retention, listed, burying, suspended] = scores.map(number);
@@ -66,6 +66,7 @@ export function toTaskSnapshot(id: string, now: number, reply: TaskReply): TaskS
     retained: retention !== undefined,
     listed: listed !== undefined,
     ...(unindexed === true && { unindexed }),
+    ...(miscounted === true && { miscounted }),
     burying: burying !== undefined,
     heldBy,
     uniques,
@@ -102,6 +103,7 @@ function toRecordSnapshot(stored: readonly string[]): RecordSnapshot {
     started,
     token,
     gate,
+    onRoute,
   ] = stored;
   const fell = (state === 'dead' || state === 'cancelled') && reason?.startsWith('dependency_') === true;
   const optional = {
@@ -113,6 +115,7 @@ function toRecordSnapshot(stored: readonly string[]): RecordSnapshot {
     notBefore: number(notBefore),
     reserved: reserved === '' ? undefined : reserved,
     withheldBy: gate === '' ? undefined : gate,
+    isOnRoute: onRoute === '1' || undefined,
     limit: limit === '' ? undefined : limit,
     tenant: tenant === '' ? undefined : tenant,
     unique: unique === undefined || unique === '' ? undefined : uniqueOf(unique),

@@ -36,11 +36,19 @@
 -- @lazy core/queue/admission/grace
 -- @lazy core/queue/routes/routes
 -- @lazy core/queue/releases/pins
+-- @include core/queue/backlog/groups
 
 local INDEXES = { 'timers', 'deadlines', 'releasing', 'retention', 'runs', 'burying', 'suspended' }
 local function exists(key) return redis.call('EXISTS', key) end
 local function score(index, id) return redis.call('ZSCORE', index, id) or '' end
 local function has(set, id) return redis.call('SISMEMBER', set, id) == 1 end
+
+local function is_miscounted(id)
+  local task = read_task(id)
+  local group = group_of(task)
+  if (group or '') ~= (task.counted_in or '') then return true end
+  return group and (score(group_key(group), id) == '' or score(GROUPS, group) == '')
+end
 
 local answers = {}
 for i = 4, #ARGV, 6 do
@@ -79,7 +87,8 @@ for i = 4, #ARGV, 6 do
     TASK.withheld_by,
     TASK.requires,
     TASK.release,
-    TASK.cached
+    TASK.cached,
+    TASK.listed_in
   )
   local record = 0
   if task.state then
@@ -101,6 +110,7 @@ for i = 4, #ARGV, 6 do
       task.started_at or '',
       task.token or '',
       task.withheld_by or '',
+      is_route(task.listed_in) and redis.call('ZSCORE', pick_list(task.listed_in), id) and '1' or '',
     }
   end
   local holder = task.holder or ''
@@ -122,6 +132,7 @@ for i = 4, #ARGV, 6 do
     is_forgotten and 1 or 0,
     -- A manager indexes the tasks of earlier versions, which have neither field.
     (task.parent or task.labels) and is_unindexed(id, task) and 1 or 0,
+    is_miscounted(id) and 1 or 0,
   }
   local scores = {}
   for class = 0, 3 do

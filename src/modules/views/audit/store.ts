@@ -18,6 +18,8 @@ export interface RecordSnapshot {
   readonly reserved?: string;
   /** The pause or breaker for which a ready task has no message. */
   readonly withheldBy?: string;
+  /** It waits in the list of a route, and so has no message. */
+  readonly isOnRoute?: true;
   /** The unique key that it holds until it starts or finishes. */
   readonly unique?: { readonly digest: string; readonly until: 'started' | 'finished' };
   /** The limits that it names (limits/uses.ts), and its tenant there. */
@@ -66,6 +68,8 @@ export interface TaskSnapshot {
   readonly listed: boolean;
   /** It is missing from the index of its root or of a label. */
   readonly unindexed?: boolean;
+  /** The backlog index does not have it in the group that its record calls for. */
+  readonly miscounted?: boolean;
   /** Its dead letter is about to be published. */
   readonly burying: boolean;
   readonly heldBy: readonly string[];

@@ -15,6 +15,9 @@ export const NEED_KINDS = [
   'tags_missing',
   'no_agent',
   'stalled',
+  'agents_unavailable',
+  'hung',
+  'backlog_full',
   'breaker_open',
   'lock_wait',
   'trigger_stopped',
@@ -35,7 +38,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. release_stranded: unfinished tasks are pinned to a release that has no agent. tags_missing: tasks require tags that no agent of their capability has. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. release_stranded: unfinished tasks are pinned to a release that has no agent. tags_missing: tasks require tags that no agent of their capability has. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. agents_unavailable: tasks have waited for a minute, and the agents that may run them are absent, draining, stalled or unhealthy. hung: attempts without a timeout have shown no progress for unusually long. backlog_full: a cap refuses new tasks. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -66,6 +69,9 @@ export const need = z.strictObject({
   vote: z.string().optional(),
   trigger: z.string().optional(),
   subscription: z.string().optional(),
+  filter: z.record(z.string(), z.array(z.string())).optional().meta({
+    description: 'The query parameters of `GET /api/v1/tasks` that list the counted tasks.',
+  }),
   command: z.string().meta({ description: 'The command that fixes the problem or shows details.' }),
 });
 export type Need = z.infer<typeof need>;
@@ -74,9 +80,13 @@ export const capabilityState = z.strictObject({
   capability: z.string(),
   waiting: z.int().meta({ description: 'The number of ready tasks that no agent has claimed.' }),
   waiting_is_more: z.literal(true).optional().meta({ description: 'Set if `waiting` is a lower bound.' }),
+  waiting_since: z.string().optional().meta({ description: 'When the oldest of these tasks became ready.' }),
+  startable: z.int().optional().meta({
+    description: 'The number of waiting and limited tasks that more agents would start. Absent if there are none.',
+  }),
   limited: z.int().optional().meta({
     description:
-      'The number of tasks in the wait queues of limits, which `waiting` excludes. Absent if there are none.',
+      'The number of tasks that wait at limits or locks, which `waiting` excludes. Absent if there are none.',
   }),
   limited_is_more: z.literal(true).optional().meta({ description: 'Set if `limited` is a lower bound.' }),
   paused: z.boolean(),
@@ -109,6 +119,10 @@ export const overview = z.strictObject({
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
   finished_last_minute: z.int().meta({
     description: 'Tasks completed in the last full minute. Counted only while an API server is running.',
+  }),
+  counts_are_approximate: z.literal(true).optional().meta({
+    description:
+      'Set if the counts of waiting tasks may be wrong, because a process of an earlier version is or was connected.',
   }),
   capabilities: z.array(capabilityState).meta({
     description: 'Up to 200 capabilities with activity or a problem. Those with a problem come first, then by name.',

@@ -1,21 +1,40 @@
 #!lua flags=no-writes
--- Counts running tasks by capability.
+-- Counts running tasks by capability, and lists those that have been quiet since a given time.
 --
--- ARGV[4..]: instances
--- Reply: capability and count of each
+-- ARGV[4..]: that time in ms, then instances
+-- Reply: {{capability, count}, ...}, {{id, capability, instance, ms since when it is quiet}, ...},
+--   {{instance, count}, ...}
 
 -- @include core/queue/tasks/redis/lua/common
 
-local counts, reply = {}, {}
-for i = 4, #ARGV do
+local before = tonumber(ARGV[4])
+-- WAIT_NOTE in tasks/rules/wait-note.ts.
+local WAIT_NOTE = '^waits for '
+
+-- -> ms | nil: it has a timeout, or waits for a task or a lock
+local function quiet_since(task)
+  local started_at, active_at = tonumber(task.started_at) or now, tonumber(task.active_at)
+  local is_waiting = string.find(task.progress_note or '', WAIT_NOTE) and (active_at or now) >= started_at
+  return not task.timeout and not is_waiting and math.max(started_at, active_at or 0) or nil
+end
+
+local counts, quiet, held = {}, {}, {}
+for i = 5, #ARGV do
   local instance = ARGV[i]
-  for _, id in ipairs(redis.call('SMEMBERS', PREFIX .. ':held:' .. instance)) do
-    local capability = redis.call('HGET', key_of('task', id), TASK.capability)
-    if capability then counts[capability] = (counts[capability] or 0) + 1 end
+  local ids = redis.call('SMEMBERS', PREFIX .. ':held:' .. instance)
+  held[#held + 1] = { instance, #ids }
+  for _, id in ipairs(ids) do
+    local task =
+      HMGET(key_of('task', id), TASK.capability, TASK.started_at, TASK.active_at, TASK.timeout, TASK.progress_note)
+    if task.capability then
+      counts[task.capability] = (counts[task.capability] or 0) + 1
+      local since = quiet_since(task)
+      if since and since <= before then quiet[#quiet + 1] = { id, task.capability, instance, since } end
+    end
   end
 end
+local rows = {}
 for capability, count in pairs(counts) do
-  reply[#reply + 1] = capability
-  reply[#reply + 1] = count
+  rows[#rows + 1] = { capability, count }
 end
-return reply
+return { rows, quiet, held }

@@ -1,10 +1,12 @@
 // The OverviewStore in memory.
+
 import type { MemoryLetterWorld } from '../../../core/queue/dead-letters/memory-store.js';
 import type { MemoryTaskWorld } from '../../../core/queue/tasks/memory/store.js';
 import { waitingForApproval } from '../../../core/queue/tasks/memory/views.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
+import { WAIT_NOTE } from '../../../core/queue/tasks/rules/wait-note.js';
 import { type Deferred, type DeferredGroup, joinGroups } from './deferred.js';
-import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
+import type { LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
 
 export class MemoryOverviewStore implements OverviewStore {
   readonly #tasks: MemoryTaskWorld;
@@ -32,18 +34,6 @@ export class MemoryOverviewStore implements OverviewStore {
     return undefined;
   }
 
-  async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
-    this.#tasks.checkAvailable();
-    const ids = this.#tasks.model.ready.flatMap((of) => [...of.keys()]).slice(skip, skip + limit);
-    const oldest = new Map<string, number>();
-    for (const { task, readyAt } of ids.map((id) => this.#tasks.model.tasks.get(id)!)) {
-      if (readyAt === undefined || task.assignedTo !== undefined || task.leastConnections === true) continue;
-      oldest.set(task.capability, Math.min(readyAt, oldest.get(task.capability) ?? readyAt));
-    }
-    const withheld = ids.filter((id) => this.#tasks.model.tasks.get(id)!.withheldBy !== undefined);
-    return { scanned: ids.length, counts: this.#count(ids), withheld: this.#count(withheld), oldest };
-  }
-
   async countDeferred(): Promise<Deferred> {
     this.#tasks.checkAvailable();
     const { tasks, timers, ready } = this.#tasks.model;
@@ -57,9 +47,20 @@ export class MemoryOverviewStore implements OverviewStore {
     return { groups: joinGroups(groups), isMore: false };
   }
 
-  async countRunning(instances: readonly string[]): Promise<TaskCounts> {
+  async running(instances: readonly string[], before: number): Promise<Running> {
     this.#tasks.checkAvailable();
-    return this.#count(instances.flatMap((instance) => [...(this.#tasks.model.held.get(instance) ?? [])]));
+    const { tasks, held } = this.#tasks.model;
+    const counts = new Map<string, number>();
+    const quiet: QuietAttempt[] = [];
+    for (const id of instances.flatMap((instance) => [...(held.get(instance) ?? [])])) {
+      const { task, holder, startedAt = 0, activeAt = 0, progress } = tasks.get(id)!;
+      counts.set(task.capability, (counts.get(task.capability) ?? 0) + 1);
+      const isWaiting = progress?.note?.startsWith(WAIT_NOTE) && activeAt >= startedAt;
+      const since = Math.max(startedAt, activeAt);
+      if (task.timeoutMs === undefined && !isWaiting && since <= before)
+        quiet.push({ id, capability: task.capability, instance: holder!, since });
+    }
+    return { counts, held: new Map(instances.map((instance) => [instance, held.get(instance)?.size ?? 0])), quiet };
   }
 
   async reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
@@ -83,14 +84,5 @@ export class MemoryOverviewStore implements OverviewStore {
       .map(({ id, died_at }) => ({ id, diedAt: Date.parse(died_at) }))
       .sort((a, b) => b.diedAt - a.diedAt || (a.id < b.id ? 1 : -1))
       .slice(0, limit);
-  }
-
-  #count(ids: readonly string[]): TaskCounts {
-    const counts = new Map<string, number>();
-    for (const id of ids) {
-      const capability = this.#tasks.model.tasks.get(id)?.task.capability;
-      if (capability !== undefined) counts.set(capability, (counts.get(capability) ?? 0) + 1);
-    }
-    return counts;
   }
 }

@@ -18,6 +18,7 @@ import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
 import type { SubscriptionStore } from '../../../core/queue/subscriptions/store.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { MismatchStore } from '../../../core/runtime/mismatches/store.js';
+import type { Alarms } from '../../../core/runtime/outages/alarms.js';
 import type { OutageWaits } from '../../../core/runtime/outages/waits.js';
 import type { WorkflowStore } from '../../../core/runtime/workflows/store.js';
 import type { Reading } from '../../../core/stores.js';
@@ -41,6 +42,7 @@ export interface OverviewStores {
   readonly locks: LockStore;
   readonly mismatches: MismatchStore;
   readonly outageWaits: OutageWaits;
+  readonly alarms: Alarms;
   readonly recoveries?: readonly RecoveryStore[];
   readonly releases: ReleaseStore;
   readonly schedules: ScheduleStore;

@@ -9,17 +9,16 @@ import { isWatched } from '../../automation/triggers/rules.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
 import type { OutboxState } from '../../database/outbox/contract.js';
 import { readOutbox } from '../../database/outbox/state.js';
+import { WorkReader } from '../backlog/read.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { withPaths } from '../tree/paths.js';
 import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
 import type { OverviewReader } from './ports.js';
 import { probeServers, readProblems } from './problems.js';
-import { ReadyCount } from './ready-count.js';
 import { type Fleet, MAX_NEEDS, MINUTES, type PendingApprovals, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
 import { readSpentTenants } from './spent-tenants.js';
-import { readReserved } from './stalls.js';
 import { readSubscriptions } from './subscriptions.js';
 
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
@@ -34,7 +33,7 @@ const SERVERS_MS = 15_000;
 /** Reads the state of one fleet repeatedly, caching what is expensive to read. */
 export class FleetReader {
   readonly #failures = new Failures();
-  readonly #ready = new ReadyCount();
+  readonly #work = new WorkReader();
   #servers: { readonly atMs: number; readonly problems: readonly ServerProblem[] } | undefined;
   #outbox: OutboxState | undefined;
 
@@ -49,18 +48,12 @@ export class FleetReader {
   }
 
   async read(stores: OverviewReader): Promise<Fleet> {
-    const { agents, breakers, letters, overviews, tasks, throughput } = stores;
+    const { overviews, tasks, throughput } = stores;
     const nowMs = await stores.now();
     const minute = Math.floor(nowMs / MINUTE_MS);
     const [
-      broker,
-      managers,
-      records,
-      paused,
-      states,
-      waiting,
+      work,
       failures,
-      successes,
       asking,
       approvalCount,
       minutes,
@@ -69,20 +62,13 @@ export class FleetReader {
       locks,
       actions,
       notificationRules,
-      limited,
       spentTenants,
       mismatched,
       missing,
       deferred,
     ] = await Promise.all([
-      stores.broker(),
-      agents.managers(),
-      agents.all(),
-      agents.pauses(),
-      breakers.list(),
-      this.#ready.next(overviews, systemClock.monotonic()),
+      stores.broker().then((connection) => this.#work.read(stores, connection, nowMs)),
       this.#failures.read(stores, overviews, systemClock.monotonic()),
-      letters.successes(),
       tasks.approvals(MAX_NEEDS),
       overviews.countApprovals(),
       throughput.read(minute - MINUTES + 1, minute),
@@ -91,43 +77,31 @@ export class FleetReader {
       stores.locks.list({}, MAX_LOCKS),
       pendingActions(stores.sessions),
       stores.notifications.list(),
-      stores.limits.backlog(),
       readSpentTenants(stores.budgets, MAX_TENANTS),
       stores.mismatches.recent(),
       stores.mismatches.missing(),
       overviews.countDeferred(),
     ]);
-    const busy = records.filter(({ in_flight }) => in_flight > 0);
-    const [running, votes, subscriptions, releases, routes] = await Promise.all([
-      overviews.countRunning(busy.map(({ instance }) => instance)),
+    const { agents: records, broker, paused, breakers } = work;
+    const [votes, subscriptions, releases, caps] = await Promise.all([
       votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
       readSubscriptions(stores, nowMs, broker !== 'unreachable'),
       readReleases(stores, records),
-      stores.releases.waitingRoutes(),
+      tasks.capStates(),
     ]);
     return {
-      nowMs,
-      broker,
-      managers: managers.length,
-      agents: records,
-      waiting,
+      ...work,
+      caps,
       spentTenants,
       changedCode: { mismatched, missing, deferred },
       releases,
-      routes,
-      limited,
-      running,
-      paused,
-      breakers: states,
       locks,
       keyLabels: await keyLabelsOf(overviews, [
         ...[...paused.values()].map(({ by }) => by),
-        ...states.map(({ state }) => state?.by),
+        ...breakers.map(({ state }) => state?.by),
       ]),
       ...failures,
       servers,
-      reserved: await readReserved(overviews, waiting, nowMs),
-      successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await pendingApprovals(tasks, asking.tasks),
       // The index also counts expired and withdrawn questions.
       approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,

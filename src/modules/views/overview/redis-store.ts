@@ -10,11 +10,10 @@ import { EPOCH } from '../../../core/queue/tasks/keys.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { OverviewKeys } from './keys.js';
-import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
+import type { LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
 
 const script = (name: string) => loadScript('modules/views/overview', name);
 const scripts = {
-  countReady: script('count-ready'),
   countDeferred: script('count-deferred'),
   countRunning: script('count-running'),
 };
@@ -29,6 +28,8 @@ const RECORD_TTL_MS = 30_000;
 
 /** Instances per script call. Kept small because an agent may run thousands of tasks. */
 const BATCH = 50;
+
+type Count = [name: string, tasks: number];
 
 export class RedisOverviewStore implements OverviewStore {
   readonly #redis: Redis;
@@ -89,19 +90,6 @@ export class RedisOverviewStore implements OverviewStore {
     });
   }
 
-  async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
-    const [scanned, ...reply] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
-    const [counts, oldest] = [new Map<string, number>(), new Map<string, number>()];
-    const withheld = new Map<string, number>();
-    for (let at = 0; at < reply.length; at += 4) {
-      const [capability, count, since, held] = reply.slice(at, at + 4) as [string, number, number, number];
-      counts.set(capability, count);
-      if (since > 0) oldest.set(capability, since);
-      if (held > 0) withheld.set(capability, held);
-    }
-    return { scanned, counts, withheld, oldest };
-  }
-
   async countDeferred(): Promise<Deferred> {
     const reply = await this.#run('countDeferred', [MAX_DEFERRAL_MS, MAX_SCANNED, ...CHANGED_CODE_ERRORS]);
     const [isMore, ...rows] = reply as [number, ...[string, number, string, string][]];
@@ -114,13 +102,18 @@ export class RedisOverviewStore implements OverviewStore {
     return { groups, isMore: isMore === 1 };
   }
 
-  async countRunning(instances: readonly string[]): Promise<TaskCounts> {
-    const sums = new Map<string, number>();
+  async running(instances: readonly string[], before: number): Promise<Running> {
+    const counts = new Map<string, number>();
+    const held = new Map<string, number>();
+    const quiet: QuietAttempt[] = [];
     for (let from = 0; from < instances.length; from += BATCH) {
-      const counts = toCounts((await this.#run('countRunning', instances.slice(from, from + BATCH))) as Reply[]);
-      for (const [capability, count] of counts) sums.set(capability, (sums.get(capability) ?? 0) + count);
+      const reply = await this.#run('countRunning', [before, ...instances.slice(from, from + BATCH)]);
+      const [rows, attempts, holders] = reply as [Count[], [string, string, string, number][], Count[]];
+      for (const [instance, count] of holders) held.set(instance, count);
+      for (const [capability, count] of rows) counts.set(capability, (counts.get(capability) ?? 0) + count);
+      for (const [id, capability, instance, since] of attempts) quiet.push({ id, capability, instance, since });
     }
-    return sums;
+    return { counts, held, quiet };
   }
 
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
@@ -155,12 +148,6 @@ export class RedisOverviewStore implements OverviewStore {
       diedAt: Number(found[2 * i + 1]),
     }));
   }
-}
-
-function toCounts(reply: readonly Reply[]): TaskCounts {
-  return new Map(
-    Array.from({ length: reply.length / 2 }, (_, i) => [String(reply[2 * i]), Number(reply[2 * i + 1])] as const),
-  );
 }
 
 async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {

@@ -1,29 +1,29 @@
 // Determines what needs attention, in which order, and which command fixes it. Pure functions.
 
-import { similarNames } from '../../../base/validation/closest.js';
+import { groupBy } from '../../../base/group-by.js';
 import { count, list, shorten } from '../../../base/wording.js';
+import type { CapState } from '../../../core/queue/backlog/caps.js';
+import { isReady, tasksIn } from '../../../core/queue/backlog/groups.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
 import { capabilityOf } from '../../../core/queue/breakers/rules.js';
-import type { BreakerChange } from '../../../core/queue/breakers/store.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
-import { countLimited, waitingForAgents } from '../../../core/queue/limits/backlog.js';
-import type { LimitBacklog } from '../../../core/queue/limits/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { type AgentRecord, busySlots } from '../../../core/queue/registry/contract.js';
 import type { Pause } from '../../../core/queue/registry/store.js';
-import type { WaitingRoute } from '../../../core/queue/releases/store.js';
 import type { SubscriptionState } from '../../../core/queue/subscriptions/contract.js';
 import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
 import type { DataTerms } from '../../../core/queue/tasks/approvals/contract.js';
 import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
-import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
 import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
 import { problemOf, type StoredRule } from '../../automation/notifications/contract.js';
 import type { Release } from '../../automation/releases/contract.js';
 import type { WatchedTrigger } from '../../automation/triggers/rules.js';
 import type { PendingAction } from '../../collaboration/sessions/pending.js';
+import type { Work } from '../backlog/read.js';
+import { stuckNeeds, waitText } from '../backlog/stuck.js';
+import { countBy, limitedTasks, readyTasks } from '../backlog/waits.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import { blockedLimitNeeds } from './blocked-limits.js';
@@ -31,12 +31,12 @@ import { type ChangedCode, changedCodeNeeds } from './changed-code.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { agentsWithoutLevel } from './defaults.js';
+import { fullBacklogNeeds } from './full-backlogs.js';
 import { lockWaitNeeds } from './lock-waits.js';
-import { releaseNeeds, tagNeeds } from './releases.js';
+import { releaseNeeds } from './releases.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
 import { spentTenantNeed } from './spent-tenants.js';
-import { type Stall, stallsOf } from './stalls.js';
 import { subscriptionNeeds } from './subscriptions.js';
 import { toolErrorNeeds } from './tool-errors.js';
 
@@ -81,40 +81,19 @@ export interface WaitingVote {
   readonly closesAt: string;
 }
 
-export interface Waiting {
-  readonly tasks: number;
-  /** `tasks` is a lower bound. */
-  readonly isMore: boolean;
-  /** When the oldest task that any agent may run became ready, in ms since 1970. */
-  readonly since?: number;
-}
-
-/** A snapshot of the fleet. Maps keyed by capability omit empty entries. */
-export interface Fleet {
-  readonly nowMs: number;
-  readonly broker: 'ready' | 'blocked' | 'unreachable';
+/** A snapshot of the fleet. */
+export interface Fleet extends Work {
   readonly servers: readonly ServerProblem[];
-  readonly managers: number;
-  readonly agents: readonly AgentRecord[];
-  /** The slots reserved for P0 tasks, by agent. */
-  readonly reserved: ReadonlyMap<string, number>;
-  readonly waiting: ReadonlyMap<string, Waiting>;
-  readonly limited: LimitBacklog;
   readonly spentTenants?: readonly StoredBudget[];
+  readonly caps?: readonly CapState[];
   readonly changedCode?: ChangedCode;
   readonly releases?: readonly Release[];
-  readonly routes?: readonly WaitingRoute[];
-  readonly running: ReadonlyMap<string, number>;
-  readonly paused: ReadonlyMap<string, Pause>;
-  readonly breakers: readonly BreakerChange[];
   readonly locks: readonly LockState[];
   /** The labels of the API keys that paused a capability or opened a breaker, by actor: 'key:<id>'. */
   readonly keyLabels: ReadonlyMap<string, string>;
   readonly failures: readonly FailureGroup[];
   /** The counts in `failures` are lower bounds. */
   readonly failuresAreMore: boolean;
-  /** The approximate time of the latest completed task, by capability. */
-  readonly successes: ReadonlyMap<string, string>;
   /** The oldest pending approvals. `approvalCount` is the total. */
   readonly approvals: readonly PendingApprovals[];
   readonly approvalCount: number;
@@ -128,31 +107,23 @@ export interface Fleet {
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
 
-/** The agents that offer each capability. */
-type Offers = ReadonlyMap<string, { agents: number; slots: number; offline: string[] }>;
-
-function offersOf(agents: readonly AgentRecord[]): Offers {
-  const offers = new Map<string, { agents: number; slots: number; offline: string[] }>();
-  for (const { agent_id, status, capabilities, capacity } of agents) {
+/** The online agents that offer each capability. */
+function offersOf(agents: readonly AgentRecord[]): ReadonlyMap<string, { agents: number; slots: number }> {
+  const offers = new Map<string, { agents: number; slots: number }>();
+  for (const { capabilities, capacity } of agents.filter(({ status }) => status !== 'offline')) {
     for (const { name } of capabilities) {
-      const offer = offers.get(name) ?? { agents: 0, slots: 0, offline: [] };
-      offers.set(name, offer);
-      if (status === 'offline') offer.offline.push(agent_id);
-      else {
-        offer.agents += 1;
-        offer.slots += capacity;
-      }
+      const offer = offers.get(name) ?? { agents: 0, slots: 0 };
+      offers.set(name, { agents: offer.agents + 1, slots: offer.slots + capacity });
     }
   }
   return offers;
 }
 
 export function overviewOf(fleet: Fleet): Overview {
-  const offers = offersOf(fleet.agents);
-  const all = needsOf(fleet, offers);
+  const all = needsOf(fleet);
   const needs = NEED_KINDS.flatMap((kind) => all.filter((need) => need.kind === kind).slice(0, MAX_NEEDS));
   const online = fleet.agents.filter(({ status }) => status !== 'offline');
-  const { capabilities, idle } = capabilitiesOf(fleet, offers, all);
+  const { capabilities, idle } = capabilitiesOf(fleet, all);
   const withoutLevel = agentsWithoutLevel(fleet.agents).length;
   return {
     at: iso(fleet.nowMs),
@@ -163,6 +134,7 @@ export function overviewOf(fleet: Fleet): Overview {
     ...(withoutLevel > 0 && { agents_without_level: withoutLevel }),
     slots: { total: sum(online, ({ capacity }) => capacity), busy: sum(online, busySlots) },
     finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed ?? 0,
+    ...(fleet.backlog.isApproximate && { counts_are_approximate: true as const }),
     capabilities,
     idle,
     ...(fleet.subscriptions?.length ? { subscriptions: [...fleet.subscriptions] } : {}),
@@ -185,6 +157,9 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   tags_missing: 2,
   no_agent: 2,
   stalled: 2,
+  agents_unavailable: 2,
+  hung: 1,
+  backlog_full: 2,
   server_degraded: 2,
   breaker_open: 2,
   lock_wait: 2,
@@ -221,7 +196,8 @@ function moreOf(needs: readonly Need[], approvals: number): Overview['more'] {
   return more;
 }
 
-function needsOf(fleet: Fleet, offers: Offers): Need[] {
+function needsOf(fleet: Fleet): Need[] {
+  const stranded = releaseNeeds(fleet.releases ?? []);
   return inOrder([
     ...serverNeeds(fleet),
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
@@ -229,12 +205,11 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.notificationRules.flatMap(notificationNeeds),
     ...(fleet.subscriptions ?? []).flatMap(subscriptionNeeds),
     ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),
-    ...releaseNeeds(fleet.releases ?? []),
-    ...tagNeeds(fleet.routes ?? [], fleet.agents),
-    ...unofferedNeeds(fleet, offers),
-    ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
+    ...stranded,
+    ...stuckNeeds(fleet).filter(({ release }) => !stranded.some((need) => need.release === release)),
     ...fleet.servers.map(degradedNeed),
     ...breakerNeeds(fleet),
+    ...fullBacklogNeeds(fleet.caps ?? []),
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...toolErrorNeeds(fleet.minutes),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
@@ -260,7 +235,7 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
     needs.push({
       kind: 'server_away',
       title: 'RabbitMQ is blocking publishers',
-      note: 'RabbitMQ is low on memory or disk space. New tasks are stored, and will be dispatched when the alarm clears.',
+      note: 'RabbitMQ is low on memory or disk space. Processes that it has blocked refuse new tasks. Stored tasks will be dispatched when the alarm clears.',
       count: 0,
       command: 'muster doctor',
     });
@@ -292,20 +267,6 @@ function degradedNeed({ check, cause, effect, next, command, isUnavailable }: Se
     note: command === undefined ? note : `${note} Next: ${next}.`,
     count: 0,
     command: command ?? 'muster doctor',
-  };
-}
-
-function stalledNeed({ capability, since, free }: Stall, { waiting }: Fleet): Need {
-  const waits = waiting.get(capability)!;
-  return {
-    kind: 'stalled',
-    title: `${list(free)} ${free.length === 1 ? 'has' : 'have'} free slots for ${capability}, but ${waitText(waits)}`,
-    note: "RabbitMQ may be denying the agents access to this capability's queues, or may have lost the messages. Check an agent's log.",
-    since: iso(since),
-    count: waits.tasks,
-    ...(waits.isMore ? { count_is_more: true } : {}),
-    capability,
-    command: 'muster doctor',
   };
 }
 
@@ -341,42 +302,13 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
   };
 }
 
-function unofferedNeeds({ waiting, limited }: Fleet, offers: Offers): Need[] {
-  const atLimits = countLimited(limited);
-  return [...waiting].flatMap(([capability, { tasks: ready, isMore }]): Need[] => {
-    const tasks = ready + waitingForAgents(atLimits.get(capability));
-    const { agents = 0, offline = [] } = offers.get(capability) ?? {};
-    if (tasks === 0 || agents > 0 || isRunByManagers(capability)) return [];
-    const title =
-      offline.length === 0
-        ? `No agent offers ${capability}`
-        : offline.length === 1
-          ? `${offline[0]} is offline, the only agent that offers ${capability}`
-          : `All ${offline.length} agents that offer ${capability} are offline`;
-    const alike = offline.length === 0 ? similarNames(capability, offers.keys()) : [];
-    return [
-      {
-        kind: 'no_agent',
-        title: `${title}, ${waitText({ tasks, isMore })}`,
-        ...(alike.length === 0 ? {} : { note: `Agents offer ${list(alike)}, which has a similar name.` }),
-        count: tasks,
-        ...(isMore ? { count_is_more: true } : {}),
-        capability,
-        command: offline.length === 0 ? 'muster agent run FILE' : `muster agent list --capability ${capability}`,
-      },
-    ];
-  });
-}
+const readyOf = (capability: string, { waits }: Fleet): number =>
+  tasksIn(waits.filter((wait) => wait.capability === capability && isReady(wait)));
 
-/** '1 task is waiting', 'at least 2,000 tasks are waiting'. */
-function waitText({ tasks, isMore }: Waiting): string {
-  return `${isMore ? 'at least ' : ''}${count(tasks, 'task')} ${tasks === 1 ? 'is' : 'are'} waiting`;
-}
+const andWait = (tasks: number, fleet: Fleet): string => (tasks === 0 ? '' : `, ${waitText(tasks, fleet)}`);
 
-const andWait = (waiting: Waiting | undefined): string =>
-  waiting === undefined || waiting.tasks === 0 ? '' : `, ${waitText(waiting)}`;
-
-function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
+function breakerNeeds(fleet: Fleet): Need[] {
+  const { breakers, keyLabels } = fleet;
   return breakers.flatMap(({ name, state }): Need[] => {
     if (state === undefined || state.state === 'closed') return [];
     const ofTenant = tenantOf(name);
@@ -384,7 +316,7 @@ function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
     const tasks = ofTenant === undefined ? capability : `${capability} for tenant ${ofTenant.tenant}`;
     // An agent's breaker holds up no tasks, since other agents can run them. A tenant's tasks are deferred.
     const waits =
-      capability === undefined || agent !== undefined || ofTenant !== undefined ? undefined : waiting.get(capability);
+      capability === undefined || agent !== undefined || ofTenant !== undefined ? 0 : readyOf(capability, fleet);
     const title =
       capability === undefined
         ? `Calls to ${name} are blocked`
@@ -395,15 +327,14 @@ function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
     return [
       {
         kind: 'breaker_open',
-        title: `${title}: the circuit breaker is open${andWait(waits)}`,
+        title: `${title}: the circuit breaker is open${andWait(waits, fleet)}`,
         ...(cause === undefined ? {} : { detail: cause }),
         note:
           state.tryAt === undefined && state.state === 'open'
             ? `${keyLabels.get(state.by) ?? state.by} opened it. It stays open until an operator closes it.`
             : 'It closes automatically when a probe succeeds.',
         since: iso(state.openedAt ?? state.since),
-        count: waits?.tasks ?? 0,
-        ...(waits?.isMore === true ? { count_is_more: true } : {}),
+        count: waits,
         ...(capability === undefined ? {} : { capability }),
         ...(agent === undefined ? {} : { agent }),
         breaker: name,
@@ -413,16 +344,16 @@ function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
   });
 }
 
-function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting, keyLabels }: Fleet): Need {
-  const waits = waiting.get(capability);
+function pausedNeed(capability: string, { by, reason, since }: Pause, fleet: Fleet): Need {
+  const { keyLabels } = fleet;
+  const waits = readyOf(capability, fleet);
   return {
     kind: 'paused',
-    title: `${capability} is paused${andWait(waits)}`,
+    title: `${capability} is paused${andWait(waits, fleet)}`,
     ...(reason === undefined ? {} : { detail: reason }),
     ...(by === undefined ? {} : { note: `${keyLabels.get(by) ?? by} paused it.` }),
     ...(since === undefined ? {} : { since: iso(since) }),
-    count: waits?.tasks ?? 0,
-    ...(waits?.isMore === true ? { count_is_more: true } : {}),
+    count: waits,
     capability,
     command: `muster queue resume ${capability}`,
   };
@@ -467,21 +398,25 @@ function voteNeed({ id, question, people, openedAt, closesAt }: WaitingVote): Ne
 }
 
 function capabilitiesOf(
-  { waiting, limited, running, paused, minutes }: Fleet,
-  offers: Offers,
+  { agents: records, backlog, waits, running: { counts: running }, paused, minutes }: Fleet,
   needs: readonly Need[],
 ): Pick<Overview, 'capabilities' | 'idle'> {
   const troubled = new Set(needs.filter(({ kind }) => kind !== 'approval').map(({ capability }) => capability));
-  const atLimits = countLimited(limited);
+  const offers = offersOf(records);
+  const [waiting, atLimits] = [countBy(waits, readyTasks), countBy(waits, limitedTasks)];
+  const startable = countBy(waits, (wait) => wait.startable);
+  const ready = groupBy(waits.filter(isReady), ({ capability }) => capability);
   const stateOf = (capability: string): CapabilityState => {
-    const { tasks = 0, isMore = false } = waiting.get(capability) ?? {};
+    const times = ready.get(capability)?.map(({ since }) => since);
     const { agents = 0, slots = 0 } = offers.get(capability) ?? {};
     return {
       capability,
-      waiting: tasks,
-      ...(isMore ? { waiting_is_more: true } : {}),
-      ...(atLimits.has(capability) && { limited: atLimits.get(capability)!.tasks }),
-      ...(atLimits.has(capability) && limited.isMore && { limited_is_more: true }),
+      waiting: waiting.get(capability) ?? 0,
+      ...(backlog.isMore && { waiting_is_more: true }),
+      ...(times !== undefined && { waiting_since: iso(Math.min(...times)) }),
+      ...(startable.has(capability) && { startable: startable.get(capability) }),
+      ...(atLimits.has(capability) && { limited: atLimits.get(capability) }),
+      ...(atLimits.has(capability) && backlog.isMore && { limited_is_more: true }),
       paused: paused.has(capability),
       agents,
       slots,
@@ -492,7 +427,7 @@ function capabilitiesOf(
   const ended = new Set(minutes.flatMap((counts) => [...counts.keys()]));
   const works = (name: string): boolean =>
     troubled.has(name) || waiting.has(name) || atLimits.has(name) || running.has(name) || ended.has(name);
-  const offered = [...offers].filter(([, { agents }]) => agents > 0).map(([name]) => name);
+  const offered = offers.keys();
   ended.delete(ALL);
   const names = [
     ...new Set([...offered, ...waiting.keys(), ...atLimits.keys(), ...running.keys(), ...paused.keys(), ...ended]),

@@ -11,14 +11,19 @@ export interface LetterAt {
   readonly diedAt: number;
 }
 
-export interface ReadyPage {
-  /** The number of tasks scanned. Less than the limit on the last page. */
-  readonly scanned: number;
+/** An attempt without a timeout that has reported nothing, and waited for nothing, `since` that time in ms. */
+export interface QuietAttempt {
+  readonly id: string;
+  readonly capability: string;
+  readonly instance: string;
+  readonly since: number;
+}
+
+export interface Running {
   readonly counts: TaskCounts;
-  /** Those of `counts` that have no message, because of a pause or an open breaker. */
-  readonly withheld: TaskCounts;
-  /** When the oldest task that any agent may run became ready, in ms since 1970, by capability. */
-  readonly oldest: ReadonlyMap<string, number>;
+  /** By instance. Unlike the `in_flight` of an agent, it excludes slots that are only reserved. */
+  readonly held: ReadonlyMap<string, number>;
+  readonly quiet: readonly QuietAttempt[];
 }
 
 /** Read-only, except for recordMemory(). Methods reject with STORE_UNAVAILABLE. */
@@ -34,12 +39,10 @@ export interface OverviewStore {
   recordMemory(limit: number | undefined): Promise<boolean>;
   /** When a manager last found that Redis was emptied or had older data, in Unix ms. 0: never. */
   lastLoss(): Promise<number>;
-  /** Counts up to `limit` ready tasks from offset `skip`, P0 first. */
-  countReady(skip: number, limit: number): Promise<ReadyPage>;
   /** Counts the tasks that wait for another attempt after one of CHANGED_CODE_ERRORS. */
   countDeferred(): Promise<Deferred>;
-  /** Counts the tasks that these instances run. */
-  countRunning(instances: readonly string[]): Promise<TaskCounts>;
+  /** Counts the tasks that these instances run, and lists those that have been quiet since `before` or longer. */
+  running(instances: readonly string[], before: number): Promise<Running>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>>;
   /** The label of an API key. undefined if there is no such key, or if this Redis user may not read keys. */

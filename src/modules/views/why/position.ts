@@ -133,11 +133,8 @@ async function poolOf(
   };
 }
 
-/**
- * Of the latest completed tasks that were submitted until then, which skips a long backlog. A record shows only the last
- * attempt, so the mean is unknown if most tasks needed several.
- */
-async function meanDuration(tasks: TaskStore, capability: string, until?: number): Promise<number | undefined> {
+/** The latest completed tasks that were submitted until then, which skips a long backlog. */
+export async function recentlyCompleted(tasks: TaskStore, capability: string, until?: number): Promise<Task[]> {
   const completed: Task[] = [];
   let from: TaskCursor | undefined;
   for (let pages = 0; pages < MAX_PAGES && completed.length < MAX_DURATIONS; pages++) {
@@ -147,9 +144,17 @@ async function meanDuration(tasks: TaskStore, capability: string, until?: number
     from = page.next;
     if (from === undefined) break;
   }
-  const durations = completed
-    .filter(({ attempt }) => attempt === 1)
-    .map(({ started_at, finished_at }) => Date.parse(finished_at!) - Date.parse(started_at!));
+  return completed;
+}
+
+/** The duration of a finished task's last attempt. */
+export const attemptMs = ({ started_at, finished_at }: Task): number =>
+  Date.parse(finished_at!) - Date.parse(started_at!);
+
+/** A record shows only the last attempt, so the mean is unknown if most tasks needed several. */
+async function meanDuration(tasks: TaskStore, capability: string, until?: number): Promise<number | undefined> {
+  const completed = await recentlyCompleted(tasks, capability, until);
+  const durations = completed.filter(({ attempt }) => attempt === 1).map(attemptMs);
   if (durations.length < Math.max(MIN_SAMPLES, completed.length / 2)) return undefined;
   return durations.reduce((sum, ms) => sum + ms, 0) / durations.length;
 }

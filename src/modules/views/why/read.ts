@@ -5,9 +5,6 @@ import { fleetBreaker, tenantBreaker } from '../../../core/queue/breakers/rules.
 import { approvalKeyOf } from '../../../core/queue/budgets/rules.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { Ranked } from '../../../core/queue/releases/rules.js';
-import { fittingAgents, requirementsOf } from '../../../core/queue/routes/fitting.js';
 import { dataTermsOf, questionsOf } from '../../../core/queue/tasks/approvals/questions.js';
 import { markOver } from '../../../core/queue/tasks/cancellation/members.js';
 import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
@@ -19,6 +16,7 @@ import { findSupersededTask } from '../../../core/queue/tasks/replay/superseded.
 import { quotedFailure } from '../../../core/queue/tasks/rules/error-line.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { withAlarm } from '../../../core/runtime/outages/alarms.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { pendingTasksOf } from '../../database/outbox/state.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
@@ -27,6 +25,7 @@ import { approvalBelow } from './approval-below.js';
 import { positionOf } from './position.js';
 import { budgetWaitOf } from './rules/budget.js';
 import type { Relative, Why, WhySnapshot } from './rules/snapshot.js';
+import { splitByFit } from './rules/unfit.js';
 import { why } from './rules/why.js';
 
 const MAX_RELATIVES = 100;
@@ -98,7 +97,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     readFleet(stores),
     stores.agents.pauses(),
     waiting ? breakerOf(stores, task) : undefined,
-    waiting ? stores.broker() : ('ready' as const),
+    waiting ? stores.broker().then((own) => withAlarm(own, stores.alarms)) : ('ready' as const),
     dependenciesOf(stores, task),
     task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
     task.status === 'limited' ? limitOf(stores, task) : undefined,
@@ -137,20 +136,6 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
     ...budget,
   };
-}
-
-function splitByFit(
-  task: Task,
-  all: readonly AgentRecord[],
-  releases: readonly Ranked[],
-): Pick<WhySnapshot, 'agents' | 'unfit'> {
-  // Any release may run a task that is addressed to its agent.
-  if (task.assigned_to !== undefined && task.requires === undefined && !task.pinned) return { agents: all };
-  const fitting = new Set(fittingAgents(requirementsOf(task), all, releases));
-  const unfit = new Set(
-    all.filter((agent) => !fitting.has(agent) && agent.capabilities.some(({ name }) => name === task.capability)),
-  );
-  return { agents: all.filter((agent) => !unfit.has(agent)), unfit: [...unfit] };
 }
 
 /** The task is explained even while PostgreSQL is unavailable. A replay checks for itself. */

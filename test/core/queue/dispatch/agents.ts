@@ -50,6 +50,10 @@ async function overHttp(client: Client, { id, tags, release, work }: Member): Pr
   const card = { agent_id: id, agent_name: id, capacity: 1, tags, release, capabilities: [{ name: 'job' }] };
   const { instance } = await agents.register(card);
   const stopping = new AbortController();
+  const beat = async (): Promise<void> => void (await agents.beat(id, instance));
+  const { ports, emitter } = client.instance;
+  const beats = repeat('heartbeat', beat, { clock: ports.clock, emitter, everyMs: 20_000 });
+  void beats.start();
   const serve = async (): Promise<void> => {
     while (!stopping.signal.aborted) {
       const { tasks } = await agents.claim(id, { instance, max: 1, waitMs: 20_000, holding: [] }, stopping.signal);
@@ -59,6 +63,7 @@ async function overHttp(client: Client, { id, tags, release, work }: Member): Pr
         await (hasSucceeded ? agents.complete(named, null) : agents.fail(named, FAILURE, { retryable: true }));
       }
     }
+    await beats.stop();
     await agents.leave(id, instance);
   };
   const served = serve();

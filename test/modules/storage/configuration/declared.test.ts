@@ -12,6 +12,7 @@ const OPERATIONS: Record<string, Kind | `no: ${string}`> = {
   setTrigger: 'trigger',
   setNotificationRule: 'notification',
   pauseQueue: 'pause',
+  setCap: 'cap',
   openBreaker: 'breaker',
   setLimit: 'limit',
   pauseLimit: 'limit-pause',

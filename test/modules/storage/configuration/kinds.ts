@@ -80,6 +80,11 @@ export const DRIVERS: Readonly<Record<Kind, Driver>> = {
     remove: (by, name) => portsOf(by).risks.set(name, undefined),
     read: async (by, name) => numberOf((await portsOf(by).risks.rule(name))?.set_by),
   },
+  cap: {
+    set: (by, name, value) => portsOf(by).tasks.setCap(name, value),
+    remove: (by, name) => portsOf(by).tasks.setCap(name, undefined),
+    read: async (by, name) => (await portsOf(by).tasks.caps()).find((cap) => cap.name === name)?.max,
+  },
   'routing-mode': {
     set: (by, name, value) => portsOf(by).routing.setMode(name, { mode: 'off', by: String(value) }),
     remove: (by, name) => portsOf(by).routing.setMode(name, undefined),

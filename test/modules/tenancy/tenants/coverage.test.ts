@@ -24,7 +24,7 @@ const REDIS = {
   emptiedByCancelling: words(
     'orderQueue withheld suspended approvals ready timers deadlines releasing using turns waiting resumed lane lanes',
     'sideLines invitations held reserved unplaced locks lock lockLine lockTicket lockInner locksOf locksOfTask',
-    'lockChecks lockEnds lockTasks unlocked expiring',
+    'lockChecks lockEnds lockTasks unlocked expiring backlogGroups backlogGroup backlogStarts',
   ),
   onlyIdsDigestsAndCounts: words(
     'orderCounter stopping pickList spare probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
@@ -34,13 +34,13 @@ const REDIS = {
     'relays relayQuestions relayAnswer erasedEvents',
     'releases releaseCapabilities pinned traits kinds routes',
   ),
-  expiringWithinAMinute: words('outageWait'),
+  expiringWithinAMinute: words('outageWait alarm'),
   ofTheInstallation: words(
     'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
-    'subscriptions subscriptionLeader memory unscraped addresses delivered',
+    'subscriptions subscriptionLeader memory unscraped addresses delivered backlogCaps',
   ),
   /** docs/reference/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),

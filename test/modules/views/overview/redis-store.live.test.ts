@@ -38,8 +38,10 @@ it('counts withheld tasks, and bounds the count of limited tasks without hiding 
     await redis.sadd(live.keys.paused, 'docs');
     await stage.submit('held', { capability: 'docs' });
     await stage.submit('free', { capability: 'build' });
-    const { withheld } = await new RedisOverviewStore(redis, live.keys).countReady(0, 100);
-    expect(Object.fromEntries(withheld)).toEqual({ docs: 1 });
+    expect((await live.store.backlog()).groups).toMatchObject([
+      { kind: 'ready' },
+      { kind: 'withheld', capability: 'docs', count: 1 },
+    ]);
 
     for (const key of ['large', 'small']) await limits.set(key, { concurrency: 0 });
     await Promise.all(Array.from({ length: 1001 }, (_, i) => stage.submit(`t${i}`, { limit: 'large' })));

@@ -1,11 +1,29 @@
 // The fleet overview: wording, order, size limits and suggested commands.
+
+import { joinGroups, type StoredGroup } from '../../../../src/core/queue/backlog/groups.js';
 import { opened, probed, probing } from '../../../../src/core/queue/breakers/rules.js';
 import type { AgentRecord } from '../../../../src/core/queue/registry/contract.js';
-import { type Fleet, overviewOf } from '../../../../src/modules/views/overview/rules.js';
+import { waitsOf } from '../../../../src/modules/views/backlog/waits.js';
+import { overviewOf as overviewOfSeen, type Fleet as Seen } from '../../../../src/modules/views/overview/rules.js';
 import { aTrigger } from '../../automation/triggers/store.suite.js';
 import { counts } from '../throughput/store.suite.js';
 
 const AT = '2026-01-02T03:04:05.000Z';
+
+/** `waiting` has the ready P2 tasks by capability. */
+type Fleet = Omit<Seen, 'backlog' | 'waits'> & {
+  readonly waiting: ReadonlyMap<string, Omit<StoredGroup, 'name'>>;
+  readonly isApproximate?: boolean;
+};
+
+function overviewOf({ waiting, isApproximate = false, ...fleet }: Fleet) {
+  const groups = joinGroups(
+    [...waiting].map(([capability, group]) => ({ name: `${capability}?;;;; 2 ready`, ...group })),
+  );
+  const situation = { ...fleet, backlog: { groups, isMore: false, isOutdated: false, isApproximate } };
+  return overviewOfSeen({ ...situation, waits: waitsOf(situation) });
+}
+
 const QUIET: Fleet = {
   nowMs: Date.parse(AT),
   broker: 'ready',
@@ -15,7 +33,9 @@ const QUIET: Fleet = {
   agents: [],
   waiting: new Map(),
   limited: { groups: [], limits: [], isMore: false },
-  running: new Map(),
+  running: { counts: new Map(), held: new Map(), quiet: [] },
+  hung: [],
+  ranks: [],
   paused: new Map(),
   breakers: [],
   locks: [],
@@ -35,6 +55,7 @@ const agent = (agent_id: string, names: readonly string[], more: Partial<AgentRe
   ({
     agent_id,
     capabilities: names.map((name) => ({ name })),
+    tags: [],
     capacity: 2,
     in_flight: 1,
     status: 'active',
@@ -51,7 +72,7 @@ const failed = (fingerprint: string, count: number) => ({
   firstAt: '2026-01-02T03:00:00.000Z',
   lastAt: '2026-01-02T03:01:00.000Z',
 });
-const waits = (tasks: number, isMore = false) => ({ tasks, isMore });
+const waits = (count: number) => ({ count, since: QUIET.nowMs, first: 'task', startedAt: 0 });
 
 it('counts an AMQP agent without a level only if it can have one', () => {
   const agents = [agent('eager', ['a'], { kind: 'bus' }), agent('asking', ['a'], { kind: 'bus', asks_to_start: true })];
@@ -84,7 +105,7 @@ it('orders needs by urgency, then by size; approvals and votes by age', () => {
     waiting: new Map([
       ['transcribe', waits(2)],
       ['send-mail', waits(8)],
-      ['charge-card', waits(5, true)],
+      ['charge-card', waits(5)],
     ]),
     paused: new Map([['send-mail', { by: 'ann', reason: 'the relay is full', since: 0 }]]),
     failures: [failed('0123456789ab', 1), failed('ba9876543210', 25)],
@@ -111,7 +132,7 @@ it('orders needs by urgency, then by size; approvals and votes by age', () => {
     'RabbitMQ cannot be reached',
     '25 tasks of charge-card died: GATEWAY_TIMEOUT',
     '1 task of charge-card died: GATEWAY_TIMEOUT',
-    'Tasks of charge-card are blocked: the circuit breaker is open, at least 5 tasks are waiting',
+    'Tasks of charge-card are blocked: the circuit breaker is open, 5 tasks are waiting',
     'No agent offers transcribe, 2 tasks are waiting',
     'send-mail is paused, 8 tasks are waiting',
     'publish is waiting for approval',
@@ -191,14 +212,14 @@ it('lists capabilities with problems first, then the rest by name', () => {
   const { capabilities, idle } = overviewOf({
     ...QUIET,
     agents: [agent('ann', ['a', 'b', 'z', 'idle']), agent('bob', ['a'])],
-    waiting: new Map([['b', waits(3, true)]]),
-    running: new Map([['a', 2]]),
+    waiting: new Map([['b', waits(3)]]),
+    running: { counts: new Map([['a', 2]]), held: new Map(), quiet: [] },
     paused: new Map([['z', {}]]),
   });
   expect(capabilities).toMatchObject([
     { capability: 'z', waiting: 0, paused: true, agents: 1, slots: 2, busy: 0 },
     { capability: 'a', waiting: 0, paused: false, agents: 2, slots: 4, busy: 2 },
-    { capability: 'b', waiting: 3, waiting_is_more: true, paused: false, agents: 1, slots: 2, busy: 0 },
+    { capability: 'b', waiting: 3, paused: false, agents: 1, slots: 2, busy: 0 },
   ]);
   expect(idle).toEqual(['idle']);
 });
@@ -244,8 +265,11 @@ describe('tasks that wait despite free slots', () => {
 
   it.each<[string, Partial<Fleet>]>([
     ['they are recent', { waiting: new Map([['greet', { ...waits(4), since: since + 1 }]]) }],
-    ['they are for particular agents', { waiting: new Map([['greet', waits(4)]]) }],
-    ['others complete', { successes: new Map([['greet', new Date(since + 1).toISOString()]]) }],
+    ['others start', { waiting: new Map([['greet', { ...waits(4), since, startedAt: since + 1 }]]) }],
+    [
+      'agents of an earlier version complete others',
+      { isApproximate: true, successes: new Map([['greet', new Date(since + 1).toISOString()]]) },
+    ],
     ['RabbitMQ is down', { broker: 'unreachable' }],
     ['they are paused', { paused: new Map([['greet', {}]]) }],
     ['their breaker is open', { breakers: [{ name: 'capability:greet', state: { state: 'open', since } } as never] }],

@@ -2,7 +2,6 @@
 import type { DeadLetterStore } from '../../../../src/core/queue/dead-letters/store.js';
 import { VersionUnavailable } from '../../../../src/core/runtime/workflows/errors.js';
 import { Failures } from '../../../../src/modules/views/overview/failures.js';
-import { ReadyCount } from '../../../../src/modules/views/overview/ready-count.js';
 import type { OverviewStore } from '../../../../src/modules/views/overview/store.js';
 import { inTurns } from '../../../support/in-turns.js';
 import { aLetter } from '../../../support/letter-of.js';
@@ -30,31 +29,6 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
       (id) => stage.submit(id, { capability, priority }),
     );
 
-  it('counts ready tasks from any offset, most urgent first', async () => {
-    await submitMany(3, 'build', 0);
-    await submitMany(2, 'test', 2);
-    await submitMany(4, 'docs', 3);
-    const counted = async (skip: number, limit: number) => {
-      const { scanned, counts } = await store.countReady(skip, limit);
-      return [scanned, Object.fromEntries(counts)];
-    };
-    expect(await counted(0, 100)).toEqual([9, { build: 3, test: 2, docs: 4 }]);
-    expect(await counted(0, 4)).toEqual([4, { build: 3, test: 1 }]);
-    expect(await counted(2, 2)).toEqual([2, { build: 1, test: 1 }]);
-    expect(await counted(4, 2)).toEqual([2, { test: 1, docs: 1 }]);
-    expect(await counted(8, 100)).toEqual([1, { docs: 1 }]);
-    expect(await counted(9, 100)).toEqual([0, {}]);
-  });
-
-  it('reports how long tasks have waited, except addressed tasks', async () => {
-    await stage.submit('own', { capability: 'docs', assignedTo: 'ann' });
-    await stage.submit('first', { capability: 'build', priority: 3 });
-    const since = world.now();
-    world.pass(5000);
-    await stage.submit('second', { capability: 'build', priority: 0 });
-    expect(Object.fromEntries((await store.countReady(0, 100)).oldest)).toEqual({ build: since });
-  });
-
   it('counts the running tasks of instances', async () => {
     await submitMany(3, 'build', 0);
     await submitMany(1, 'test', 0);
@@ -63,10 +37,29 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     await stage.claim('build-0');
     await stage.claim('build-1', 'bob-1');
     await stage.claim('test-0', 'bob-1');
-    expect(await store.countRunning(['ann-1'])).toEqual(new Map([['build', 1]]));
-    const both = await store.countRunning(['ann-1', 'bob-1', 'never-1']);
-    expect(Object.fromEntries(both)).toEqual({ build: 2, test: 1 });
-    expect((await store.countRunning([])).size).toBe(0);
+    expect((await store.running(['ann-1'], 0)).counts).toEqual(new Map([['build', 1]]));
+    const both = await store.running(['ann-1', 'bob-1', 'never-1'], 0);
+    expect(Object.fromEntries(both.counts)).toEqual({ build: 2, test: 1 });
+    expect((await store.running([], 0)).counts.size).toBe(0);
+  });
+
+  it('lists the attempts that have been quiet', async () => {
+    await world.register('ann-1');
+    const begin = async (id: string, more = {}) => {
+      await stage.submit(id, { capability: 'build', ...more });
+      await stage.claim(id);
+      return (await world.store.runningAttempt(id))!.token;
+    };
+    await begin('quiet');
+    await begin('bounded', { timeoutMs: 60_000 });
+    await world.store.progress('waiting', await begin('waiting'), 0, 'waits for lock db');
+    const [reporting, recording] = [await begin('reporting'), await begin('recording')];
+    const since = world.now();
+    world.pass(1000);
+    await world.store.progress('reporting', reporting, 0.5, undefined);
+    await world.store.once('recording', recording, 'mail', '1');
+    const { quiet } = await store.running(['ann-1'], since);
+    expect(quiet).toEqual([{ id: 'quiet', capability: 'build', instance: 'ann-1', since }]);
   });
 
   it('counts the tasks that changed code has deferred, until they continue', async () => {
@@ -144,18 +137,5 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     await world.letters.keep([aLetter('d', { died_at: at(0), error: other })]);
     await world.letters.settle([{ id: 'b', diedAt: Date.parse(at(2)), death: 0 }], 'discarded');
     expect((await failures.read(stores, store, 11_000)).failures).toMatchObject([{ code: 'TOO_HOT', count: 2 }]);
-  });
-
-  it('counts a large backlog of ready tasks in batches', async () => {
-    await submitMany(2000, 'build', 1);
-    await submitMany(3, 'rare', 3);
-    const ready = new ReadyCount();
-    const next = async (ms: number) => Object.fromEntries(await ready.next(store, ms));
-    const build = { tasks: 2000, isMore: true, since: expect.any(Number) };
-    expect(await next(0)).toEqual({ build });
-    const whole = { build, rare: { ...build, tasks: 3 } };
-    expect(await next(1000)).toEqual(whole);
-    expect(await next(2000)).toEqual(whole);
-    expect(await next(60_000)).toEqual({ build });
   });
 }

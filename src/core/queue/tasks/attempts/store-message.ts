@@ -10,7 +10,7 @@ import {
   priorityOfKey,
 } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
-import { errorMessage } from '../../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
@@ -92,14 +92,14 @@ export async function storeDelivery(
     delivery.ack();
   } catch (error) {
     // A deferred task would lose its position, so one whose position matters is held and retried instead.
-    if (isStoreFull(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
+    if (hasNoRoom(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
     else if (isWorthRetrying(error)) throw error;
     else await deadLetter(deps, delivery, error);
   }
   return undefined;
 }
 
-/** Lets a published task wait in RabbitMQ while Redis is full. Held here, it would block the accepted tasks behind it. */
+/** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
 async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery): Promise<void> {
   const { MUSTER_PREFIX: prefix } = config;
   const { queue, routingKey } = delivery.message;
@@ -117,10 +117,14 @@ async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promi
   if (task !== undefined) emitter.emit('task.duplicate', { task: id, capability: task.capability, state: task.status });
 }
 
-/** Retrying until a full order key has room would delay the tasks of other keys. */
+/** Whether new work was refused at the watermark or by a cap. */
+export const hasNoRoom = (error: unknown): boolean =>
+  isStoreFull(error) || propertyOf(error, 'code') === 'BACKLOG_FULL';
+
+/** Retrying until a full order key or backlog has room would delay the tasks of other keys and tenants. */
 export function isWorthRetrying(error: unknown): boolean {
   const { retryable, code } = error as { retryable?: boolean; code?: string };
-  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL';
+  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL' && code !== 'BACKLOG_FULL';
 }
 
 /** Whether the agent must store a published task before it claims it, even if a manager has already stored it. */

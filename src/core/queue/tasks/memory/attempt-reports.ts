@@ -16,6 +16,7 @@ export function progress(model: TaskModel, id: string, token: number, fraction: 
   const record = running(model, id, token);
   if (record === undefined) return false;
   record.progress = { fraction, ...(note === undefined || note === '' ? {} : { note }) };
+  record.activeAt = model.now;
   return true;
 }
 
@@ -66,6 +67,7 @@ export function once(model: TaskModel, id: string, token: number, key: string, r
   if (result === undefined) return { outcome: 'none' };
   if (isCall) effects.set(CALL, String(calls + 1));
   record.effects = effects.set(key, result);
+  record.activeAt = model.now;
   return { outcome: 'recorded' };
 }
 

@@ -112,6 +112,8 @@ export interface TaskRecord {
   /** The last `dueAt` whose message RabbitMQ confirmed. */
   confirmedDueAt?: number;
   progress?: { readonly fraction: number; readonly note?: string };
+  /** When an attempt last reported progress, stored chunks or recorded an effect. */
+  activeAt?: number;
   toolErrors?: readonly string[];
   /** An attempt has stored chunks. Set by the output store. */
   emitted?: true;
@@ -292,6 +294,7 @@ export interface TaskModel {
   retentionMs: number;
   readonly tasks: Map<string, TaskRecord>;
   readonly runs: Map<string, RunRecord>;
+  readonly caps: Map<string, number>;
   /**
    * By task: the dependents to release when it ends. By run, while it is being submitted: its tasks without
    * dependencies.
@@ -409,6 +412,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     retentionMs,
     tasks: new Map(),
     runs: new Map(),
+    caps: new Map(),
     dependents: new Map(),
     fallen: new Map(),
     reviving: new Map(),

@@ -1,5 +1,6 @@
 // Schedules in the task model. The model of the schedule-*.lua scripts; tests compare the two.
 
+import { WATERMARK_PERCENT } from '../../../../base/redis/memory.js';
 import type { ScheduleSpec } from '../../schedules/contract.js';
 import { tasksOf } from '../../schedules/rules.js';
 import type { FireAnswer, ScheduleStep } from '../../schedules/store.js';
@@ -121,10 +122,10 @@ export function fireSchedule(model: TaskModel, { step, task, context, digest }: 
       return { outcome: 'skipped', by };
     }
   }
-  const answer = submit(model, { task, context: context!, digest: digest ?? '' });
-  if (answer.outcome === 'order_full') {
+  const answer = submit(model, { task, context: { ...context!, watermark: WATERMARK_PERCENT }, digest: digest ?? '' });
+  if (answer.outcome === 'order_full' || answer.outcome === 'capped') {
     moveOn(kind === 'by_hand' ? step.skipped : step.skipped + 1);
-    return { outcome: 'order_full' };
+    return answer;
   }
   if (answer.outcome === 'accepted') {
     if (isExclusive) delete record.earlierTasks;

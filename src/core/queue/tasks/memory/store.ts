@@ -33,6 +33,7 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
+import { backlogOf, capStates, capsOf } from './backlog.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
 import { apply, type Command, type CommandName } from './machine.js';
@@ -377,6 +378,19 @@ class MemoryTaskStore implements TaskStore {
   async completeIndexes(): Promise<number> {
     return 0;
   }
+
+  backlog = async (): ReturnType<TaskStore['backlog']> => backlogOf(this.#model);
+
+  caps = async (): ReturnType<TaskStore['caps']> => capsOf(this.#model);
+
+  capStates = async (): ReturnType<TaskStore['capStates']> => capStates(this.#model);
+
+  async setCap(name: string, max: number | undefined): Promise<void> {
+    if (max === undefined) this.#model.caps.delete(name);
+    else this.#model.caps.set(name, max);
+  }
+
+  async repairBacklog(): Promise<void> {}
 
   async suspendTenantIndexes(): Promise<void> {}
 

@@ -4,11 +4,13 @@ import { splitTaskId } from '../../../../base/names.js';
 import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { admitLater } from '../../admission/memory/limits.js';
 import { inviteOrWait } from '../../admission/memory/slots.js';
+import { RESTORED_DIGEST } from '../recovery/backup.js';
 import { confirmedPart, RECHECK_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { NewTask, ReadyTask, SubmitAnswer, SubmitContext } from '../store-types.js';
 import { isForeign } from '../tenant-names.js';
 import { assign } from './assign.js';
+import { refusalByCap } from './backlog.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { mergeDebounced } from './debounce.js';
 import { findMerge, recordMerge } from './merges.js';
@@ -50,6 +52,9 @@ export function submit(
     if (isHeld) return { outcome: 'deduplicated', id: holder };
   }
   if (task.orderKey !== undefined && !hasRoomInOrder(model, task.orderKey, 1)) return { outcome: 'order_full' };
+  const keepsPosition = digest === RESTORED_DIGEST && (task.orderKey ?? debounce) !== undefined;
+  const capped = keepsPosition ? undefined : refusalByCap(model, [task], context);
+  if (capped !== undefined) return capped;
   const notBefore = debounce === undefined ? task.notBefore : model.now + debounce.ms;
   const waits = notBefore !== undefined && notBefore > model.now;
   const record: TaskRecord = {

@@ -146,6 +146,7 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     ordered.length === 0 ? '' : JSON.stringify(ordered),
     // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
     context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
+    context.watermark === undefined || part.mode === 'more' ? '' : subjectsOf(run.tasks),
     shared.length,
     ...shared,
   ];
@@ -218,4 +219,11 @@ export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string 
   if (isGone === true) return 'gone';
   if (waits === true) return 'waits';
   return isNew === true ? 'new' : '';
+}
+
+function subjectsOf(tasks: readonly NewTask[]): string {
+  const subjects = tasks.map(({ capability, tenant }) =>
+    JSON.stringify(tenant === undefined ? [capability] : [capability, tenant]),
+  );
+  return `[${[...new Set(subjects)].join()}]`;
 }

@@ -70,6 +70,7 @@ import type { TaskConnection } from './connection.js';
 import {
   approvalAnswered,
   cachedAnswer,
+  cappedAnswer,
   claimAnswer,
   followedEnds,
   fullAnswer,
@@ -203,6 +204,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
           }
           return { outcome, ready };
         }
+        case 'capped':
+          return cappedAnswer(answer);
         case 'full':
           return fullAnswer(answer);
         case 'tree_cancelled':

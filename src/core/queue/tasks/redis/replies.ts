@@ -3,6 +3,7 @@
 import { levelAt } from '../../../../base/defaults.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { Reply } from '../../../../base/redis/script.js';
+import type { Capped } from '../../backlog/caps.js';
 import type { TaskReason } from '../contract.js';
 import { loggedEnds } from '../rules/end-log.js';
 import { NO_PICKS, type PickCounts } from '../rules/pick-lists.js';
@@ -230,10 +231,17 @@ export const fullAnswer = ([, used, max]: readonly Reply[]): AboveWatermark => (
   memory: { used: Number(used), max: Number(max) },
 });
 
+/** The reply of caps.lua. */
+export const cappedAnswer = ([, name, max]: readonly Reply[]): Capped => ({
+  outcome: 'capped',
+  cap: { name: String(name), max: Number(max) },
+});
+
 export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext): SubmitAnswer {
   if (typeof reply !== 'string') {
     if (Array.isArray(reply) && reply[0] === 'tree_cancelled') return { outcome: reply[0], top: reply[1] as string };
     if (Array.isArray(reply) && reply[0] === 'full') return fullAnswer(reply);
+    if (Array.isArray(reply) && reply[0] === 'capped') return cappedAnswer(reply);
     if (Array.isArray(reply) && reply[0] === 'duplicate' && typeof reply[1] === 'string')
       return { outcome: reply[0], traceparent: reply[1] };
     const [outcome, id] = reply as

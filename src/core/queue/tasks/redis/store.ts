@@ -1,6 +1,8 @@
-// The Redis implementation of TaskStore, assembled from four independent groups of methods.
+// The Redis implementation of TaskStore, assembled from independent groups of methods.
+
 import type { Redis } from 'ioredis';
 import type { CoreKeys } from '../../../catalog.js';
+import { redisBacklog } from '../../backlog/redis-store.js';
 import type { TaskStore } from '../store.js';
 import { taskCancellation } from './cancellation.js';
 import { type TaskStoreOptions, taskConnection } from './connection.js';
@@ -21,5 +23,6 @@ export function redisTaskStore(
     ...taskQueries(connection),
     ...taskCancellation(connection),
     ...taskRepairs(connection),
+    ...redisBacklog(connection),
   };
 }

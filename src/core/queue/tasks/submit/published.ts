@@ -5,6 +5,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass } from '../../../../base/priority.js';
 import { storeFull } from '../../../../base/redis/memory.js';
+import { backlogFull } from '../../backlog/caps.js';
 import type { PublishedTask, SingleTaskSpec, Task } from '../contract.js';
 import { OrderKeyFull } from '../errors.js';
 import type { Origin } from '../origin.js';
@@ -118,6 +119,8 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     switch (answer.outcome) {
       case 'accepted':
         return { outcome: 'stored', ready: answer.ready };
+      case 'capped':
+        throw backlogFull(answer);
       case 'full':
         throw storeFull(entrance.full ?? answer.memory);
       case 'order_full':

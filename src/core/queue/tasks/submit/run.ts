@@ -5,6 +5,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { storeFull } from '../../../../base/redis/memory.js';
+import { backlogFull } from '../../backlog/caps.js';
 import type { RunSpec } from '../contract.js';
 import { DuplicateTask, OrderKeyFull, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
@@ -138,6 +139,8 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       }
       case 'too_many':
         throw writer.tooMany(origin);
+      case 'capped':
+        throw backlogFull(answer);
       case 'full':
         throw storeFull(entrance.full ?? answer.memory);
       case 'busy':

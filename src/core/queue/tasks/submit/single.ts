@@ -4,6 +4,7 @@ import { extended } from '../../../../base/extended.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../../base/partitions.js';
 import { storeFull } from '../../../../base/redis/memory.js';
+import { backlogFull } from '../../backlog/caps.js';
 import type { SingleTaskSpec } from '../contract.js';
 import { OrderKeyFull } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
@@ -84,6 +85,8 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const task = records[0]!;
     const { key } = this.request;
     switch (answer.outcome) {
+      case 'capped':
+        throw backlogFull(answer);
       case 'full':
         throw storeFull(entrance.full ?? answer.memory);
       case 'order_full':

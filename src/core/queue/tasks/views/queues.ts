@@ -4,17 +4,17 @@ import type { Bus } from '../../../../base/bus/port.js';
 import { taskQueue } from '../../../../base/bus/topology.js';
 import { PRIORITIES, type PriorityClass } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
-import type { LimitBacklog } from '../../limits/store.js';
+import { type Backlog, isReady, tasksIn } from '../../backlog/groups.js';
+import { readBacklog } from '../../backlog/store.js';
 import type { PauseRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
-import { countReady, type ReadyCounted } from './ready.js';
 
 export interface QueueClass {
   readonly priority: string;
   readonly ready: number;
   /** Not all ready tasks were counted, so `ready` is a lower bound. */
   readonly is_more?: true;
-  /** Tasks in the wait queues of limits. Absent if there are none. */
+  /** Tasks that wait at limits or locks. Absent if there are none. */
   readonly limited?: number;
   readonly limited_is_more?: true;
   /** Messages in RabbitMQ. null: the queue does not exist yet; it is declared when an agent offers the capability. */
@@ -28,28 +28,23 @@ export interface QueueRow {
   readonly pause?: PauseRecord;
   readonly agents: number;
   readonly classes: readonly QueueClass[];
+  readonly counts_are_approximate?: true;
 }
 
-/**
- * The queues of all capabilities that are registered, paused or have waiting tasks, sorted by name. `max` limits how
- * many ready tasks are counted.
- */
-export async function queues(instance: CoreInstance, max?: number): Promise<readonly QueueRow[]> {
-  const { tasks, agents, limits, bus } = instance.ports;
-  const [records, paused, ready, backlog] = await Promise.all([
-    agents.all(),
-    agents.pauses(),
-    countReady(tasks, max),
-    limits.backlog(),
-  ]);
+/** The queues of all capabilities that are registered, paused or have waiting tasks, sorted by name. */
+export async function queues(instance: CoreInstance): Promise<readonly QueueRow[]> {
+  const { agents, bus } = instance.ports;
+  const [records, paused, backlog] = await Promise.all([agents.all(), agents.pauses(), readBacklog(instance.ports)]);
   const online = new Map<string, number>();
   for (const record of records) {
     for (const { name } of record.capabilities) {
       online.set(name, (online.get(name) ?? 0) + (record.status === 'offline' ? 0 : 1));
     }
   }
-  const limited = backlog.groups.map(({ capability }) => capability);
-  const names = [...new Set([...online.keys(), ...ready.of.keys(), ...limited, ...paused.keys()])].sort();
+  const waiting = backlog.groups
+    .filter((group) => isReady(group) || group.kind === 'limited')
+    .map(({ capability }) => capability);
+  const names = [...new Set([...online.keys(), ...waiting, ...paused.keys()])].sort();
   const rows: QueueRow[] = [];
   for (const capability of names) {
     rows.push({
@@ -57,7 +52,8 @@ export async function queues(instance: CoreInstance, max?: number): Promise<read
       paused: paused.has(capability),
       ...(paused.has(capability) ? { pause: toPause(paused.get(capability)!) } : {}),
       agents: online.get(capability) ?? 0,
-      classes: await classesOf(bus, instance.config.MUSTER_PREFIX, capability, ready, backlog),
+      classes: await classesOf(bus, instance.config.MUSTER_PREFIX, capability, backlog),
+      ...(backlog.isApproximate && { counts_are_approximate: true }),
     });
   }
   return rows;
@@ -68,24 +64,18 @@ export function toPause({ since, ...rest }: Pause): PauseRecord {
   return { ...rest, ...(since === undefined ? {} : { since: new Date(since).toISOString() }) };
 }
 
-function classesOf(
-  bus: Bus,
-  prefix: string,
-  capability: string,
-  ready: ReadyCounted,
-  backlog: LimitBacklog,
-): Promise<QueueClass[]> {
-  const groups = backlog.groups.filter((group) => group.capability === capability);
+function classesOf(bus: Bus, prefix: string, capability: string, { groups, isMore }: Backlog): Promise<QueueClass[]> {
   return Promise.all(
     PRIORITIES.map(async (priority, index) => {
       const state = await bus.inspect(taskQueue(prefix, capability, index as PriorityClass));
-      const limited = groups.reduce((sum, group) => sum + (group.priority === index ? group.tasks : 0), 0);
+      const own = groups.filter((group) => group.capability === capability && group.priority === index);
+      const limited = tasksIn(own.filter(({ kind }) => kind === 'limited'));
       return {
         priority,
-        ready: ready.of.get(capability)?.[index] ?? 0,
-        ...(ready.isMore[index] === true ? { is_more: true as const } : {}),
+        ready: tasksIn(own.filter(isReady)),
+        ...(isMore && { is_more: true as const }),
         ...(limited > 0 && { limited }),
-        ...(limited > 0 && backlog.isMore && { limited_is_more: true as const }),
+        ...(limited > 0 && isMore && { limited_is_more: true as const }),
         in_broker: state?.messages ?? null,
         consumers: state?.consumers ?? null,
       };

@@ -1,4 +1,4 @@
-// Lists and counts ready tasks, for the SDK, the CLI and the HTTP API.
+// Lists ready tasks, for the SDK, the CLI and the HTTP API.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { PRIORITIES, type Priority } from '../../../../base/priority.js';
@@ -46,30 +46,4 @@ async function readyWithLabels(tasks: TaskStore, limit: number, labels: LabelFil
     found.push([`${priority} ${ready_at} ${id}`, { id, capability, priority, dispatched: status === 'dispatched' }]);
   found.sort(([a], [b]) => (a < b ? -1 : 1));
   return found.slice(0, limit).map(([, task]) => task);
-}
-
-/** The ready tasks of a capability, by priority P0 to P3. */
-export type ReadyCounts = readonly [number, number, number, number];
-export interface ReadyCounted {
-  readonly of: ReadonlyMap<string, ReadyCounts>;
-  /** For P0 to P3: whether some ready tasks were not counted, which makes `of` a lower bound. */
-  readonly isMore: readonly boolean[];
-}
-
-/** Counts the ready tasks of each capability. Reads at most `max` tasks, P0 first. */
-export async function countReady(
-  tasks: Pick<TaskStore, 'readyTasks' | 'counts'>,
-  max = MAX_READY,
-): Promise<ReadyCounted> {
-  const [found, { ready }] = await Promise.all([tasks.readyTasks(max), tasks.counts()]);
-  const of = new Map<string, [number, number, number, number]>();
-  const counted = ready.map(() => 0);
-  for (const { capability, priority } of found) {
-    const counts = of.get(capability) ?? [0, 0, 0, 0];
-    counts[priority] += 1;
-    counted[priority]! += 1;
-    of.set(capability, counts);
-  }
-  // A short result is complete. `counts` may still differ, because it was read at a different time.
-  return { of, isMore: ready.map((all, priority) => found.length >= max && all > counted[priority]!) };
 }

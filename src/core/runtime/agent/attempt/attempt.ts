@@ -220,6 +220,12 @@ export class Attempt implements Context, Host {
     return this.#resources.waits;
   }
 
+  submitting(): (ids: readonly string[]) => void {
+    const { clock } = this.#deps;
+    const stored = this.order.submitting(clock.monotonic());
+    return (ids) => stored(ids, clock.monotonic());
+  }
+
   get order(): WaitOrder {
     return this.#resources.order;
   }

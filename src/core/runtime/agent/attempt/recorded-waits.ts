@@ -105,7 +105,7 @@ export class RecordedWaits {
 
   #begin(id: string): Begun {
     const { tasks, clock } = this.#deps;
-    const work = this.#order.begin(clock.monotonic());
+    const work = this.#order.beginWait(id, clock.monotonic());
     const wait = this.#waits.get(id) ?? { work, stored: undefined };
     this.#waits.set(id, wait);
     const record = { isKeyed: isIdOfKey(id), attempt: this.#grant.attempt };

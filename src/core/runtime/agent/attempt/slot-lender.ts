@@ -6,6 +6,7 @@ import { MusterError } from '../../../../base/errors/muster-error.js';
 import { type Priority, toClass } from '../../../../base/priority.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import { TooManyWaiting } from '../../../queue/tasks/errors.js';
+import { WAIT_NOTE } from '../../../queue/tasks/rules/wait-note.js';
 import type { Slot } from '../intake/slots.js';
 import type { LimitLoan } from './limit-loan.js';
 
@@ -164,7 +165,7 @@ export class SlotLender {
   #record(): void {
     const [first, ...others] = this.#ids;
     this.#isRecorded = true;
-    this.#deps.recordWait(`waits for ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`);
+    this.#deps.recordWait(`${WAIT_NOTE}${first}${others.length === 0 ? '' : ` and ${others.length} more`}`);
   }
 
   /** Called when the handler has returned. Its remaining waits no longer affect the slot. */

@@ -61,6 +61,7 @@ export function withLiveMark(
 type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
   readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
   readonly outerWait: Await;
+  submitting(): (ids: readonly string[]) => void;
   readonly lockWait: LockHolder['waitFor'];
 };
 
@@ -99,6 +100,10 @@ export class AttemptWork implements RunningWork {
 
   get during(): Await {
     return this.#host.outerWait;
+  }
+
+  submitting(): (ids: readonly string[]) => void {
+    return this.#host.submitting();
   }
 
   get lockUser(): Pick<LockHolder, 'task' | 'waitFor'> {

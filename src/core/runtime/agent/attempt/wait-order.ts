@@ -16,12 +16,15 @@ export interface OrderedWork {
 }
 
 export class WaitOrder {
+  #begun = 0;
   #outcomes = 0;
   #latest: OrderedWork | undefined;
   #called: Omit<OrderedWork, 'isReceived'> | undefined;
+  readonly #submitted = new Map<string, Omit<OrderedWork, 'isReceived'>>();
   #isClosed = false;
 
   begin(nowMs: number): OrderedWork {
+    this.#begun += 1;
     const work = { after: this.#outcomes, beganAt: nowMs, ...this.#called, isReceived: false };
     if (!this.#isClosed && work.after >= (this.#latest?.after ?? 0)) this.#latest = work;
     return work;
@@ -38,6 +41,25 @@ export class WaitOrder {
         this.#called = undefined;
       }
     };
+  }
+
+  /**
+   * Call when the code submits work, and the result when that is stored. Other work or a timer may win a race
+   * before the wait for it begins. If either was possible, that wait counts from the submission.
+   */
+  submitting(nowMs: number): (ids: readonly string[], storedMs: number) => void {
+    const called = { after: this.#outcomes, beganAt: nowMs };
+    return (ids, storedMs) => {
+      if (this.#begun <= called.after && storedMs - nowMs < TOGETHER_MS) return;
+      for (const id of ids) this.#submitted.set(id, called);
+    };
+  }
+
+  /** A wait through a client. */
+  beginWait(id: string, nowMs: number): OrderedWork {
+    const called = this.#submitted.get(id);
+    this.#submitted.delete(id);
+    return { ...this.begin(nowMs), ...called };
   }
 
   /** Call just before the code gets the outcome. */

@@ -12,6 +12,7 @@ import type { HeldLock } from '../../../queue/locks/keeper.js';
 import { occupiedError } from '../../../queue/locks/rules.js';
 import type { Outcomes } from '../../../queue/tasks/outcomes.js';
 import { hasUndoKey } from '../../../queue/tasks/rules/of-workflow.js';
+import { WAIT_NOTE } from '../../../queue/tasks/rules/wait-note.js';
 import type { TaskStore } from '../../../queue/tasks/store.js';
 import type { LockDemand } from '../intake/lock-demand.js';
 import type { Lifetime } from './lifetime.js';
@@ -116,7 +117,7 @@ export class AttemptWaits {
     let cancelCheck = checkIn(MIN_CHECK_MS);
     const cancelRecord = clock.after(RECORD_WAIT_AFTER_MS, () => {
       isRecorded = true;
-      this.#record(`waits for lock ${lock}`);
+      this.#record(`${WAIT_NOTE}lock ${lock}`);
     });
     await settled;
     isWaiting = false;

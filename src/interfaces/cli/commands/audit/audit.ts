@@ -62,6 +62,10 @@ function reportText(report: AuditReport, repair: boolean): string[] {
   const under = indexing === 0 ? '' : `; ${notIndexedText(indexing)}`;
   const moving = `${unsettled === 0 ? '' : `; ${count(unsettled, 'run')} kept changing and could not be checked`}${under}`;
   const lines = [...pairs(counted), ...(counted.length > 0 ? [''] : []), ...findings.flatMap(findingText)];
+  if (report.miscounted !== undefined)
+    lines.push(
+      `The counts of waiting work were wrong for ${count(report.miscounted, 'task')}. ${repair ? 'They are corrected.' : "A manager corrects them, as does '--repair'."}`,
+    );
   if (drift > findings.length) lines.push(`... and ${drift - findings.length} more`);
   if (drift === 0 && indexing > 0)
     return [

@@ -22,13 +22,13 @@ import { isOfPool } from '../../../../core/queue/access/identity.js';
 import { RedisKeyStore } from '../../../../core/queue/access/redis-store.js';
 import { type AgentRecord, areAllLazy } from '../../../../core/queue/registry/contract.js';
 import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
-import { countReady } from '../../../../core/queue/tasks/views/ready.js';
 import { type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
+import { WorkReader } from '../../../../modules/views/backlog/read.js';
+import { stuckNeeds } from '../../../../modules/views/backlog/stuck.js';
+import { countBy, readyTasks } from '../../../../modules/views/backlog/waits.js';
 import { postgresProblems } from '../../../../modules/views/overview/postgres.js';
 import { readProblems } from '../../../../modules/views/overview/problems.js';
-import { ReadyCount } from '../../../../modules/views/overview/ready-count.js';
 import type { ServerProblem } from '../../../../modules/views/overview/server-rules.js';
-import { readReserved, stallsOf } from '../../../../modules/views/overview/stalls.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -323,30 +323,14 @@ async function postgresVersion({ query, where }: Postgres): Promise<Finding> {
   return { check: 'PostgreSQL', level: 'ok', cause: `${row!.server_version} at ${where}` };
 }
 
-async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
+async function inspectFleet(config: Config, { stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
   const prefix = config.MUSTER_PREFIX;
-  const [agents, paused, managers, ready, time, breakers, locks, waiting, successes] = await Promise.all([
-    stores.agents.all(),
-    stores.agents.pauses(),
-    stores.agents.managers(),
-    countReady(stores.tasks),
-    redis.time(),
-    stores.breakers.list(),
+  const [work, locks] = await Promise.all([
+    new WorkReader().read(stores, bus === undefined ? 'unreachable' : 'ready'),
     stores.locks.list({}, MAX_LOCKS),
-    new ReadyCount().next(stores.overviews, 0),
-    stores.letters.successes(),
   ]);
-  const nowMs = Number(time[0]) * 1000;
-  const stalls = stallsOf({
-    nowMs,
-    broker: bus === undefined ? 'unreachable' : 'ready',
-    agents,
-    reserved: await readReserved(stores.overviews, waiting, nowMs),
-    waiting,
-    paused,
-    breakers,
-    successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
-  });
+  const { nowMs, agents, paused, managers, breakers } = work;
+  const stuck = stuckNeeds(work);
   const counts = new Map<string, { online: number; ready: number }>();
   const countOf = (name: string) => {
     const known = counts.get(name) ?? { online: 0, ready: 0 };
@@ -355,18 +339,17 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
   };
   for (const agent of agents)
     for (const { name } of agent.capabilities) countOf(name).online += agent.status === 'offline' ? 0 : 1;
-  for (const [name, classes] of ready.of) countOf(name).ready = classes.reduce((sum, one) => sum + one, 0);
-  for (const [name, known] of counts) if (isRunByManagers(name)) known.online += managers.length;
+  for (const [name, tasks] of countBy(work.waits, readyTasks)) countOf(name).ready = tasks;
+  for (const [name, known] of counts) if (isRunByManagers(name)) known.online += managers;
   const capabilities: CapabilityInfo[] = [];
   const deadLetters: Record<string, number> = {};
   const messagesIn = async (queue: string): Promise<number> => (await bus?.inspect(queue))?.messages ?? 0;
   for (const [name, known] of [...counts].sort()) {
-    const stall = stalls.find(({ capability }) => capability === name);
     capabilities.push({
       name,
       ...known,
-      stall,
-      isMore: ready.isMore.includes(true),
+      stuck: stuck.filter(({ capability }) => capability === name),
+      isApproximate: work.backlog.isApproximate || work.backlog.isMore,
       ...(await queuesOf(bus, prefix, name)),
       ...(isLazy(agents, name) && { missing: [] }),
     });
@@ -378,7 +361,8 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
     leaseMs: config.MUSTER_LEASE_MS,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
     prefix,
-    managers: managers.length,
+    managers,
+    isBrokerBlocked: work.broker === 'blocked',
     agents,
     paused: [...paused.keys()].sort(),
     parked: bus === undefined ? undefined : await messagesIn(unroutedQueue(prefix)),

@@ -9,8 +9,8 @@ import type { BreakerChange } from '../../../../core/queue/breakers/store.js';
 import { partyText } from '../../../../core/queue/locks/rules.js';
 import type { LockState } from '../../../../core/queue/locks/store.js';
 import { type AgentRecord, hasLazyQueues } from '../../../../core/queue/registry/contract.js';
+import type { Need } from '../../../../modules/views/overview/contract.js';
 import { REDIS_CLI } from '../../../../modules/views/overview/server-rules.js';
-import type { Stall } from '../../../../modules/views/overview/stalls.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 
 export type Level = 'ok' | 'note' | 'warning' | 'unreachable';
@@ -44,6 +44,7 @@ export interface FleetInfo {
   readonly heartbeatMs: number;
   readonly prefix: string;
   readonly managers: number;
+  readonly isBrokerBlocked?: boolean;
   readonly agents: readonly AgentRecord[];
   readonly paused: readonly string[];
   /** The number of parked messages. undefined: RabbitMQ could not be reached. */
@@ -60,10 +61,9 @@ export interface CapabilityInfo {
   readonly name: string;
   readonly online: number;
   readonly ready: number;
-  /** Whether `ready` is a lower bound, because counting stops at a limit. */
-  readonly isMore: boolean;
+  readonly isApproximate: boolean;
   readonly consumers: number;
-  readonly stall: Stall | undefined;
+  readonly stuck: readonly Need[];
   /** The capability's queues that do not exist. */
   readonly missing: readonly string[];
 }
@@ -260,8 +260,8 @@ function agents({ agents: all, nowMs, leaseMs, heartbeatMs }: FleetInfo): Findin
 
 function capabilities({ capabilities: all, nowMs }: FleetInfo): Finding[] {
   return all.flatMap((capability): Finding[] => {
-    const { name, online, ready, isMore, consumers, missing, stall } = capability;
-    const waiting = `${isMore ? 'at least ' : ''}${count(ready, 'task')}`;
+    const { name, online, ready, isApproximate, consumers, missing, stuck } = capability;
+    const waiting = `${isApproximate ? 'about ' : ''}${count(ready, 'task')}`;
     const found: Finding[] = [];
     if (missing.length > 0 && online > 0) {
       found.push({
@@ -280,14 +280,15 @@ function capabilities({ capabilities: all, nowMs }: FleetInfo): Finding[] {
         effect: 'they wait until such an agent starts',
         next: `muster task list --capability ${name} --state ready,dispatched`,
       });
-    } else if (stall !== undefined) {
-      found.push({
-        check: 'capability',
-        level: 'warning',
-        cause: `'${name}': ${waiting} ready, the oldest for ${formatDuration(nowMs - stall.since)}, despite free slots on ${list(stall.free)}; ${count(consumers, 'consumer')}`,
-        effect: 'its tasks do not run',
-        next: `read the log of ${stall.free[0]}. If RabbitMQ denies it access to the queues, add '${name}' to its entry in agents.yaml and run 'muster access apply'. 'muster audit --repair' republishes lost messages`,
-      });
+    } else if (stuck.length > 0) {
+      for (const { title, since, note, command } of stuck)
+        found.push({
+          check: 'capability',
+          level: 'warning',
+          cause: `${title}, for ${formatDuration(msSince(since, nowMs))}; ${count(consumers, 'consumer')}`,
+          effect: 'its tasks do not run',
+          next: command === 'muster doctor' ? note : `${note ?? ''} Run '${command}'`.trim(),
+        });
     } else {
       found.push({
         check: 'capability',
@@ -324,7 +325,7 @@ function locks({ locks: wanted, nowMs }: FleetInfo): Finding[] {
   });
 }
 
-function queues({ paused, parked, deadLetters, prefix }: FleetInfo): Finding[] {
+function queues({ paused, parked, deadLetters, prefix, isBrokerBlocked }: FleetInfo): Finding[] {
   const found: Finding[] = paused.map((capability) => ({
     check: 'paused',
     level: 'warning',
@@ -332,6 +333,14 @@ function queues({ paused, parked, deadLetters, prefix }: FleetInfo): Finding[] {
     effect: 'its tasks wait',
     next: `muster queue resume ${capability}`,
   }));
+  if (isBrokerBlocked)
+    found.push({
+      check: 'broker alarm',
+      level: 'warning',
+      cause: 'RabbitMQ is blocking publishers, because it is low on memory or disk space',
+      effect: 'submissions are refused, and stored tasks are not dispatched',
+      next: "run 'rabbitmq-diagnostics alarms', and give that node more memory or disk space",
+    });
   if (parked !== undefined && parked > 0) {
     found.push({
       check: 'parked',

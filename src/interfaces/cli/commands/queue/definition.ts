@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { withAction } from '../../program/command.js';
 
 export function registerQueues(program: Command): void {
-  const queue = program.command('queue').description('inspect, pause and resume capability queues');
+  const queue = program.command('queue').description('inspect, pause, resume and cap capability queues');
   const module = () => import('./queue.js');
   withAction(
     queue
@@ -22,5 +22,23 @@ export function registerQueues(program: Command): void {
   withAction(
     queue.command('resume').argument('<capability>').description('resume starting tasks of a capability'),
     async () => (await module()).queueResume,
+  );
+  const caps = () => import('./caps.js');
+  const NAME = 'capability:NAME or tenant:NAME';
+  withAction(
+    queue
+      .command('cap')
+      .argument('<name>', NAME)
+      .argument('<max>', 'the number of waiting tasks from which new work is refused')
+      .description('cap the backlog of a capability or a tenant'),
+    async () => (await caps()).queueCap,
+  );
+  withAction(
+    queue.command('uncap').argument('<name>', NAME).description('remove a cap'),
+    async () => (await caps()).queueUncap,
+  );
+  withAction(
+    queue.command('caps').description('list the caps, with their waiting tasks'),
+    async () => (await caps()).queueCaps,
   );
 }

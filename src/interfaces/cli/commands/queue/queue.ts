@@ -1,8 +1,9 @@
 // `muster queue list|pause|resume`: shows the waiting tasks of each capability, and pauses capabilities.
 
 import { formatDuration } from '../../../../base/time/duration.js';
+import { MAX_GROUPS } from '../../../../core/queue/backlog/groups.js';
+import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
 import { type QueueRow, queues } from '../../../../core/queue/tasks/views/queues.js';
-import { MAX_READY } from '../../../../core/queue/tasks/views/ready.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { pauseQueue, resumeQueue } from '../../../operations/queues.js';
@@ -42,13 +43,12 @@ function queueText(rows: readonly QueueRow[], nowMs: number): string[] {
   );
   const shown = table(['capability', 'priority', 'ready', 'in broker', 'consumers', 'agents', ''], lines);
   const isMore = rows.some(({ classes }) => classes.some(({ is_more }) => is_more));
-  return isMore
-    ? [
-        ...shown,
-        '',
-        `+: there may be more, since only the first ${MAX_READY.toLocaleString('en-US')} ready tasks are counted`,
-      ]
-    : shown;
+  if (isMore)
+    shown.push(
+      '',
+      `+: there may be more, since only ${MAX_GROUPS.toLocaleString('en-US')} groups of tasks are counted`,
+    );
+  return rows.some((row) => row.counts_are_approximate) ? [...shown, '', APPROXIMATE_COUNTS] : shown;
 }
 
 function pauseText({ by, reason, since }: NonNullable<QueueRow['pause']>, nowMs: number): string {

@@ -2,6 +2,7 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
+import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
 import { SWITCH_DEFAULTS } from '../../../../modules/views/overview/defaults.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
@@ -24,10 +25,11 @@ function linesOf(seen: Overview): string[] {
   return [
     total === 0 ? 'Nothing needs attention.' : `${count(total, 'item')} ${total === 1 ? 'needs' : 'need'} attention.`,
     fleetLine(seen),
+    ...(seen.counts_are_approximate ? [APPROXIMATE_COUNTS] : []),
     ...outboxLines(seen),
     ...needs.flatMap((need) => ['', ...needLines(need, Date.parse(seen.at))]),
     ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
-    ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities)]),
+    ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities, Date.parse(seen.at))]),
     ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
     ...(seen.subscriptions === undefined ? [] : ['', ...subscriptionTable(seen.subscriptions)]),
     ...defaultsLines(seen),
@@ -72,13 +74,14 @@ function needLines({ kind, title, detail, note, since, last_at, until, command }
   ];
 }
 
-function capabilityTable(capabilities: readonly CapabilityState[]): string[] {
+function capabilityTable(capabilities: readonly CapabilityState[], nowMs: number): string[] {
   const sum = (counts: readonly number[]): string => String(counts.reduce((total, count) => total + count, 0));
   const rows = capabilities.map(
     ({
       capability,
       waiting,
       waiting_is_more,
+      waiting_since,
       busy,
       slots,
       agents,
@@ -99,9 +102,10 @@ function capabilityTable(capabilities: readonly CapabilityState[]): string[] {
       sum(dead),
       String(last_minute),
       typical_ms === undefined ? '-' : formatDuration(typical_ms),
+      waiting_since === undefined ? '-' : formatDuration(msSince(waiting_since, nowMs)),
       paused ? painted('paused') : '',
     ],
   );
   const titles = ['capability', 'waiting', 'running', 'slots', 'agents', 'finished in 20 min', 'failed', 'last min'];
-  return table([...titles, 'typical time', ''], rows);
+  return table([...titles, 'typical time', 'longest wait', ''], rows);
 }

@@ -70,7 +70,7 @@ export const RULES = {
   orphan: { invariant: 'No index references a missing task', harm: 'stray', repair: 'removed from the index' },
   outbox: {
     invariant:
-      'A ready task that the broker did not confirm is due for dispatch, unless a pause or breaker withholds it',
+      'A ready task that the broker did not confirm is due for dispatch, unless it is withheld or waits on a route',
     harm: 'loss',
     repair: 'made due immediately',
   },

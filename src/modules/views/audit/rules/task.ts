@@ -156,9 +156,9 @@ function checkPlaces(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
   return findings;
 }
 
-function checkOutbox(seen: TaskSnapshot, { state, priority, withheldBy }: RecordSnapshot): Finding[] {
+function checkOutbox(seen: TaskSnapshot, { state, priority, withheldBy, isOnRoute }: RecordSnapshot): Finding[] {
   const at = seen.ready[priority];
-  if (state !== 'ready' || at === undefined || withheldBy !== undefined) return [];
+  if (state !== 'ready' || at === undefined || withheldBy !== undefined || isOnRoute) return [];
   const late = !isConfirmed(at) && at > seen.now + DISPATCH_MS + CLOCK_MS;
   return late
     ? [found(seen, 'outbox', `the broker did not confirm it, and it is not due for dispatch before ${at}`)]

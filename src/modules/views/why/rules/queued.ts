@@ -12,13 +12,16 @@ import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.
 import { unofferedOf } from '../../../../core/queue/tasks/rules/unoffered.js';
 import type { WhyReason } from '../../tasks/contract.js';
 import {
+  type Cause,
   commandText,
   durationSince,
   type Explained,
   msSince,
+  type QueueSnapshot,
   START_MANAGER,
   type StoredTaskSnapshot,
 } from './snapshot.js';
+import { unfitCause } from './unfit.js';
 
 /** After this time, a missing publisher confirm is reported as the cause. */
 const DISPATCH_GRACE_MS = 3000;
@@ -52,9 +55,25 @@ export function explainQueued(snapshot: StoredTaskSnapshot): Explained {
   };
 }
 
-type Cause = readonly [reason: WhyReason, text: string, facts?: Readonly<Record<string, unknown>>];
+export interface WaitCause {
+  readonly reason: WhyReason;
+  readonly text: string;
+  /** The agents that fit and take tasks, whether or not they have a free slot. */
+  readonly accepting: readonly AgentRecord[];
+  readonly draining: readonly AgentRecord[];
+}
 
-function findCause(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause {
+/** Why the tasks of a route wait. */
+export function causeOfWait(snapshot: QueueSnapshot): WaitCause {
+  const { capability, assigned_to: id } = snapshot.task;
+  const isMeant = (agent: AgentRecord): boolean =>
+    id === undefined ? offers(agent, capability) : isProcessOf(agent, id);
+  const fleet = groupAgents(snapshot.agents.filter(isMeant), capability);
+  const [reason, text] = unfitCause(snapshot) ?? findCause(snapshot, fleet);
+  return { reason, text, accepting: [...fleet.free, ...fleet.full], draining: fleet.draining };
+}
+
+function findCause(snapshot: QueueSnapshot, fleet: Fleet): Cause {
   return (
     brokerUnreachable(snapshot) ??
     (snapshot.task.assigned_to === undefined ? undefined : assignedAgent(snapshot, snapshot.task.assigned_to)) ??
@@ -68,7 +87,7 @@ function findCause(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause {
   );
 }
 
-function brokerUnreachable({ broker, task }: StoredTaskSnapshot): Cause | undefined {
+function brokerUnreachable({ broker, task }: QueueSnapshot): Cause | undefined {
   if (broker === 'ready') return undefined;
   if (broker === 'blocked' && task.status === 'dispatched') return undefined;
   const state =
@@ -78,7 +97,7 @@ function brokerUnreachable({ broker, task }: StoredTaskSnapshot): Cause | undefi
   return ['broker_unreachable', `RabbitMQ ${state}; the task is stored and will be dispatched when RabbitMQ recovers`];
 }
 
-function assignedAgent(snapshot: StoredTaskSnapshot, id: string): Cause | undefined {
+function assignedAgent(snapshot: QueueSnapshot, id: string): Cause | undefined {
   const { task, agents, nowMs } = snapshot;
   const processes = agents.filter((record) => isProcessOf(record, id));
   const agent =
@@ -118,7 +137,7 @@ function assignedAgent(snapshot: StoredTaskSnapshot, id: string): Cause | undefi
   ];
 }
 
-function paused(snapshot: StoredTaskSnapshot): Cause | undefined {
+function paused(snapshot: QueueSnapshot): Cause | undefined {
   const { task } = snapshot;
   if (!snapshot.paused) return undefined;
   return [
@@ -128,7 +147,7 @@ function paused(snapshot: StoredTaskSnapshot): Cause | undefined {
 }
 
 /** Formats the known details, such as ' (ann, 5 min ago: the disk is full)'. */
-function pauseText({ pause, nowMs }: StoredTaskSnapshot): string {
+function pauseText({ pause, nowMs }: QueueSnapshot): string {
   const { by, since, reason } = pause ?? {};
   const when = since === undefined ? undefined : `${formatDuration(Math.max(0, nowMs - since))} ago`;
   const who = [by, when].filter((part) => part !== undefined).join(', ');
@@ -136,7 +155,7 @@ function pauseText({ pause, nowMs }: StoredTaskSnapshot): string {
   return parts.length === 0 ? '' : ` (${parts.join(': ')})`;
 }
 
-function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
+function breakerOpen(snapshot: QueueSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
   const { tenant } = breaker;
@@ -166,7 +185,7 @@ function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
   ];
 }
 
-function noAgentTakesIt(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause | undefined {
+function noAgentTakesIt(snapshot: QueueSnapshot, fleet: Fleet): Cause | undefined {
   const { task, agents } = snapshot;
   const { offline, unhealthy, draining, stalled, broken, full, free } = fleet;
   const all =
@@ -206,7 +225,7 @@ function noAgentTakesIt(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause | und
   return ['agents_unavailable', `${who}, and none is accepting tasks: ${describeFleet(fleet)}`];
 }
 
-function undispatched(snapshot: StoredTaskSnapshot): Cause | undefined {
+function undispatched(snapshot: QueueSnapshot): Cause | undefined {
   const { task, nowMs, managers } = snapshot;
   if (task.status !== 'ready' || msSince(task.ready_at, nowMs) < DISPATCH_GRACE_MS) return undefined;
   if (managers === 0) {
@@ -222,7 +241,7 @@ function undispatched(snapshot: StoredTaskSnapshot): Cause | undefined {
 }
 
 /** With queues on demand, a free agent would have taken the task if its queue existed. */
-function withoutQueue(snapshot: StoredTaskSnapshot, { free, full }: Fleet): Cause | undefined {
+function withoutQueue(snapshot: QueueSnapshot, { free, full }: Fleet): Cause | undefined {
   const { task, nowMs, managers } = snapshot;
   const isOverdue = free.length > 0 && msSince(task.ready_at, nowMs) >= DISPATCH_GRACE_MS;
   if (managers > 0 || !isOverdue || !areAllLazy([...free, ...full])) return undefined;
@@ -232,7 +251,7 @@ function withoutQueue(snapshot: StoredTaskSnapshot, { free, full }: Fleet): Caus
   ];
 }
 
-function inQueue(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause {
+function inQueue(snapshot: QueueSnapshot, fleet: Fleet): Cause {
   const { task, ahead } = snapshot;
   const total = ahead.byClass.reduce((sum, n) => sum + n, 0);
   const all = Object.values(fleet).reduce((sum: number, group: readonly AgentRecord[]) => sum + group.length, 0);

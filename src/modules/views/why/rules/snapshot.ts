@@ -120,6 +120,28 @@ export const commandText = ({ plain }: Pick<WhySnapshot, 'plain'>, text: string)
 /** A snapshot of a stored task. */
 export type StoredTaskSnapshot = WhySnapshot & { readonly task: Task };
 
+/** What explains the wait of a ready task, or of all tasks on a route. */
+export interface QueueSnapshot
+  extends Pick<
+    WhySnapshot,
+    'nowMs' | 'agents' | 'unfit' | 'paused' | 'pause' | 'breaker' | 'ahead' | 'managers' | 'broker' | 'plain'
+  > {
+  readonly task: Pick<
+    Task,
+    | 'capability'
+    | 'status'
+    | 'requires'
+    | 'release'
+    | 'pinned'
+    | 'assigned_to'
+    | 'ready_at'
+    | 'attempt'
+    | 'lost_attempts'
+  >;
+}
+
+export type Cause = readonly [reason: WhyReason, text: string, facts?: Readonly<Record<string, unknown>>];
+
 export function msSince(time: string | undefined, nowMs: number): number {
   return time === undefined ? 0 : Math.max(0, nowMs - Date.parse(time));
 }

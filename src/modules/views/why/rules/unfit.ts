@@ -4,12 +4,48 @@
 import { count, list } from '../../../../base/wording.js';
 import type { AgentRecord } from '../../../../core/queue/registry/contract.js';
 import { isProcessOf } from '../../../../core/queue/registry/contract.js';
-import { missingTags, requirementsOf } from '../../../../core/queue/routes/fitting.js';
-import { commandText, durationSince, type Explained, msSince, type StoredTaskSnapshot } from './snapshot.js';
+import type { Ranked } from '../../../../core/queue/releases/rules.js';
+import { fittingAgents, missingTags, requirementsOf } from '../../../../core/queue/routes/fitting.js';
+import {
+  type Cause,
+  commandText,
+  durationSince,
+  type Explained,
+  msSince,
+  type QueueSnapshot,
+  type StoredTaskSnapshot,
+} from './snapshot.js';
+
+export function splitByFit(
+  task: QueueSnapshot['task'],
+  all: readonly AgentRecord[],
+  releases: readonly Ranked[],
+): Pick<QueueSnapshot, 'agents' | 'unfit'> {
+  // Any release may run a task that is addressed to its agent.
+  if (task.assigned_to !== undefined && task.requires === undefined && !task.pinned) return { agents: all };
+  const fitting = new Set(fittingAgents(requirementsOf(task), all, releases));
+  const unfit = new Set(
+    all.filter((agent) => !fitting.has(agent) && agent.capabilities.some(({ name }) => name === task.capability)),
+  );
+  return { agents: all.filter((agent) => !unfit.has(agent)), unfit: [...unfit] };
+}
+
+export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefined {
+  const { task, nowMs } = snapshot;
+  const cause = unfitCause(snapshot);
+  if (cause === undefined) return undefined;
+  const [reason, text, facts] = cause;
+  const from = task.ready_at ?? task.submitted_at;
+  return {
+    reason,
+    sentence: `Queued for ${durationSince(from, nowMs)}: ${text}`,
+    facts: { waited_ms: msSince(from, nowMs), capability: task.capability, ...facts },
+  };
+}
 
 /** Returns undefined if an agent fits the task. An offline one counts, unless the task is pinned. */
-export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefined {
-  const { task, agents, nowMs } = snapshot;
+export function unfitCause(snapshot: QueueSnapshot): Cause | undefined {
+  const { task, agents } = snapshot;
   const { assigned_to: assignee } = task;
   const isMeant = (agent: AgentRecord): boolean => assignee === undefined || isProcessOf(agent, assignee);
   const unfit = snapshot.unfit?.filter(isMeant) ?? [];
@@ -19,12 +55,7 @@ export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefine
   const counts = (agent: AgentRecord): boolean => pinnedTo === undefined || agent.status !== 'offline';
   if (offering.filter(counts).some(isMeant) || (pinnedTo === undefined && requires.length === 0)) return undefined;
   if (assignee !== undefined && unfit.length === 0) return undefined;
-  const from = task.ready_at ?? task.submitted_at;
-  const explained = (text: string, facts: object): Explained => ({
-    reason: 'no_agent_offers',
-    sentence: `Queued for ${durationSince(from, nowMs)}: ${text}`,
-    facts: { waited_ms: msSince(from, nowMs), capability, ...facts },
-  });
+  const explained = (text: string, facts: Record<string, unknown>): Cause => ['no_agent_offers', text, facts];
   if (pinnedTo !== undefined && !unfit.some(({ release }) => release === pinnedTo)) {
     const ways = commandText(
       snapshot,

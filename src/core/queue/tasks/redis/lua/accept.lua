@@ -6,6 +6,8 @@
 -- @include base/redis/watermark
 -- @include run-indexes
 -- @include submission-codec
+local load_caps
+-- @lazy core/queue/backlog/caps
 
 local RUNS, DEADLINES, TIMERS = PREFIX .. ':runs', PREFIX .. ':deadlines', PREFIX .. ':timers'
 local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
@@ -56,6 +58,7 @@ end
 --   {"merged", id of that task}: the same submission was merged earlier
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
+--   {"capped", name, maximum}: see caps.lua. Only a submission with a watermark is new work
 local function accept(submission, watermark, lineage)
   local id, body, class, direct = submission.id, submission.body, submission.class, submission.direct
   local options, fields = submission.options, submission.fields
@@ -82,6 +85,10 @@ local function accept(submission, watermark, lineage)
     return { 'order_full' }
   end
   local full = not taken and above_watermark(watermark)
+  local keeps_position = digest == 'adopted' and (order_key or debounce)
+  if not (full or taken or keeps_position) and watermark ~= '' and not is_unrestricted() then
+    full = module(load_caps)(submission.capability, tenant)
+  end
   if full and redis.call('EXISTS', body_key) == 0 then return full end
   -- NX checks that the id is free and writes the body in one command.
   if taken or not redis.call('SET', body_key, body, 'NX') then
@@ -164,11 +171,11 @@ local function accept(submission, watermark, lineage)
     -- The fraction marks a confirmed message (rules/outbox.ts).
     local check_at = not options.recheck_ms and digits(now + DISPATCH_MS) or digits(now + options.recheck_ms) .. '.5'
     collect(into_sorted_sets, ready_key(class), check_at, id)
-    redis.call('HSET', key, TASK.state, 'ready', TASK.ready_at, NOW, unpack(fields))
+    store_waiting(id, 'ready', TASK.ready_at, NOW, unpack(fields))
     -- The caller already has the task's data, so the reply omits it.
     return is_routed and 'routed' or 'ready'
   end
-  redis.call('HSET', key, TASK.state, state, unpack(fields))
+  store_waiting(id, state, unpack(fields))
   if options.approval and not is_behind then ask_for_approval(id, now) end
   return 'waits'
 end

@@ -175,7 +175,7 @@ local function suspects() return module(load_suspects) end
 local function routes() return module(load_routes) end
 local function pins() return module(load_pins) end
 
--- Whether the installation has none of the keys that restrict where a task starts. The usual case takes one command.
+-- Whether the installation has none of the keys that restrict a task. The usual case takes one command.
 local restrictions, gate_keys, release_keys
 local function is_unrestricted()
   restrictions = restrictions
@@ -186,6 +186,7 @@ local function is_unrestricted()
       PREFIX .. ':waiters:#releases',
       PREFIX .. ':draining',
       PREFIX .. ':health',
+      PREFIX .. ':waiters:#caps',
       PREFIX .. ':waiters:#stalled'
     )
   return restrictions == 0
@@ -236,6 +237,15 @@ local function has_needs(task) return task.requires or task.version or has_relea
 local function route_for(id, task) return (task.least_connections or has_needs(task)) and routes().route_of(id, task) end
 
 -- @include ready-task
+
+local load_backlog
+local function backlog() return module(load_backlog) end
+
+-- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
+local function store_waiting(id, state, ...)
+  redis.call('HSET', key_of('task', id), TASK.state, state, ...)
+  backlog().update(id)
+end
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
@@ -329,7 +339,7 @@ local function place_ready(id, task, ready, is_diverted)
   local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
   enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
   task.state = 'ready'
-  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
+  store_waiting(id, 'ready', TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
@@ -371,7 +381,7 @@ local function make_ready(id, ready, task)
   if may_run then
     place_ready(id, task, ready)
   else
-    redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+    store_waiting(id, 'limited')
   end
 end
 
@@ -382,8 +392,8 @@ local function unblock(id, ready, task)
   if task.continues and module(load_upstream)(id, task) then return end
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
-    redis.call('HSET', key_of('task', id), TASK.state, 'scheduled')
     redis.call('ZADD', PREFIX .. ':timers', not_before, id)
+    store_waiting(id, 'scheduled')
   else
     make_ready(id, ready, task)
   end

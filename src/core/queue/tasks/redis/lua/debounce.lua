@@ -45,5 +45,6 @@ return function(holder, body, debounce)
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))
   if task.state == 'scheduled' then redis.call('ZADD', PREFIX .. ':timers', digits(starts), holder) end
+  backlog().update(holder)
   return true
 end

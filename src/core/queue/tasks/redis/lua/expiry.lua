@@ -154,9 +154,10 @@ local function delete_run(id, run)
     local keys = redis.call('LPOP', members_of(id, run), max - visited) or {}
     visited = visited + #keys
     for _, key in ipairs(keys) do
-      -- Tasks that were never accepted did not end, so they may still be in the approvals index.
+      -- Tasks that were never accepted did not end, so they may still be in these indexes.
       if run.state == 'open' then
         stop_asking(join(id, key), redis.call('HGET', key_of('task', join(id, key)), TASK.approval))
+        backlog().discard(join(id, key))
       end
       delete(join(id, key))
     end

@@ -1,4 +1,4 @@
--- Adds missing tasks to `approvals`: those awaiting approval that an earlier version stored or released. Finds the
+-- Adds the tasks of earlier versions to `approvals` and, if they are limited or blocked, to the backlog. Finds the
 -- tasks that are missing from the index of their root, a label or their tenant, and the budgets still in use.
 --
 -- ARGV[4..]: task ids
@@ -37,6 +37,7 @@ for i = 4, #ARGV do
       if string.sub(target, 1, 10) == '#approval:' then since = task.started_at end
     end
   end
+  if task.state == 'limited' or task.state == 'blocked' then backlog().update(id) end
   if since then
     if task.approval and tonumber(task.approval) > 0 then since = task.approval end
     if not redis.call('ZSCORE', PREFIX .. ':approvals', approval_entry(id, since)) then

@@ -53,6 +53,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   local key = PREFIX .. ':task:' .. name
   task = task or read_task(id)
   redis.call('HSET', key, TASK.state, state, TASK.finished_at, NOW, TASK.reason, reason or '')
+  if task.state ~= 'running' or (task.counted_in or '') ~= '' then backlog().update(id) end
   ended_as[id], marks_of_ended[id] = state, task.untrusted
   if task.state == 'ready' then
     redis.call('ZREM', ready_key(task.priority), id)

@@ -11,3 +11,4 @@
 -- @lazy core/queue/admission/grace
 -- @lazy core/queue/routes/routes
 -- @lazy core/queue/releases/pins
+-- @lazy core/queue/backlog/backlog

@@ -148,7 +148,7 @@ local function revive(parent)
         and ended_by_dependency(child.state, child.reason)
       then
         reopen(child_id, true, child.deadline_at, child.root)
-        redis.call('HSET', child_key, TASK.state, 'blocked')
+        store_waiting(child_id, 'blocked')
         redis.call('HDEL', child_key, TASK.failed_dependencies)
         if child.order_key then order().rejoin(child_id) end
         if redis.call('EXISTS', key_of('fallen', child_id)) == 1 then redis.call('RPUSH', reviving, name) end
@@ -226,7 +226,7 @@ end
 local ready = {}
 -- A task that died while blocked (at its deadline, for example) resumes waiting for its dependencies or approval.
 if redis.call('EXISTS', key_of('open', id)) == 1 then
-  redis.call('HSET', key, TASK.state, 'blocked')
+  store_waiting(id, 'blocked')
   if task.approval then ask_if_last(id, task.approval, now) end
 else
   unblock(id, ready)

@@ -52,7 +52,7 @@ for _, id in ipairs(due) do
     -- or still queued, and a manager checks the queue before republishing (0.5 means confirmed: rules/outbox.ts).
     -- Otherwise it was never published or its claim was lost, and it is sent immediately.
     local is_sent = task.confirmed_due_at == task.due_at and tonumber(task.due_at) > lost_until + EARLY_MS
-    redis.call('HSET', key, TASK.state, 'ready', TASK.ready_at, now)
+    store_waiting(id, 'ready', TASK.ready_at, now)
     redis.call('ZADD', ready_key(task.priority), is_sent and now + 0.5 or now, id)
   elseif task.state == 'scheduled' or task.state == 'retrying' then
     make_ready(id, ready)

@@ -33,6 +33,7 @@ else
     place_ready(id, task, ready)
   end
 end
+backlog().update(id)
 admit_freed(BUDGET, ready)
 flush_notices()
 return { 'moved', ready }

@@ -57,7 +57,7 @@ elseif state == 'ready' then
   if not task.limit or limits().invite_again(id, task, tonumber(class) > tonumber(previous)) then
     place_ready(id, task, ready)
   else
-    redis.call('HSET', key, TASK.state, 'limited')
+    store_waiting(id, 'limited')
   end
 elseif state == 'limited' and task.limit then
   local waited_at = task.waits_at
@@ -73,6 +73,7 @@ else
     delayed = { describe(id, task), math.max(0, task.due_at - now) }
   end
 end
+backlog().update(id)
 admit_freed(BUDGET, ready)
 flush_notices()
 return { 'set', tonumber(previous), task.capability, ready, delayed }

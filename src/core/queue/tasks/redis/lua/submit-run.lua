@@ -16,6 +16,7 @@
 --   lineage: the ancestors of its tasks, as cancel-gate.lua reads them
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
 --   watermark: as watermark.lua reads it
+--   subjects: for new work, JSON of the distinct [capability] or [capability, tenant] of its tasks | ''
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
 --   'T', key, body, deadline, 1 if it needs an approval, order key
@@ -32,6 +33,7 @@
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark
+--   {"capped", name, maximum}: see caps.lua
 --   {"no_run"}: the run to append to does not exist
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
@@ -49,12 +51,15 @@
 -- @include core/queue/admission/start
 -- @lazy free-agents
 -- @include assign-ready
+local load_caps
+-- @lazy core/queue/backlog/caps
 
-local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered, watermark, shared =
-  unpack(ARGV, 4, 18)
+local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered, watermark =
+  unpack(ARGV, 4, 17)
+local subjects, shared = unpack(ARGV, 18, 19)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 19 + shared
+local FIRST_RECORD = 20 + shared
 local run_key = key_of('run', run)
 local members = PREFIX .. ':members:{' .. run .. '}'
 local status = redis.call('HGET', run_key, RUN.state)
@@ -147,6 +152,13 @@ end
 local full = above_watermark(watermark)
 if full then return full end
 
+if subjects ~= '' and not is_unrestricted() then
+  for _, subject in ipairs(cjson.decode(subjects)) do
+    local refusal = module(load_caps)(unpack(subject))
+    if refusal then return refusal end
+  end
+end
+
 if mode == 'new' then
   redis.call(
     'HSET',
@@ -231,6 +243,7 @@ local function discard(id)
     TASK.approval,
     TASK.order_key
   )
+  backlog().discard(id)
   stop_asking(id, task.approval)
   unindex_run(id)
   redis.call('ZREM', ready_key(task.priority), id)
@@ -299,7 +312,7 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
 local SHARED_SIZE = #record
 local i = FIRST_RECORD
 while ARGV[i] do
@@ -326,6 +339,7 @@ while ARGV[i] do
       if not waits then ask_for_approval(id, now) end
       waits = true
     end
+    if approval ~= '' or order_key ~= '' then backlog().update(id) end
     if mode == 'append' then
       if not waits then free[#free + 1] = id end
     elseif following == dependencies and not waits then

@@ -42,7 +42,7 @@ return function(id, task)
     return false
   end
   local run, own_key = split(id)
-  redis.call('HSET', key_of('task', id), TASK.state, 'blocked')
+  store_waiting(id, 'blocked')
   redis.call('SADD', key_of('open', id), key)
   redis.call('RPUSH', key_of('dependents', join(run, key)), 'c:' .. own_key)
   return true

@@ -20,15 +20,15 @@ local LADDER_TOP_MS = 26214300
 local function delay(id, ms)
   local key = key_of('task', id)
   local due_at = now + ms
-  redis.call('HSET', key, TASK.state, 'retrying')
   local task = read_task(id)
   if ms > LADDER_TOP_MS or task.limit or task.locks or is_bus_only(task.holder) or route_for(id, task) then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', PREFIX .. ':timers', due_at, id)
+    store_waiting(id, 'retrying')
     return nil
   end
-  redis.call('HSET', key, TASK.due_at, due_at)
   redis.call('ZADD', PREFIX .. ':timers', due_at + BACKSTOP_MS, id)
+  store_waiting(id, 'retrying', TASK.due_at, due_at)
   enlist(id, task, due_at, true)
   return describe(id, task)
 end

@@ -1,0 +1,66 @@
+-- Maintains the backlog index. A lazy module of the task scripts, used as backlog().
+--
+-- Invariant: after a script has changed anything that group_of reads, it calls `update` or `started`.
+
+-- @include groups
+
+-- By group: what this call has already written.
+local is_listed, has_start = {}, {}
+-- By id: the groups that this call has set, which a record that was read earlier lacks.
+local changed = {}
+
+local function add(group, id, since)
+  redis.call('ZADD', group_key(group), since, id)
+  is_listed[group] = is_listed[group] or redis.call('ZADD', GROUPS, 0, group)
+end
+
+-- -> whether the group still has tasks
+local function remove(group, id)
+  local key = group_key(group)
+  redis.call('ZREM', key, id)
+  if redis.call('EXISTS', key) == 1 then return true end
+  redis.call('ZREM', GROUPS, group)
+  redis.call('HDEL', LAST_STARTS, group)
+  is_listed[group], has_start[group] = nil, nil
+  return false
+end
+
+local function since_of(id, task)
+  if task.state == 'ready' then return task.ready_at end
+  if task.state == 'limited' or task.state == 'blocked' then return task.submitted_at end
+  return redis.call('ZSCORE', PREFIX .. ':timers', id)
+end
+
+-- Puts a task into the group that its stored record calls for.
+-- -> the group | nil, and the record
+local function update(id)
+  local task = read_task(id)
+  local group, before = group_of(task), task.counted_in ~= '' and task.counted_in or nil
+  if group then add(group, id, since_of(id, task) or NOW) end
+  if group and task.tenant then add('~' .. task.tenant, id, 0) end
+  if group ~= before then
+    if before then remove(before, id) end
+    if task.tenant and not group then remove('~' .. task.tenant, id) end
+    changed[id] = group or ''
+    redis.call('HSET', key_of('task', id), TASK.counted_in, changed[id])
+  end
+  return group, task
+end
+
+-- Like `update` for a task that has started, but without reading it again.
+local function started(id, task)
+  local group = changed[id] or task.counted_in or ''
+  if group == '' then return end
+  changed[id] = ''
+  redis.call('HSET', key_of('task', id), TASK.counted_in, '')
+  if remove(group, id) then has_start[group] = has_start[group] or redis.call('HSET', LAST_STARTS, group, NOW) end
+  if task.tenant then remove('~' .. task.tenant, id) end
+end
+
+-- Call before deleting a task that has not ended.
+local function discard(id)
+  redis.call('HDEL', key_of('task', id), TASK.state)
+  update(id)
+end
+
+return { discard = discard, update = update, started = started, remove = remove }

@@ -1,0 +1,26 @@
+-- Decides whether a cap refuses new work. A lazy module of the scripts that accept tasks; see caps.ts.
+
+-- @include groups
+
+local CAPS = PREFIX .. ':waiters:#caps'
+
+local function count_of_capability(capability)
+  local count = 0
+  -- '@' follows '?'.
+  for _, group in ipairs(redis.call('ZRANGE', GROUPS, '[' .. capability .. '?', '(' .. capability .. '@', 'BYLEX')) do
+    count = count + redis.call('ZCARD', group_key(group))
+  end
+  return count
+end
+
+local function count_of_tenant(tenant) return redis.call('ZCARD', group_key('~' .. tenant)) end
+
+local function refusal(kind, name, count_of)
+  local max = name and tonumber(redis.call('HGET', CAPS, kind .. name))
+  return max and count_of(name) >= max and { 'capped', kind .. name, max }
+end
+
+-- -> {"capped", name of the cap, its maximum} | false or nil
+return function(capability, tenant)
+  return refusal('capability:', capability, count_of_capability) or refusal('tenant:', tenant, count_of_tenant)
+end

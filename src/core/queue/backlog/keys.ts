@@ -1,0 +1,15 @@
+// The Redis keys of the backlog index. They are named like `waiters`, so that existing Redis users may access them.
+import { key } from '../../../base/redis/keys.js';
+
+export const backlogKeys = {
+  backlogGroups: key('waiters:#backlog', 'zset; the name of each group of the backlog that has tasks, with score 0'),
+  backlogGroup: key(
+    (group: string) => `waiters:#backlog:${group}`,
+    'zset per "<route> <class> <kind of wait>", and per ~tenant; id of a waiting task -> ms since when it waits, or when it is due; until its last task leaves',
+  ),
+  backlogStarts: key('waiters:#backlog-starts', 'hash; group -> ms when one of its tasks last started; with the group'),
+  backlogCaps: key(
+    'waiters:#caps',
+    'hash; capability:<name> or tenant:<name> -> the maximum of its backlog; until an operator removes it',
+  ),
+};

@@ -1,0 +1,78 @@
+// The BacklogStore on Redis.
+import { writeAll } from '../../../base/redis/commands.js';
+import { loadReader, loadScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import { type Cap, subjectOf } from './caps.js';
+import { type Backlog, joinGroups, MAX_GROUPS, tasksIn } from './groups.js';
+import type { BacklogStore } from './store.js';
+
+const FOLDER = 'core/queue/backlog';
+const scripts = { read: loadReader(FOLDER, 'read'), repair: loadScript(FOLDER, 'repair') };
+
+/** How many ready tasks are read while the index is out of date. */
+const MAX_SAMPLED = 2000;
+const BATCH = 250;
+
+type Row = [name: string, count: number, since: number, first: string, startedAt: number];
+
+export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogStore {
+  async function read(maxSampled: number): Promise<Backlog> {
+    const reply = await execute(scripts.read, [MAX_GROUPS, maxSampled]);
+    const [isMore, isOutdated, rows] = reply as [number, number, Row[]];
+    const stored = rows.map(([name, count, since, first, startedAt]) => ({ name, count, since, first, startedAt }));
+    return { groups: joinGroups(stored), isMore: isMore === 1, isOutdated: isOutdated === 1 };
+  }
+
+  async function* membersOf(key: string, signal: AbortSignal): AsyncGenerator<string[]> {
+    let cursor = '0';
+    while (!signal.aborted) {
+      const [next, entries] = await withStoreErrors(() => redis.zscan(key, cursor, 'COUNT', BATCH), 'backlog');
+      if (entries.length > 0) yield entries.filter((_, i) => i % 2 === 0);
+      if (next === '0') return;
+      cursor = next;
+    }
+  }
+
+  async function caps(): Promise<Cap[]> {
+    const stored = await withStoreErrors(() => redis.hgetall(keys.backlogCaps), 'caps');
+    return Object.keys(stored)
+      .sort()
+      .map((name) => ({ name, max: Number(stored[name]) }));
+  }
+
+  return {
+    backlog: () => read(MAX_SAMPLED),
+    caps,
+
+    async capStates() {
+      let backlog: Promise<Backlog> | undefined;
+      const waitingUnder = async (name: string): Promise<number> => {
+        const subject = subjectOf(name);
+        if ('tenant' in subject)
+          return withStoreErrors(() => redis.zcard(keys.backlogGroup(`~${subject.tenant}`)), 'caps');
+        backlog ??= read(0);
+        return tasksIn((await backlog).groups.filter(({ capability }) => capability === subject.capability));
+      };
+      return Promise.all((await caps()).map(async (cap) => ({ ...cap, waiting: await waitingUnder(cap.name) })));
+    },
+
+    async setCap(name, max) {
+      const { prefix, backlogCaps } = keys;
+      await writeAll(redis, prefix, [
+        max === undefined ? ['HDEL', backlogCaps, name] : ['HSET', backlogCaps, name, max],
+      ]);
+    },
+
+    async repairBacklog(signal, isForced) {
+      if (!isForced && !(await read(0)).isOutdated) return;
+      const repair = async (key: string, group = ''): Promise<void> => {
+        for await (const ids of membersOf(key, signal)) await execute(scripts.repair, [group, ...ids]);
+      };
+      for await (const groups of membersOf(keys.backlogGroups, signal))
+        for (const group of groups) await repair(keys.backlogGroup(group), group);
+      for (const priority of [0, 1, 2, 3] as const) await repair(keys.ready(priority));
+      await repair(keys.timers);
+    },
+  };
+}

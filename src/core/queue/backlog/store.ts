@@ -1,0 +1,30 @@
+// The methods of TaskStore for the backlog index.
+
+import type { FormatStore } from '../formats/store.js';
+import type { Cap, CapState } from './caps.js';
+import type { Backlog } from './groups.js';
+
+export interface BacklogStore {
+  /** Its cost depends on the number of groups, and not on that of tasks. */
+  backlog(): Promise<Backlog>;
+  /** Checks every entry, ready task and timer in small batches, if the index is out of date or `isForced`. */
+  repairBacklog(signal: AbortSignal, isForced: boolean): Promise<void>;
+  /** Sorted by name. */
+  caps(): Promise<readonly Cap[]>;
+  capStates(): Promise<readonly CapState[]>;
+  /** undefined removes the cap. */
+  setCap(name: string, max: number | undefined): Promise<void>;
+}
+
+export interface CountedBacklog extends Backlog {
+  /** The counts can err in both directions, because of an earlier version. */
+  readonly isApproximate: boolean;
+}
+
+export const APPROXIMATE_COUNTS =
+  'The counts of waiting tasks are approximate until all processes run this version of Muster, and one is a manager.';
+
+export async function readBacklog(stores: { tasks: BacklogStore; formats: FormatStore }): Promise<CountedBacklog> {
+  const [backlog, hasOlder] = await Promise.all([stores.tasks.backlog(), stores.formats.hasUncountingProcess()]);
+  return { ...backlog, isApproximate: backlog.isOutdated || hasOlder };
+}

@@ -1,0 +1,89 @@
+// Operations on the caps of backlogs.
+import { z } from 'zod';
+import { name } from '../../base/names.js';
+import { pageByKey, pageQuery } from '../../base/paging.js';
+import { gives, page } from '../../base/validation/named-schemas.js';
+import { tenantName } from '../../core/ports/tenants/contract.js';
+import { subjectOf } from '../../core/queue/backlog/caps.js';
+import type { Change } from './journaled.js';
+import { operation } from './operation.js';
+
+function isCapName(text: string): boolean {
+  const subject = subjectOf(text);
+  if ('tenant' in subject) return tenantName.safeParse(subject.tenant).success;
+  return text.startsWith('capability:') && name.safeParse(subject.capability).success;
+}
+
+const capName = z
+  .string()
+  .refine(isCapName, "must be 'capability:NAME' or 'tenant:NAME'")
+  .meta({ description: '`capability:<name>` or `tenant:<name>`.' });
+const max = z.int().min(1).meta({ description: 'The number of waiting tasks from which new work is refused.' });
+const params = z.strictObject({ name: capName });
+
+const cap = gives(
+  'BacklogCap',
+  z.strictObject({
+    name: capName,
+    max,
+    waiting: z.int().meta({ description: 'The tasks that count towards it, in the partition that has the most.' }),
+  }),
+);
+
+const changed = (action: string, object: string): Change => ({
+  action,
+  object,
+  state: async ({ tasks }) => ({ max: (await tasks.caps()).find((one) => one.name === object)?.max ?? null }),
+});
+
+export const listCaps = operation({
+  id: 'listCaps',
+  path: 'GET /api/v1/caps',
+  command: 'queue caps',
+  role: 'viewer',
+  summary: 'List the caps on backlogs',
+  input: z.strictObject(pageQuery),
+  output: page('BacklogCapPage', cap),
+  answer: 'A page of caps, sorted by name.',
+  errors: [],
+  run: async ({ client }, at) =>
+    pageByKey('caps', await client.instance.ports.tasks.capStates(), (one) => one.name, at),
+});
+
+export const setCap = operation({
+  id: 'setCap',
+  path: 'PUT /api/v1/caps/{name}',
+  command: 'queue cap',
+  role: 'operator',
+  summary: 'Refuse new work while a capability or a tenant has this many waiting tasks',
+  params,
+  input: z.strictObject({ max }),
+  output: cap,
+  answer: 'The cap applies.',
+  errors: [],
+  changes: ({ name }) => changed('queue.cap', name),
+  async run({ client }, { name, max }) {
+    const { tasks } = client.instance.ports;
+    await tasks.setCap(name, max);
+    return { name, max, waiting: (await tasks.capStates()).find((one) => one.name === name)?.waiting ?? 0 };
+  },
+});
+
+export const removeCap = operation({
+  id: 'removeCap',
+  path: 'DELETE /api/v1/caps/{name}',
+  command: 'queue uncap',
+  role: 'operator',
+  summary: 'Remove a cap on a backlog',
+  params,
+  output: gives('BacklogCapRemoval', z.strictObject({ name: capName, existed: z.boolean() })),
+  answer: 'The backlog has no cap.',
+  errors: [],
+  changes: ({ name }) => changed('queue.uncap', name),
+  async run({ client }, { name }) {
+    const { tasks } = client.instance.ports;
+    const existed = (await tasks.caps()).some((one) => one.name === name);
+    await tasks.setCap(name, undefined);
+    return { name, existed };
+  },
+});

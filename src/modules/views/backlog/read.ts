@@ -1,0 +1,67 @@
+// Reads the waiting and running work, for `muster status`, `muster doctor`, the dashboard and the metrics.
+
+import { readBacklog } from '../../../core/queue/backlog/store.js';
+import { type BrokerState, withAlarm } from '../../../core/runtime/outages/alarms.js';
+import type { OverviewStores } from '../overview/ports.js';
+import type { Running } from '../overview/store.js';
+import { type Hung, HungAttempts, MIN_QUIET_MS } from './hung.js';
+import { type Situation, type Wait, waitsOf } from './waits.js';
+
+/** Longer than a failover or a reconnect takes. */
+export const STALL_MS = 30_000;
+
+export interface Load extends Situation {
+  readonly waits: readonly Wait[];
+  readonly running: Running;
+}
+
+export interface Work extends Load {
+  readonly broker: BrokerState;
+  /** The slots reserved for P0 tasks, by agent. */
+  readonly reserved: ReadonlyMap<string, number>;
+  /** The approximate time of the latest completed task, by capability. */
+  readonly successes: ReadonlyMap<string, string>;
+  readonly hung: readonly Hung[];
+}
+
+export async function readWaits(stores: OverviewStores, now?: number): Promise<Load> {
+  const [nowMs, backlog, managers, agents, ranks, paused, breakers, limited] = await Promise.all([
+    now ?? stores.schedules.now(),
+    readBacklog(stores),
+    stores.agents.managers(),
+    stores.agents.all(),
+    stores.releases.all(),
+    stores.agents.pauses(),
+    stores.breakers.list(),
+    stores.limits.backlog(),
+  ]);
+  const situation = { nowMs, backlog, managers: managers.length, agents, ranks, paused, breakers, limited };
+  const busy = agents.filter(({ in_flight }) => in_flight > 0).map(({ instance }) => instance);
+  const running = await stores.overviews.running(busy, nowMs - MIN_QUIET_MS);
+  return { ...situation, waits: waitsOf(situation), running };
+}
+
+/** Reads the work of one fleet repeatedly. */
+export class WorkReader {
+  readonly #hung = new HungAttempts();
+
+  /** `connection`: the state of this process's own connection. `now`: the time of the store, if it is known. */
+  async read(stores: OverviewStores, connection: BrokerState, now?: number): Promise<Work> {
+    const load = await readWaits(stores, now);
+    const idle = load.waits.filter(({ kind, idleMs }) => kind === 'ready' && idleMs >= STALL_MS);
+    const capabilities = [...new Set(idle.map(({ capability }) => capability))];
+    const [broker, successes, hung, reserved] = await Promise.all([
+      withAlarm(connection, stores.alarms),
+      stores.letters.successes(),
+      this.#hung.find(stores, load),
+      Promise.all(capabilities.map((capability) => stores.overviews.reservedSlots(capability))),
+    ]);
+    return {
+      ...load,
+      broker,
+      hung,
+      reserved: new Map(reserved.flatMap((agents) => [...agents])),
+      successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
+    };
+  }
+}

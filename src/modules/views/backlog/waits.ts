@@ -1,0 +1,127 @@
+// Derives why each group of the backlog waits, with the rules of `muster task why`. Pure functions.
+
+import { type BacklogGroup, isReady } from '../../../core/queue/backlog/groups.js';
+import type { CountedBacklog } from '../../../core/queue/backlog/store.js';
+import { fleetBreaker } from '../../../core/queue/breakers/rules.js';
+import type { BreakerChange } from '../../../core/queue/breakers/store.js';
+import { countLimited } from '../../../core/queue/limits/backlog.js';
+import type { LimitBacklog } from '../../../core/queue/limits/store.js';
+import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import type { Pause } from '../../../core/queue/registry/store.js';
+import type { Ranked } from '../../../core/queue/releases/rules.js';
+import { readTags } from '../../../core/queue/routes/names.js';
+import type { WhyReason } from '../tasks/contract.js';
+import { causeOfWait, type WaitCause } from '../why/rules/queued.js';
+import { splitByFit } from '../why/rules/unfit.js';
+
+export interface Situation {
+  readonly nowMs: number;
+  readonly backlog: CountedBacklog;
+  readonly managers: number;
+  readonly agents: readonly AgentRecord[];
+  readonly ranks: readonly Ranked[];
+  readonly paused: ReadonlyMap<string, Pause>;
+  readonly breakers: readonly BreakerChange[];
+  readonly limited: LimitBacklog;
+}
+
+export interface Wait extends BacklogGroup {
+  readonly reason: WhyReason | 'blocked' | 'withheld';
+  /** What a ready task on its route waits for. */
+  readonly cause: WaitCause;
+  /** Its tasks that no limit, lock, timer, approval or order key holds back. */
+  readonly queued: number;
+  /** Its tasks that more agents would start. */
+  readonly startable: number;
+  /** How long it has waited without any start on its route. */
+  readonly idleMs: number;
+}
+
+export function waitsOf(situation: Situation): Wait[] {
+  const { backlog, nowMs } = situation;
+  const starts = new Map<string, number>();
+  for (const { route, startedAt } of backlog.groups) starts.set(route, Math.max(startedAt, starts.get(route) ?? 0));
+  const causes = new Map<string, WaitCause>();
+  const takeRoom = roomAtLimits(situation.limited);
+  return backlog.groups.map((group) => {
+    const cause = causes.get(group.route) ?? causeOf(group, situation);
+    causes.set(group.route, cause);
+    const queued = isReady(group) ? group.count : group.kind === 'limited' ? takeRoom(group) : 0;
+    return {
+      ...group,
+      reason: reasonOf(group, cause),
+      cause,
+      queued,
+      startable: Math.min(queued, maxStartable(group, situation)),
+      idleMs: nowMs - Math.max(group.since, starts.get(group.route)!),
+    };
+  });
+}
+
+/** Whether an operator or a breaker has stopped its route. */
+export const isGated = ({ reason }: WaitCause): boolean => reason === 'capability_paused' || reason === 'breaker_open';
+
+function reasonOf({ kind }: BacklogGroup, cause: WaitCause): Wait['reason'] {
+  if (kind === 'ready' || (kind === 'withheld' && isGated(cause))) return cause.reason;
+  return kind === 'delayed' ? 'scheduled' : kind;
+}
+
+const openBreaker = ({ capability }: BacklogGroup, { breakers }: Situation): BreakerChange['state'] =>
+  breakers.find(({ name, state }) => name === fleetBreaker(capability) && state?.state !== 'closed')?.state;
+
+function causeOf(group: BacklogGroup, situation: Situation): WaitCause {
+  const { nowMs, managers, agents, ranks, paused } = situation;
+  const { capability, tags, release, agent } = group;
+  const task = {
+    capability,
+    status: 'dispatched',
+    requires: tags === undefined ? undefined : readTags(tags),
+    release,
+    pinned: release !== undefined || undefined,
+    assigned_to: agent,
+    attempt: 0,
+    lost_attempts: 0,
+  } as const;
+  return causeOfWait({
+    task,
+    nowMs,
+    managers,
+    ...splitByFit(task, agents, ranks),
+    paused: paused.has(capability),
+    breaker: openBreaker(group, situation),
+    // An outage of RabbitMQ is reported by itself.
+    broker: 'ready',
+    ahead: { byClass: [0, 0, 0, 0], atLeast: false },
+    plain: true,
+  });
+}
+
+/** An open breaker needs one agent, for its probe. */
+function maxStartable(group: BacklogGroup, situation: Situation): number {
+  if (group.agent !== undefined || situation.paused.has(group.capability)) return 0;
+  const breaker = openBreaker(group, situation);
+  if (breaker !== undefined) return breaker.state === 'open' && breaker.tryAt === undefined ? 0 : 1;
+  return group.kind === 'withheld' ? 0 : group.count;
+}
+
+/** Distributes the limited tasks that lack only an agent over their groups. */
+function roomAtLimits(limited: LimitBacklog): (group: BacklogGroup) => number {
+  const rooms = new Map([...countLimited(limited)].map(([capability, { forAgents }]) => [capability, [...forAgents]]));
+  return ({ capability, priority, count }) => {
+    const room = rooms.get(capability);
+    const taken = Math.min(count, room?.[priority] ?? 0);
+    if (room !== undefined) room[priority]! -= taken;
+    return taken;
+  };
+}
+
+/** Sums `tasksOf` by capability, and leaves out the capabilities with none. */
+export function countBy(waits: readonly Wait[], tasksOf: (wait: Wait) => number): Map<string, number> {
+  const sums = new Map<string, number>();
+  for (const wait of waits)
+    if (tasksOf(wait) > 0) sums.set(wait.capability, (sums.get(wait.capability) ?? 0) + tasksOf(wait));
+  return sums;
+}
+
+export const readyTasks = (wait: Wait): number => (isReady(wait) ? wait.count : 0);
+export const limitedTasks = ({ kind, count }: Wait): number => (kind === 'limited' ? count : 0);

@@ -1,0 +1,14 @@
+import { DeployedWorld } from '../../../support/deployed-world.js';
+import { capsSuite } from './caps.suite.js';
+
+capsSuite(async () => {
+  const world = await DeployedWorld.open();
+  await world.logins.apply({ agents: [{ id: 'ann', capabilities: ['parent', 'job'] }] });
+  world.admin.note('ann', ['parent', 'job']);
+  const [operator, app, worker] = await Promise.all([
+    world.connect('operator'),
+    world.connect(),
+    world.connect('agent.ann'),
+  ]);
+  return { operator, app, worker, run: (story) => story, close: () => world.close() };
+});
