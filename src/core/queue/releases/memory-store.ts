@@ -1,9 +1,8 @@
 // The ReleaseStore in memory. The registry's world has the records, and the tasks' world the pins.
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
-import { waitingRouteOf } from '../routes/names.js';
 import { isSuperseded } from '../routes/rules.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
+import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore } from './store.js';
 
 export class MemoryReleaseStore implements ReleaseStore {
   readonly #agents: MemoryRegistryWorld;
@@ -63,13 +62,5 @@ export class MemoryReleaseStore implements ReleaseStore {
 
   async superseded(instance: string, capabilities: readonly string[]): Promise<readonly string[]> {
     return capabilities.filter((capability) => isSuperseded(this.#agents.fleet, instance, capability));
-  }
-
-  async waitingRoutes(): Promise<readonly WaitingRoute[]> {
-    const { routes, pickLists } = this.#tasks.model;
-    return [...routes.keys()].sort().flatMap((route) => {
-      const list = pickLists.get(route);
-      return list === undefined ? [] : [waitingRouteOf(route, list.size)];
-    });
   }
 }

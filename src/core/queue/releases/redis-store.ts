@@ -3,9 +3,8 @@ import type { Redis } from 'ioredis';
 import { type Argument, loadReader, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
-import { waitingRouteOf } from '../routes/names.js';
 import { parseRelease, recordsOf } from './records.js';
-import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore, WaitingRoute } from './store.js';
+import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore } from './store.js';
 
 const FOLDER = 'core/queue/releases';
 const scripts = {
@@ -89,13 +88,5 @@ export class RedisReleaseStore implements ReleaseStore {
 
   async superseded(instance: string, capabilities: readonly string[]): Promise<readonly string[]> {
     return (await this.#run('superseded', [instance, ...capabilities])) as string[];
-  }
-
-  waitingRoutes(): Promise<readonly WaitingRoute[]> {
-    return withStoreErrors(async () => {
-      const routes = (await this.#redis.zrange(this.#keys.routes, '0', '-1')).sort();
-      const counts = await Promise.all(routes.map((route) => this.#redis.zcard(this.#keys.pickList(route))));
-      return routes.map((route, i) => waitingRouteOf(route, counts[i]!)).filter(({ count }) => count > 0);
-    }, 'routes');
   }
 }

@@ -19,15 +19,6 @@ export interface ReleaseRecord {
   readonly note?: string;
 }
 
-/** Ready tasks with the same needs that wait for a free slot at a fitting agent. */
-export interface WaitingRoute {
-  readonly capability: string;
-  readonly requires: readonly string[];
-  /** The release that they are pinned to, or the canary that they were drawn for. */
-  readonly release: string | undefined;
-  readonly count: number;
-}
-
 export interface PromotionScope {
   /** Changes only the service with this capability. */
   readonly capability?: string | undefined;
@@ -65,5 +56,4 @@ export interface ReleaseStore {
   moveRun(run: OpenRun, from: string, to: string | undefined): Promise<void>;
   /** Those of the capabilities whose new work goes to another release than that of this agent. */
   superseded(instance: string, capabilities: readonly string[]): Promise<readonly string[]>;
-  waitingRoutes(): Promise<readonly WaitingRoute[]>;
 }

@@ -2,6 +2,7 @@
 // release, and removes unused releases. Only the leader acts.
 
 import { isDeepStrictEqual } from 'node:util';
+import { hasUnstartedWork } from './waiting.js';
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { adopter } from './adopt.js';
@@ -28,9 +29,11 @@ export function releaseKeeper(instance: ReleaseHost): Service {
     const now = unused.length === 0 ? 0 : await ports.schedules.now();
     unusedSince = new Map(unused.map(({ name }) => [name, unusedSince.get(name) ?? now]));
     for (const [name, since] of unusedSince) {
-      const isOld = records.every((record) => record.name !== name || now - supersededAt(record, records) >= KEPT_MS);
-      if (isOld && now - since >= UNUSED_MS && (await ports.releases.remove(name)))
-        emitter.emit('release.removed', { release: name });
+      const services = records.filter((record) => record.name === name);
+      if (now - since < UNUSED_MS || services.some((each) => now - supersededAt(each, records) < KEPT_MS)) continue;
+      const kept = await Promise.all(services.map((each) => hasUnstartedWork(ports, each, supersededAt(each, records))));
+      if (kept.includes(true)) unusedSince.set(name, now);
+      else if (await ports.releases.remove(name)) emitter.emit('release.removed', { release: name });
     }
   };
 

@@ -1,6 +1,7 @@
 // Reads the state of releases.
 
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import { awaitedServices } from './waiting.js';
 import { standingAmong, takersOf } from '../../../core/queue/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { compareCanary } from './compare.js';
@@ -27,7 +28,7 @@ export async function readSnapshot(stores: Source, known?: readonly AgentRecord[
   const records = await stores.releases.all();
   if (records.length === 0) return { records, agents: [], services: [], releases: [] };
   const [agents, work] = await Promise.all([known ?? stores.agents.all(), readWork(stores, records)]);
-  const services = statesOf(records, agents, work);
+  const services = statesOf(records, agents, work, await awaitedServices(stores, { records, agents }));
   const pinned = new Map(records.map((record) => [record.name, work.get(record)!.allPinned]));
   const releases = [...pinned].map(([name, count]) =>
     summaryOf(

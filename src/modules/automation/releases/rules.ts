@@ -7,11 +7,12 @@ import type { Release, ServiceRelease } from './contract.js';
 import { noteOf } from './note.js';
 import type { Work } from './work.js';
 
-/** For each record. */
+/** For each record. `awaited`: those that waiting tasks need without being pinned. */
 export function statesOf(
   records: readonly ReleaseRecord[],
   agents: readonly AgentRecord[],
   work: ReadonlyMap<ReleaseRecord, Work>,
+  awaited: ReadonlySet<ReleaseRecord>,
 ): ServiceRelease[] {
   const offered = [...new Set(records.flatMap(({ capabilities }) => capabilities))];
   const now = new Map(offered.map((name) => [name, standingOf(name, agents, records)]));
@@ -46,6 +47,7 @@ export function statesOf(
       if (pinned > 0 && online.length === 0) return 'stranded';
       // Every one, or a capability that later releases have dropped would keep the release forever.
       if (percent > 0 && capabilities.every((each) => isIntended(intended.get(each)!))) return 'standby';
+      if (awaited.has(record)) return online.length === 0 ? 'standby' : 'draining';
       return records.filter(mayCall).some(isBusy) ? 'draining' : 'retired';
     };
     const status = statusOf();

@@ -27,6 +27,5 @@ export function joinReleaseStores(stores: readonly ReleaseStore[]): ReleaseStore
     runs: async (...args) => (await router.all((store) => store.runs(...args))).flat(),
     moveRun: (run, ...rest) => router.of(run.id).moveRun(run, ...rest),
     superseded: (...args) => first.superseded(...args),
-    waitingRoutes: async () => (await router.all((store) => store.waitingRoutes())).flat(),
   };
 }

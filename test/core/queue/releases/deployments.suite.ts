@@ -133,6 +133,24 @@ export function deploymentsSuite(open: () => Promise<Stage>): void {
       expect([await result(early), await approved(late)]).toEqual([release, release]);
     });
 
+    it.each([
+      [z.object({ locale: z.string() }), 'draining'],
+      [z.object({ locale: z.string().optional() }), 'retired'],
+    ])('needs a release for a delayed task only if the current one rejects it (%#)', async (input, status) => {
+      await deploy('v1');
+      await submit('mail', { delayMs: 3_600_000 });
+      await deploy('v2', [capability('mail', { input }).handle(() => 'v2')]);
+      expect(await client.releases.get('v1')).toMatchObject({ status });
+    });
+
+    it('needs a stopped release again for a capability that its successor lacks', async () => {
+      await (await deploy('v1', [naming('v1'), ...waiting('v1')]))();
+      await deploy('v2');
+      expect(await client.releases.get('v1')).toMatchObject({ status: 'retired' });
+      await submit('order', { delayMs: 3_600_000 });
+      expect(await client.releases.get('v1')).toMatchObject({ status: 'standby' });
+    });
+
     const order = { by: 'ops', reason: 'a test' };
 
     it('frees the tasks behind the breakers of a release that is rolled back', async () => {

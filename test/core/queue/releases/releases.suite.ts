@@ -50,6 +50,7 @@ export function releasesSuite(open: () => Promise<Stage>, numRuns: number): void
   const reach = (id: string, ...states: string[]) =>
     stage.until(async () => states.includes((await client.task(id))!.status));
   const releases = () => client.instance.ports.releases;
+  const waitingGroups = async () => (await client.instance.ports.tasks.backlog()).groups;
   const naming = (release: string, name = 'plain') => capability(name).handle(() => release);
 
   it('runs any work on fitting agents, and on the release that began it', async () => {
@@ -196,7 +197,7 @@ export function releasesSuite(open: () => Promise<Stage>, numRuns: number): void
       const ids: string[] = [];
       for (const name of ['P3 gpu', 'P2', 'P1 gpu', 'P0 gpu'])
         ids.push(await submit('plain', { name }, { priority: name.slice(0, 2), requires: name.split(' ').slice(1) }));
-      await stage.until(async () => (await releases().waitingRoutes())[0]?.count === 3);
+      await stage.until(async () => (await waitingGroups()).filter(({ tags }) => tags === 'gpu').length === 3);
       await stage.until(client.instance.dispatcher.flushed());
       open();
       for (const id of ids) await result(id);
@@ -239,7 +240,7 @@ export function releasesSuite(open: () => Promise<Stage>, numRuns: number): void
       await stage.until(old.stop());
       await join('new', [waiting('new')], { release: 'new' });
       await stage.until(client.approve(id));
-      await stage.until(async () => (await releases().waitingRoutes()).length > 0);
+      await stage.until(async () => (await waitingGroups()).some(({ release }) => release === 'old'));
       expect((await stage.why(id)).sentence).toContain("it stays on release 'old', which has no agent for 'flow'");
       expect(await releases().remove('old')).toBe(false);
       const { tasks } = client.instance.ports;

@@ -175,7 +175,7 @@ local function suspects() return module(load_suspects) end
 local function routes() return module(load_routes) end
 local function pins() return module(load_pins) end
 
--- Whether the installation has none of the keys that restrict where a task starts. The usual case takes one command.
+-- Whether the installation has none of the keys that restrict a task. The usual case takes one command.
 local restrictions, gate_keys, release_keys
 local function is_unrestricted()
   restrictions = restrictions
@@ -186,6 +186,7 @@ local function is_unrestricted()
       PREFIX .. ':waiters:#releases',
       PREFIX .. ':draining',
       PREFIX .. ':health',
+      PREFIX .. ':waiters:#caps',
       PREFIX .. ':waiters:#stalled'
     )
   return restrictions == 0
@@ -238,6 +239,15 @@ local function route_for(id, task)
 end
 
 -- @include ready-task
+
+local load_backlog
+local function backlog() return module(load_backlog) end
+
+-- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
+local function store_waiting(id, state, ...)
+  redis.call('HSET', key_of('task', id), TASK.state, state, ...)
+  backlog().update(id)
+end
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
@@ -331,7 +341,7 @@ local function place_ready(id, task, ready, is_diverted)
   local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
   enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
   task.state = 'ready'
-  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
+  store_waiting(id, 'ready', TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
@@ -373,7 +383,7 @@ local function make_ready(id, ready, task)
   if may_run then
     place_ready(id, task, ready)
   else
-    redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+    store_waiting(id, 'limited')
   end
 end
 
@@ -385,8 +395,8 @@ local function unblock(id, ready, task)
   if task.waits_for_release then pins().to_run(id, task) end
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
-    redis.call('HSET', key_of('task', id), TASK.state, 'scheduled')
     redis.call('ZADD', PREFIX .. ':timers', not_before, id)
+    store_waiting(id, 'scheduled')
   else
     make_ready(id, ready, task)
   end
