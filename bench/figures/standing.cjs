@@ -95,6 +95,20 @@ async function backlog(world) {
   return [memory, slower('backlog-submit', 'submit'), slower('backlog-claim', 'claim')];
 }
 
+async function statusOfBacklog(world) {
+  const stage = world.stage();
+  const sides = {};
+  for (const [side, tasks] of Object.entries({ raw: 1000, muster: world.quick ? BACKLOG : 10 * BACKLOG })) {
+    const { client } = await openIdle(world, stage, `bench-status-${side}`);
+    await client.ask('fill', tasks, 500);
+    sides[side] = () => client.ask('status', 100);
+  }
+  const measured = await inTurn(world.rounds, stage, sides);
+  return [
+    compared({ figure: 'status-backlog', unit: 'ms', ...measured, target: 1.2, better: 'lower', of: '1,000 tasks' }),
+  ];
+}
+
 async function registryLookup(world) {
   const stage = world.stage();
   const client = await stage.start('client', 'muster/client.cjs', world.settings('bench-registry'));
@@ -102,4 +116,9 @@ async function registryLookup(world) {
   return [absolute({ figure: 'registry-lookup', unit: 'ms p99', muster: [p99], target: 50, extra })];
 }
 
-module.exports = { 'agent-start': startToConsuming, backlog, 'registry-lookup': registryLookup };
+module.exports = {
+  'agent-start': startToConsuming,
+  backlog,
+  'status-backlog': statusOfBacklog,
+  'registry-lookup': registryLookup,
+};

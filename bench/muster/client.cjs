@@ -144,6 +144,19 @@ actor({
   payloadBytes: () => JSON.stringify(body).length,
 
   /** Registers `count` agents directly in the registry's store, and then looks agents up as any client does. */
+  /** The median time in ms to compute what `muster status` shows. */
+  async status(times) {
+    const { storeReader } = require('../../dist/app/stores.js');
+    const { FleetReader } = require('../../dist/modules/views/overview/read.js');
+    const [reader, durations] = [new FleetReader(), []];
+    while (durations.length < times) {
+      const began = now();
+      await reader.read(storeReader(client.instance));
+      durations.push(now() - began);
+    }
+    return median(durations);
+  },
+
   async lookups(count, times) {
     const { agents } = client.instance.ports;
     const card = (i) => ({

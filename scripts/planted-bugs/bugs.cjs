@@ -109,6 +109,14 @@ module.exports = {
     test: 'modules/views/audit/audit.live.test.ts',
     title: 'a unique key of nobody',
   },
+  G14: {
+    effect: 'Tasks that are addressed to an absent agent raise no alarm',
+    file: 'src/modules/views/why/rules/queued.ts',
+    correct: 'id === undefined ? offers(agent, capability) : isProcessOf(agent, id)',
+    faulty: 'offers(agent, capability)',
+    test: 'core/queue/dispatch/all-clear.test.ts',
+    title: 'routed by assigned',
+  },
   Once: {
     effect: 'The result of a model or tool call is counted, but not recorded',
     file: `${TASK_SCRIPTS}/once.lua`,

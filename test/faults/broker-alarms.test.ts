@@ -1,10 +1,14 @@
 // Backpressure: RabbitMQ has a memory or disk alarm. An alarm blocks every publisher, so the broker is private.
+
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { storeReader } from '../../src/app/stores.js';
 import { openBus } from '../../src/base/bus/bus.js';
 import type { Bus } from '../../src/base/bus/port.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
+import { FleetReader } from '../../src/modules/views/overview/read.js';
+import { overviewOf } from '../../src/modules/views/overview/rules.js';
 import { eventually } from '../support/eventually.js';
 import { hasRabbitmqctl, rabbitmqctlOf } from '../support/rabbitmqctl.js';
 import { sampleOf } from '../support/seeds.js';
@@ -61,6 +65,12 @@ describeUnless(missingProgram('rabbitmqctl', hasRabbitmqctl)).each(ALARMS)(
     it('rejects a submission, and stores nothing', async () => {
       await expect(w.client.submit('work', {})).rejects.toMatchObject({ code: 'THROTTLED', retryable: true });
       expect(await w.client.tasks()).toEqual([]);
+    });
+
+    it('is shown to a process that has published nothing', async () => {
+      const reader = { ...storeReader(w.client.instance), broker: async () => 'ready' as const };
+      const titles = async () => overviewOf(await new FleetReader().read(reader)).needs.map(({ title }) => title);
+      await eventually(titles, (seen) => seen.includes('RabbitMQ is blocking publishers'), PATIENCE);
     });
 
     it('throttles publishers', async () => {

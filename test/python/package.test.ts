@@ -1,10 +1,13 @@
 // The Python package: its linters, its own tests, and its installation outside the checkout.
+
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { serving } from '../support/http.js';
 import { aFolder, printed, run } from '../support/muster-program.js';
+import { IS_FULL_RUN } from '../support/seeds.js';
+import { itUnless } from '../support/skip.js';
 import { world } from '../support/world.js';
 import { FRAMEWORK_TESTS, killPythons, PACKAGE, PYTEST, ROOT, runPython, spawnPython } from './support.js';
 
@@ -51,38 +54,41 @@ test('the tests in clients/python/tests pass, and the quick start prints what it
   }
 });
 
-test('it installs from a wheel and from a git URL, and hello world finds `muster up`', async () => {
-  const [folder, repository] = [aFolder(), aFolder()];
-  const pip = (...args: string[]) => runPython(['-m', 'pip', ...args, ...OFFLINE], { cwd: folder });
-  await pip('wheel', PACKAGE);
-  await pip('install', '--target', 'from-wheel', readdirSync(folder).find((name) => name.endsWith('.whl'))!);
-  cpSync(PACKAGE, join(repository, 'clients/python'), {
-    recursive: true,
-    filter: (path) => !/\.\w+_cache|__pycache__/.test(path),
-  });
-  for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
-    execFileSync('git', command.split(' '), { cwd: repository });
-  // Older versions of pip refuse a URL without a host.
-  const url = `file://localhost${pathToFileURL(repository).pathname}`;
-  await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
+itUnless(IS_FULL_RUN ? undefined : 'only in npm run test:full')(
+  'it installs from a wheel and from a git URL, and hello world finds `muster up`',
+  async () => {
+    const [folder, repository] = [aFolder(), aFolder()];
+    const pip = (...args: string[]) => runPython(['-m', 'pip', ...args, ...OFFLINE], { cwd: folder });
+    await pip('wheel', PACKAGE);
+    await pip('install', '--target', 'from-wheel', readdirSync(folder).find((name) => name.endsWith('.whl'))!);
+    cpSync(PACKAGE, join(repository, 'clients/python'), {
+      recursive: true,
+      filter: (path) => !/\.\w+_cache|__pycache__/.test(path),
+    });
+    for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
+      execFileSync('git', command.split(' '), { cwd: repository });
+    // Older versions of pip refuse a URL without a host.
+    const url = `file://localhost${pathToFileURL(repository).pathname}`;
+    await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
 
-  const fleet = await world();
-  fleet.note('greeter', ['greet']);
-  const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;
-  const servers = { AMQP_URL: AMQP_URL!, REDIS_URL: REDIS_URL!, MUSTER_PREFIX: MUSTER_PREFIX!, MUSTER_API_PORT: '0' };
-  const up = run(folder, [join(ROOT, 'bin/muster.cjs'), 'up'], servers);
-  try {
-    await printed(up, 'Muster is up.');
-    const cwd = join(folder, 'app');
-    mkdirSync(cwd);
-    for (const target of ['from-wheel', 'from-git']) {
-      expect(readdirSync(join(folder, target, 'muster'))).toContain('py.typed');
-      expect(await runPython([HELLO], { cwd, env: { PYTHONPATH: join(folder, target) } })).toBe('Hello, world!\n');
+    const fleet = await world();
+    fleet.note('greeter', ['greet']);
+    const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;
+    const servers = { AMQP_URL: AMQP_URL!, REDIS_URL: REDIS_URL!, MUSTER_PREFIX: MUSTER_PREFIX!, MUSTER_API_PORT: '0' };
+    const up = run(folder, [join(ROOT, 'bin/muster.cjs'), 'up'], servers);
+    try {
+      await printed(up, 'Muster is up.');
+      const cwd = join(folder, 'app');
+      mkdirSync(cwd);
+      for (const target of ['from-wheel', 'from-git']) {
+        expect(readdirSync(join(folder, target, 'muster'))).toContain('py.typed');
+        expect(await runPython([HELLO], { cwd, env: { PYTHONPATH: join(folder, target) } })).toBe('Hello, world!\n');
+      }
+    } finally {
+      up.process.kill('SIGTERM');
+      await up.ended;
+      await fleet.close();
     }
-  } finally {
-    up.process.kill('SIGTERM');
-    await up.ended;
-    await fleet.close();
-  }
-  expect(readFileSync(HELLO, 'utf8').trimEnd().split('\n').length).toBeLessThan(15);
-});
+    expect(readFileSync(HELLO, 'utf8').trimEnd().split('\n').length).toBeLessThan(15);
+  },
+);

@@ -30,6 +30,7 @@ const GUARANTEES = {
     'access/keys.live.test.ts',
   ],
   G13: ['modules/views/audit/audit.live.test.ts', 'modules/views/audit/rules.test.ts'],
+  G14: ['core/queue/dispatch/all-clear.test.ts', 'modules/views/backlog/hung.test.ts', 'faults/broker-alarms.test.ts'],
 
   Once: [PROMISE_SAMPLE, ...TASK_STORE],
   Consent: [PROMISE_SAMPLE, ...TASK_STORE],

@@ -27,12 +27,29 @@ async function seenAfter(count: number, job: (i: number) => Partial<Job> = () =>
     ids,
     ready: gauge('muster_queue_ready{priority="P2"}'),
     unpublished: gauge('muster_queue_unpublished{capability="c0"}'),
+    startable: gauge('muster_backlog_startable{capability="c0",release="",tags=""}') || 0,
+    gauge,
     charted: (await readLoad(instance.ports)).total.queued,
     queue: (await fleet.until(queues(instance)))[0]!.classes[2]!,
     row: overview.capabilities[0],
     needs: overview.needs.filter(({ kind }) => kind !== 'no_manager'),
   };
 }
+
+it('gives one count of a backlog, its age and its reason', async () => {
+  const { gauge, ...seen } = await seenAfter(30);
+  expect(seen).toMatchObject({
+    ready: 28,
+    startable: 28,
+    charted: 28,
+    queue: { ready: 28 },
+    row: { waiting: 28 },
+    needs: [],
+  });
+  const labels = '{capability="c0",priority="P2",reason="agents_full"}';
+  expect(gauge(`muster_backlog_tasks${labels}`)).toBe(28);
+  expect(gauge(`muster_backlog_oldest_seconds${labels}`)).toBeCloseTo(1, 0);
+});
 
 it.each(['paused', 'breaker_open'])('a withheld backlog counts as queued: %s', async (kind) => {
   const { instance } = fleet.client;
@@ -44,6 +61,7 @@ it.each(['paused', 'breaker_open'])('a withheld backlog counts as queued: %s', a
   expect(await seenAfter(30)).toMatchObject({
     ready: 30,
     unpublished: 30,
+    startable: 0,
     charted: 30,
     queue: { ready: 30, in_broker: 0 },
     row: { waiting: 30 },

@@ -1,7 +1,9 @@
 // Invariant: work that makes no progress, without waiting on purpose, is named with its cause, and a healthy fleet raises
 // no alarm. It is judged by the overview of generated fleets, on virtual time.
+
 import { storeReader } from '../../../../src/app/stores.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { audit } from '../../../../src/modules/views/audit/run.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
 import { allCombinations, pairwise } from '../../../support/pairwise.js';
@@ -78,6 +80,7 @@ async function check(fleet: Fleet, { begin, withinMs, kinds }: Incident): Promis
     ]);
   const { waiting, startable = 0 } = capabilities.find(({ capability }) => capability === 'job')!;
   expect([waiting, startable]).toEqual([3, fleet.given.routing === 'assigned' ? 0 : 3]);
+  if (kinds.length > 0) expect((await audit(fleet.client.instance, { queues: false })).findings).toEqual([]);
 
   await repair();
   for (const name of NAMES) await fleet.reach(name, 'completed');
