@@ -148,7 +148,6 @@ async function known(): Promise<Set<string>> {
       counts: () => ({ ready: [0, 0, 0, 0], timers: 0, running: 0 }),
       workflows: () => new Map(),
       limits: () => [],
-      unpublished: () => new Map(),
       stoppedTriggers: nothing,
       deadLetters: nothing,
       openBreakers: nothing,

@@ -1,4 +1,5 @@
 // Which long attempts are reported as hung.
+import { once } from 'node:events';
 import { storeReader } from '../../../../src/app/stores.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import { agent, type Context, capability, workflow } from '../../../../src/index.js';
@@ -46,17 +47,19 @@ it.each<[string, Given, minutes: number, isHung: boolean]>([
   async (_, given, minutes, isHung) => {
     const world = await ManualWorld.open();
     const { client, clock } = world;
+    const pause = async (ms: number, { signal }: Context) =>
+      void (await Promise.race([sleep(clock, ms), once(signal, 'abort')]));
     const job = capability('job', given.offer).handle(async (input, context) => {
       const { ms } = input as { ms?: number };
       if (ms !== undefined) return sleep(clock, ms);
       for (let n = 0; !context.signal.aborted; n++) {
         await given.does?.(context, n);
-        await sleep(clock, (given.does ? 2 : 1000) * MINUTE, context.signal);
+        await pause((given.does ? 2 : 1000) * MINUTE, context);
       }
     });
     const stepping = workflow('job', async (input, flow) => {
       for (let n = 0; !('ms' in (input as object)); n++)
-        await flow.step(`step ${n}`, () => sleep(clock, 2 * MINUTE, flow.context.signal));
+        await flow.step(`step ${n}`, () => pause(2 * MINUTE, flow.context));
     });
     const worker = await agent('ann', given.isWorkflow ? stepping : job, { concurrency: 1 }).start(client);
     for (let n = 0; n < 5 && given.usualMs; n++)
