@@ -43,7 +43,8 @@ export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogS
 
   return {
     backlog: () => read(MAX_SAMPLED),
-    waitingIn: (group, limit) => withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),
+    waitingIn: (group, limit) =>
+      withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),
     caps,
 
     async capStates() {

@@ -10,7 +10,7 @@ const MIN_REQUESTS = 20;
 /** A canary that has crashed on this many requests may never reach the minimum. */
 const MIN_LOST = 3;
 /** The rule is applied again and again, so chance alone would meet a higher bound sooner or later. */
-const MAX_CHANCE = 0.001;
+const MAX_CHANCE = 0.0001;
 
 export interface Request {
   readonly status: Task['status'];

@@ -2,7 +2,6 @@
 // release, and removes unused releases. Only the leader acts.
 
 import { isDeepStrictEqual } from 'node:util';
-import { hasUnstartedWork } from './waiting.js';
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { adopter } from './adopt.js';
@@ -12,6 +11,7 @@ import { noteOf } from './note.js';
 import type { ReleaseHost } from './ports.js';
 import { readComparisons, readSnapshot, type Snapshot } from './read.js';
 import { supersededAt } from './rules.js';
+import { hasUnstartedWork } from './waiting.js';
 
 const INTERVAL_MS = 10_000;
 /** A release is removed this long after it was superseded, once the leader has seen it unused for UNUSED_MS. */
@@ -31,7 +31,9 @@ export function releaseKeeper(instance: ReleaseHost): Service {
     for (const [name, since] of unusedSince) {
       const services = records.filter((record) => record.name === name);
       if (now - since < UNUSED_MS || services.some((each) => now - supersededAt(each, records) < KEPT_MS)) continue;
-      const kept = await Promise.all(services.map((each) => hasUnstartedWork(ports, each, supersededAt(each, records))));
+      const kept = await Promise.all(
+        services.map((each) => hasUnstartedWork(ports, each, supersededAt(each, records))),
+      );
       if (kept.includes(true)) unusedSince.set(name, now);
       else if (await ports.releases.remove(name)) emitter.emit('release.removed', { release: name });
     }

@@ -1,7 +1,6 @@
 // Reads the state of releases.
 
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { awaitedServices } from './waiting.js';
 import { standingAmong, takersOf } from '../../../core/queue/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { compareCanary } from './compare.js';
@@ -10,6 +9,7 @@ import { ReleaseNotFound } from './errors.js';
 import { noteOf } from './note.js';
 import type { ReleaseStores } from './ports.js';
 import { statesOf, summaryOf } from './rules.js';
+import { awaitedServices } from './waiting.js';
 import { readWork } from './work.js';
 
 type Source = Pick<ReleaseStores, 'releases' | 'agents' | 'tasks' | 'costs' | 'breakers' | 'schedules'>;

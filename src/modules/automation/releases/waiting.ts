@@ -47,11 +47,19 @@ async function releasesFor(stores: Source, group: BacklogGroup, fleet: Fleet): P
 }
 
 /** The running releases that accept an input which the current one rejects, by their published schemas. */
-async function acceptingOthers({ tasks }: Source, group: BacklogGroup, { records, agents }: Fleet, current: string | undefined): Promise<string[]> {
+async function acceptingOthers(
+  { tasks }: Source,
+  group: BacklogGroup,
+  { records, agents }: Fleet,
+  current: string | undefined,
+): Promise<string[]> {
   const { capability, tags } = group;
-  const agentsOf = (release: string | undefined) => agents.filter((agent) => isReady(agent) && releaseOf(agent) === release);
+  const agentsOf = (release: string | undefined) =>
+    agents.filter((agent) => isReady(agent) && releaseOf(agent) === release);
   const offerOf = (release: string | undefined) =>
-    agentsOf(release).flatMap(({ capabilities }) => capabilities).find(({ name }) => name === capability);
+    agentsOf(release)
+      .flatMap(({ capabilities }) => capabilities)
+      .find(({ name }) => name === capability);
   const others = records
     .filter((record) => record.percent > 0 && couldRun(record, capability, tags))
     .filter(({ name }) => offerOf(name) && !isDeepStrictEqual(offerOf(name)!.parameters, offerOf(current)?.parameters))
@@ -66,7 +74,9 @@ async function acceptingOthers({ tasks }: Source, group: BacklogGroup, { records
       return others.find((other) => other.problemsOf(capability, parameters).length === 0)?.record.name ?? [];
     if (blob === undefined && group.count <= MAX_INPUTS) return [];
     // Some input of that time was not checked.
-    return others.findLast(({ record }) => Date.parse(submitted_at) <= supersededAt(record, records))?.record.name ?? [];
+    return (
+      others.findLast(({ record }) => Date.parse(submitted_at) <= supersededAt(record, records))?.record.name ?? []
+    );
   });
 }
 
@@ -75,7 +85,10 @@ export async function hasUnstartedWork({ tasks }: Source, record: ReleaseRecord,
   const states = ['blocked', 'scheduled', 'limited', 'ready', 'dispatched', 'retrying'];
   let from: TaskCursor | undefined;
   do {
-    const page = await tasks.page({ states, since: Math.floor(record.firstSeenAt), until, outline: true, limit: MAX_INPUTS }, from);
+    const page = await tasks.page(
+      { states, since: Math.floor(record.firstSeenAt), until, outline: true, limit: MAX_INPUTS },
+      from,
+    );
     if (page.tasks.some(({ capability, pinned }) => !pinned && record.capabilities.includes(capability))) return true;
     from = page.next;
   } while (from !== undefined);

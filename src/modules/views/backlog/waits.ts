@@ -2,13 +2,13 @@
 
 import { type BacklogGroup, isReady } from '../../../core/queue/backlog/groups.js';
 import type { CountedBacklog } from '../../../core/queue/backlog/store.js';
-import { fleetBreaker } from '../../../core/queue/breakers/rules.js';
+import { fleetWideBreakers } from '../../../core/queue/breakers/rules.js';
 import type { BreakerChange } from '../../../core/queue/breakers/store.js';
 import { countLimited } from '../../../core/queue/limits/backlog.js';
 import type { LimitBacklog } from '../../../core/queue/limits/store.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import type { Pause } from '../../../core/queue/registry/store.js';
-import type { Ranked } from '../../../core/queue/releases/rules.js';
+import { type Ranked, standingOf } from '../../../core/queue/releases/rules.js';
 import { readTags } from '../../../core/queue/routes/names.js';
 import type { WhyReason } from '../tasks/contract.js';
 import { causeOfWait, type WaitCause } from '../why/rules/queued.js';
@@ -66,8 +66,13 @@ function reasonOf({ kind }: BacklogGroup, cause: WaitCause): Wait['reason'] {
   return kind === 'delayed' ? 'scheduled' : kind;
 }
 
-const openBreaker = ({ capability }: BacklogGroup, { breakers }: Situation): BreakerChange['state'] =>
-  breakers.find(({ name, state }) => name === fleetBreaker(capability) && state?.state !== 'closed')?.state;
+function openBreaker(
+  { capability, release }: BacklogGroup,
+  { breakers, agents, ranks }: Situation,
+): BreakerChange['state'] {
+  const names = fleetWideBreakers(capability, undefined, release ?? standingOf(capability, agents, ranks).current);
+  return breakers.find(({ name, state }) => names.includes(name) && state?.state !== 'closed')?.state;
+}
 
 function causeOf(group: BacklogGroup, situation: Situation): WaitCause {
   const { nowMs, managers, agents, ranks, paused } = situation;

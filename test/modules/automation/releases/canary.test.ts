@@ -117,7 +117,13 @@ it('keeps the record of a release until the tasks of its time have started', asy
 });
 
 it('needs the first release for a workflow that began before it', async () => {
-  running.set('none', await agent('none', workflow('refund', (_, flow) => flow.approval('ok'))).start(world.client));
+  running.set(
+    'none',
+    await agent(
+      'none',
+      workflow('refund', (_, flow) => flow.approval('ok')),
+    ).start(world.client),
+  );
   await start('refund');
   await deploy('r1');
   await stop('none');

@@ -3,7 +3,7 @@ import { agent, capability, NonRetryableError } from 'muster';
 import { HttpAgents } from '../../../../src/interfaces/http-agents/agents.js';
 import { breachOf, median } from '../../../../src/modules/automation/releases/judge.js';
 import { delay, HOUR, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
-import { IS_FULL_RUN } from '../../../support/seeds.js';
+import { IS_FULL_RUN, sampleOf } from '../../../support/seeds.js';
 
 const print = (line: string) => IS_FULL_RUN && process.stdout.write(`${line}\n`);
 
@@ -33,17 +33,23 @@ describe('a fleet', () => {
   const die = () => Promise.reject(new NonRetryableError('card expired'));
   const fail = () => Promise.reject(new Error('connect ECONNREFUSED'));
 
-  it.each([
-    ['fails permanently', die, /requests failed, against 0/],
-    ['opens its breaker', fail, /against 0/],
-    ['hangs', () => delay(HOUR), /overdue/],
-  ])('rolls back a canary that %s', async (name, code, reason) => {
-    const harmed = new Set<number>();
-    await deploy('v1', () => null);
-    await deploy('v2', (n) => harmed.add(n) && code());
-    expect(await serve(600)).toMatch(reason);
-    print(`${name}: ${harmed.size} requests harmed`);
-  }, 60_000);
+  it.each(
+    sampleOf<[string, () => unknown, RegExp]>([
+      ['opens its breaker', fail, /against 0/],
+      ['fails permanently', die, /requests failed, against 0/],
+      ['hangs', () => delay(HOUR), /overdue/],
+    ]),
+  )(
+    'rolls back a canary that %s',
+    async (name, code, reason) => {
+      const harmed = new Set<number>();
+      await deploy('v1', () => null);
+      await deploy('v2', (n) => harmed.add(n) && code());
+      expect(await serve(600)).toMatch(reason);
+      print(`${name}: ${harmed.size} requests harmed`);
+    },
+    60_000,
+  );
 
   it('rolls back a canary that has crashed, although the current release finishes its tasks', async () => {
     await deploy('v1', () => null);
@@ -54,7 +60,8 @@ describe('a fleet', () => {
     const crashLoop = async (): Promise<void> => {
       while (!ended.signal.aborted) {
         const { instance } = await api.register(card, undefined, 15_000);
-        crashes += (await api.claim('v2', { instance, holding: [], max: 1, waitMs: 10_000 }, ended.signal)).tasks.length;
+        crashes += (await api.claim('v2', { instance, holding: [], max: 1, waitMs: 10_000 }, ended.signal)).tasks
+          .length;
         await delay(20_000);
       }
     };
@@ -66,15 +73,21 @@ describe('a fleet', () => {
     print(`crashes: ${crashes} requests harmed`);
   }, 60_000);
 
-  it.each([
-    ['bad requests', die],
-    ['an outage', fail],
-  ])('keeps identical code through %s', async (_, code) => {
-    const from = world.clock.now() + 20_000;
-    const isBad = () => world.clock.now() >= from && world.clock.now() < from + 40_000;
-    for (const release of ['v1', 'v2']) await deploy(release, () => (isBad() ? code() : null));
-    expect(await serve(600)).toBeUndefined();
-  }, 60_000);
+  it.each(
+    sampleOf<[string, () => unknown]>([
+      ['bad requests', die],
+      ['an outage', fail],
+    ]),
+  )(
+    'keeps identical code through %s',
+    async (_, code) => {
+      const from = world.clock.now() + 20_000;
+      const isBad = () => world.clock.now() >= from && world.clock.now() < from + 40_000;
+      for (const release of ['v1', 'v2']) await deploy(release, () => (isBad() ? code() : null));
+      expect(await serve(600)).toBeUndefined();
+    },
+    60_000,
+  );
 });
 
 describe('an hour of checks on independent failures', () => {

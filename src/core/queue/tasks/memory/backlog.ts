@@ -27,7 +27,10 @@ function entriesOf({ tasks, timers }: TaskModel): StoredGroup[] {
 }
 
 export const waitingIn = (model: TaskModel, group: string): string[] =>
-  entriesOf(model).filter(({ name }) => name === group).sort((a, b) => a.since - b.since).map(({ first }) => first);
+  entriesOf(model)
+    .filter(({ name }) => name === group)
+    .sort((a, b) => a.since - b.since)
+    .map(({ first }) => first);
 
 export function backlogOf(model: TaskModel): Backlog {
   const starts = new Map<string, number>();

@@ -33,7 +33,7 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
-import { backlogOf, waitingIn, capStates, capsOf } from './backlog.js';
+import { backlogOf, capStates, capsOf, waitingIn } from './backlog.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
 import { apply, type Command, type CommandName } from './machine.js';
@@ -380,6 +380,8 @@ class MemoryTaskStore implements TaskStore {
   }
 
   backlog = async (): ReturnType<TaskStore['backlog']> => backlogOf(this.#model);
+
+  waitingIn: TaskStore['waitingIn'] = async (group, limit) => waitingIn(this.#model, group).slice(0, limit);
 
   caps = async (): ReturnType<TaskStore['caps']> => capsOf(this.#model);
 
