@@ -4,7 +4,9 @@ const { openTree } = require('./lint/tree.cjs');
 const { installDependencies, root, run, say } = require('./prepare.cjs');
 
 /** Each module maps a checkout to its rules, and each rule to the places that violate it. */
-const RULE_MODULES = ['imports', 'source', 'manual', 'packages', 'python', 'lua'].map((name) => `lint/${name}.cjs`);
+const RULE_MODULES = ['imports', 'source', 'manual', 'packages', 'python', 'lua', 'tests'].map(
+  (name) => `lint/${name}.cjs`,
+);
 
 /** One message for each rule that the checkout in `folder` violates. */
 function violations(folder) {

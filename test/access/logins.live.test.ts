@@ -6,6 +6,7 @@ import { connectAs } from '../../src/app/client/connect.js';
 import { storeReader } from '../../src/app/stores.js';
 import { Postgres } from '../../src/base/postgres/client.js';
 import { type Client, capability, connect, deliveryOf, NonRetryableError, workflow } from '../../src/index.js';
+import { openMcpAccess } from '../../src/interfaces/mcp/access.js';
 import { McpAgent } from '../../src/interfaces/mcp/agent.js';
 import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
 import { explain } from '../../src/modules/views/why/read.js';
@@ -92,6 +93,71 @@ it('a granted schedule can belong to a tenant', async () => {
   });
   await w.join('planner', [plan], { schedules: ['digest'] });
   expect(await client.result(await client.submit('plan', {}, { tenant: 'acme' }))).toMatch(/^digest-\w{16}$/);
+});
+
+describe('the journal', () => {
+  const entriesOf = async (name: string) =>
+    (await w.admin.client.instance.ports.journal.read({ limit: 1000 })).filter(({ object }) => object === name);
+
+  it.each(['pool.web', 'shop', 'operator'])('has each change that %s makes to a schedule, once', async (login) => {
+    const { schedules, identity } = await w.connect(login);
+    const name = `shop-of-${login.replace('.', '-')}`;
+    const spec = { name, every_ms: 3_600_000, task: { capability: 'echo' } };
+    await schedules.add(spec);
+    for (const _ of ['first', 'repeated']) {
+      await schedules.add({ ...spec, every_ms: 7_200_000 }, { replace: true });
+      await schedules.run(name, { idempotencyKey: 'once' });
+    }
+    for (const method of ['pause', 'resume', 'remove'] as const) await schedules[method](name);
+    const entries = await eventually(
+      () => entriesOf(name),
+      (all) => all.at(-1)?.action === 'schedule.remove',
+    );
+    const verbs = ['add', 'put', 'run', 'pause', 'resume', 'remove'];
+    expect(entries).toMatchObject(verbs.map((verb) => ({ actor: identity, action: `schedule.${verb}` })));
+    expect(entries[1]!.details).toMatchObject({ before: { every_ms: 3_600_000 }, after: { every_ms: 7_200_000 } });
+  });
+
+  it('has each change to a tenant once, from the SDK or a command', async () => {
+    const { tenants } = await w.connect('operator');
+    await tenants.create({ name: 'globex', budget: { usd: 5 } });
+    await tenants.set('globex', { budget: { usd: 500 } });
+    await muster(['tenant', 'set', 'globex', '--concurrency', '3'], w.logins.as('operator'));
+    expect(await entriesOf('globex')).toMatchObject([
+      { action: 'tenant.create' },
+      { action: 'tenant.set', details: { before: { budget: { usd: 5 } }, after: { budget: { usd: 500 } } } },
+      { action: 'tenant.set', details: { after: { concurrency: 3 } } },
+    ]);
+  });
+});
+
+it.each(['pool.web', 'shop'])("%s publishes topics with the word 'task'", async (login) => {
+  const topics = ['x.task.a.b', 'task.a.b', 'x.task.a.p4', 'x.task.a.p1.b'];
+  const received: string[] = [];
+  const subscribed = await client.subscribe('#.task.a.#', ({ event }) => void received.push(event));
+  const publisher = await w.connect(login);
+  for (const topic of topics) await publisher.publish(topic, {});
+  await eventually(() => received.length === topics.length, Boolean);
+  await subscribed.cancel();
+  expect(received).toEqual(topics);
+});
+
+describe("MCP over HTTP with an agent's login", () => {
+  const refusal = { code: 'FORBIDDEN', message: expect.stringContaining('role operator or manager') };
+
+  it('does not start if every caller needs an API key', async () => {
+    const own = await w.admin.connect('web-1', { ...w.logins.as('pool.web'), MUSTER_AUTH: 'required' });
+    await expect(openMcpAccess(own, 'web-1', false)).rejects.toMatchObject(refusal);
+  });
+
+  it('otherwise refuses only API keys', async () => {
+    const { key } = await w.admin.client.tenants.create({ name: 'initech', budget: { usd: 1 } });
+    const access = await openMcpAccess(await w.connect('pool.web'), 'web-1', false);
+    const admit = (headers: Record<string, string>) => access.admit({ headers, address: '127.0.0.1' });
+    const outcomes = await Promise.allSettled([admit({}), admit({ authorization: `Bearer ${key}` })]);
+    access.close();
+    expect(outcomes).toMatchObject([{ value: { kind: 'local' } }, { reason: refusal }]);
+  });
 });
 
 describe('names', () => {

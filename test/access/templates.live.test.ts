@@ -1,11 +1,16 @@
-// The agents of the TypeScript templates, and their failures, with restricted logins. Their own tests run in memory.
+// The agents of the templates, and their failures, with restricted logins. Their own tests run in memory.
+import { join } from 'node:path';
 import { readUIMessageStream, type UIMessage } from 'ai';
 import { type agent, type Client, NonRetryableError, type Offer } from 'muster';
 import { chatHandler } from 'muster/chat';
 import { chatTransport } from 'muster/chat/browser';
 import { scriptedModel } from 'muster/testing';
+import { openAccess } from '../../src/core/queue/access/open.js';
+import { muster } from '../interfaces/cli/terminal.js';
+import { killPythons, ROOT, spawnPython } from '../python/support.js';
 import { DeployedWorld } from '../support/deployed-world.js';
 import { eventually } from '../support/eventually.js';
+import { type Caller, serving } from '../support/http.js';
 import { postgresSettings } from '../support/postgres.js';
 
 // The templates are compiled with settings of their own.
@@ -18,11 +23,16 @@ const { ticketWorkflow } = require('../../templates/worker/src/tickets.ts') as {
 
 let w: DeployedWorld;
 let client: Client;
+let http: Caller | undefined;
 beforeAll(async () => {
   w = await DeployedWorld.open({ settings: { ...(await postgresSettings()), MUSTER_DEFAULTS: '0.3' } });
   client = await w.connect();
 });
-afterAll(() => w.close());
+afterAll(async () => {
+  await killPythons();
+  await http?.stop();
+  await w.close();
+});
 
 async function nextApproval() {
   const [approval] = await eventually(
@@ -32,17 +42,52 @@ async function nextApproval() {
   return approval!.task;
 }
 
-describe('the worker', () => {
+const PYTHON_AGENT = `
+from muster import NonRetryable
+from pydantic_ai.models.test import TestModel
+from app.tickets import create_helpdesk
+
+def send_mail(to, text, key):
+    if to == "nobody":
+        raise NonRetryable("no such mailbox")
+
+create_helpdesk(TestModel(custom_output_text="Sorry!"), send_mail).run()
+`;
+
+/** As in a deployment, the agent has an API key, and the API has the manager's login. */
+async function startPython(): Promise<void> {
+  const api = await w.connect('manager');
+  const { config, ports } = api.instance;
+  http = await serving(api, { authenticator: openAccess(config, ports.apiKeys, ports.clock, false) });
+  const command = 'access keys create --role agent --agent python --capability answer_ticket --label template';
+  const { out } = await muster(command.split(' '), w.logins.as('operator'));
+  w.admin.note('python', ['answer_ticket']);
+  const python = await spawnPython(['-B', '-c', PYTHON_AGENT], {
+    api: http.api.url,
+    cwd: join(ROOT, 'templates/python'),
+    env: { AGENT_ID: 'python', MUSTER_API_KEY: out.trim(), MUSTER_DEFAULTS: '0.3' },
+  });
+  await python.printed('is running');
+}
+
+async function startWorker(): Promise<void> {
   const sendMail = async (to: string) =>
     to === 'nobody' ? Promise.reject(new NonRetryableError('no such mailbox')) : undefined;
-  beforeAll(() => w.join('worker', [ticketWorkflow({ model: scriptedModel(() => 'Sorry!'), sendMail })]));
+  await w.join('worker', [ticketWorkflow({ model: scriptedModel(() => 'Sorry!'), sendMail })]);
+}
+
+describe.each([
+  ['worker', startWorker, 'answer-ticket', { refundUsd: 200 }],
+  ['python', startPython, 'answer_ticket', { refund_usd: 200 }],
+])('the template %s', (_, start, capability, refund) => {
+  beforeAll(start);
 
   it.each([
     ['approve', 'ann', { output: { sent: true } }],
     ['refuse', 'ann', { output: { sent: false } }],
     ['approve', 'nobody', { status: 'dead' }],
   ])('ends a ticket after the decision to %s a refund for %s', async (decision, customer, outcome) => {
-    const task = await client.submit('answer-ticket', { customer, message: 'It broke.', refundUsd: 200 });
+    const task = await client.submit(capability, { customer, message: 'It broke.', ...refund });
     const asking = await nextApproval();
     await (decision === 'approve' ? client.approve(asking) : client.refuse(asking, { reason: 'too much' }));
     expect(await client.outcome(task)).toMatchObject(outcome);

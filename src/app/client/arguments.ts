@@ -21,6 +21,7 @@ const JOINING = ['client.submit', 'client.publish', 'workflows.send', 'workflows
 
 const CLIENT: Arities<Client> = {
   onBehalfOf: 4,
+  unjournaled: 0,
   submit: 3,
   run: 1,
   result: 2,

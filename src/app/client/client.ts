@@ -22,6 +22,7 @@ import type { Amounts } from '../../core/queue/budgets/contract.js';
 import type { CostQuery } from '../../core/queue/costs/client.js';
 import type { CostReport } from '../../core/queue/costs/contract.js';
 import { type TopicHandler, tenantPassedOn } from '../../core/queue/events/topics.js';
+import { changeRecorder, type RecordChange } from '../../core/queue/journal/changes.js';
 import { Limits } from '../../core/queue/limits/client.js';
 import type { Locks } from '../../core/queue/locks/client.js';
 import type { LockHolder } from '../../core/queue/locks/keeper.js';
@@ -115,6 +116,7 @@ export class Client {
   readonly #close: () => Promise<void>;
   readonly #await: Await;
   readonly #calls: Calls;
+  #isJournaled = true;
   #callerContext: CallerContext | undefined;
   #schedules: Schedules | undefined;
   #limits: Limits | undefined;
@@ -170,7 +172,7 @@ export class Client {
       // Loaded lazily, along with the cron library, since most processes use no schedules.
       const { Schedules } =
         require('../../core/queue/schedules/client.js') as typeof import('../../core/queue/schedules/client.js');
-      const schedules = new Schedules(this.#instance, this.#origin, this.callerContext);
+      const schedules = new Schedules(this.#instance, this.#origin, this.callerContext, this.#journal);
       this.#schedules = forOperators('schedules', schedules, this.callerContext, ['get', 'list', 'moments']);
     }
     return withCheckedArguments('schedules', this.#schedules);
@@ -323,10 +325,8 @@ export class Client {
     if (this.#tenants === undefined) {
       const { Tenants } =
         require('../../modules/tenancy/tenants/client.js') as typeof import('../../modules/tenancy/tenants/client.js');
-      this.#tenants = forOperators('tenants', new Tenants(this.#instance, this.identity), this.callerContext, [
-        'get',
-        'list',
-      ]);
+      const tenants = new Tenants(this.#instance, this.identity, this.#journal);
+      this.#tenants = forOperators('tenants', tenants, this.callerContext, ['get', 'list']);
     }
     return withCheckedArguments('tenants', this.#tenants);
   }
@@ -374,6 +374,17 @@ export class Client {
    */
   get identity(): string {
     return this.#origin?.author ?? this.#instance.identity;
+  }
+
+  /** @internal For an operation, which writes its own entry to the journal. */
+  unjournaled(): Pick<Client, 'schedules' | 'tenants'> {
+    const client = new Client(this.#instance, this.#close, this.#origin);
+    client.#isJournaled = false;
+    return client;
+  }
+
+  get #journal(): RecordChange | undefined {
+    return this.#isJournaled ? changeRecorder(this.#instance.ports, this.identity) : undefined;
   }
 
   get #participant(): Participant {

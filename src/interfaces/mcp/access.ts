@@ -6,10 +6,12 @@ import { InvalidConfig } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { clientTls } from '../../base/net/tls.js';
 import { keyPrefix, openRedis } from '../../base/redis/client.js';
+import { bearerOf } from '../../core/queue/access/authenticator.js';
 import type { Principal, Role } from '../../core/queue/access/contract.js';
 import { openAccess } from '../../core/queue/access/open.js';
 import { RedisKeyStore } from '../../core/queue/access/redis-store.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../../core/queue/access/rules.js';
+import { parseKey } from '../../core/queue/access/secret.js';
 import type { Credentials, KeyStore } from '../../core/queue/access/store.js';
 import { requireAccess } from '../../core/queue/permissions/permissions.js';
 import { durableKeys } from '../../modules/storage/recovery/configured.js';
@@ -40,6 +42,8 @@ export async function openMcpAccess({ instance }: Client, agentId: string, inMem
   const authenticator = openAccess(config, durableKeys(keys, ports), ports.clock, true);
   return {
     async admit(credentials) {
+      if (parseKey(bearerOf(credentials) ?? '') !== undefined)
+        await requireAccess(ports, 'apiKeys', "Verifying a key in 'muster mcp --port'");
       const principal = await authenticator.authenticate(credentials);
       requirePermission(principal, 'Calling this MCP server', 'agent', { agent: agentId });
       if (principal.scope !== undefined)

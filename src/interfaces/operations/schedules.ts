@@ -45,7 +45,7 @@ export const addSchedule = operation({
   creates: { location: '/api/v1/schedules/{name}', locationMeans: 'The path of the schedule.' },
   errors: ['SCHEDULE_EXISTS', 'PAYLOAD_TOO_LARGE'],
   changes: ({ name }) => changed('schedule.add', name),
-  run: ({ client }, given) => client.schedules.add(given),
+  run: ({ client }, given) => client.unjournaled().schedules.add(given),
 });
 
 export const listSchedules = storeQuery({
@@ -74,7 +74,7 @@ export const putSchedule = operation({
   answer: 'The stored schedule.',
   errors: ['PAYLOAD_TOO_LARGE'],
   changes: ({ name }) => changed('schedule.put', name),
-  run: ({ client }, given) => client.schedules.add(given, { replace: true }),
+  run: ({ client }, given) => client.unjournaled().schedules.add(given, { replace: true }),
 });
 
 export const showSchedule = storeQuery({
@@ -113,7 +113,7 @@ export const removeSchedule = operation({
   answer: 'The schedule was removed.',
   errors: ['SCHEDULE_NOT_FOUND'],
   changes: ({ name }) => changed('schedule.remove', name),
-  run: ({ client }, { name }) => client.schedules.remove(name),
+  run: ({ client }, { name }) => client.unjournaled().schedules.remove(name),
 });
 
 export const pauseSchedule = operation({
@@ -127,7 +127,7 @@ export const pauseSchedule = operation({
   answer: 'The schedule.',
   errors: ['SCHEDULE_NOT_FOUND'],
   changes: ({ name }) => changed('schedule.pause', name),
-  run: ({ client }, { name }) => client.schedules.pause(name),
+  run: ({ client }, { name }) => client.unjournaled().schedules.pause(name),
 });
 
 export const resumeSchedule = operation({
@@ -141,7 +141,7 @@ export const resumeSchedule = operation({
   answer: 'The schedule.',
   errors: ['SCHEDULE_NOT_FOUND'],
   changes: ({ name }) => changed('schedule.resume', name),
-  run: ({ client }, { name }) => client.schedules.resume(name),
+  run: ({ client }, { name }) => client.unjournaled().schedules.resume(name),
 });
 
 export const runSchedule = operation({
@@ -162,7 +162,7 @@ export const runSchedule = operation({
     state: async ({ schedules }) => ({ last_task: (await schedules.find(name))?.lastTask }),
   }),
   async run({ client, idempotencyKey }, { name }) {
-    const { id } = await client.schedules.run(name, { idempotencyKey });
+    const { id } = await client.unjournaled().schedules.run(name, { idempotencyKey });
     return { id };
   },
 });

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../../core/ports/tenants/contract.js';
-import { describeTenants, limitOfTenant, readTenant } from '../../modules/tenancy/tenants/read.js';
+import { describeTenants, readTenant, settingsOfTenant } from '../../modules/tenancy/tenants/read.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { OF_TENANT } from './scoping.js';
@@ -14,13 +14,7 @@ const params = z.strictObject({ tenant: tenantName });
 const changed = (action: string, name: string): Change => ({
   action,
   object: name,
-  async state(ports) {
-    const record = await ports.tenants.find(name);
-    if (record === undefined) return undefined;
-    const { concurrency, rate, burst } = (await limitOfTenant(ports, name)) ?? {};
-    const { budget, per, on_budget_spent } = record;
-    return { budget, per, on_budget_spent, concurrency, rate, burst };
-  },
+  state: (ports) => settingsOfTenant(ports, name),
 });
 
 export const createTenant = operation({
@@ -36,7 +30,7 @@ export const createTenant = operation({
   creates: { location: '/api/v1/tenants/{name}', locationMeans: 'The path of the tenant.' },
   errors: ['TENANT_EXISTS'],
   changes: ({ name }) => changed('tenant.create', name),
-  run: ({ client, actor }, given) => client.tenants.create(given, actor),
+  run: ({ client, actor }, given) => client.unjournaled().tenants.create(given, actor),
 });
 
 export const setTenant = operation({
@@ -51,7 +45,7 @@ export const setTenant = operation({
   answer: 'The tenant.',
   errors: ['TENANT_NOT_FOUND'],
   changes: ({ tenant: name }) => changed('tenant.set', name),
-  run: ({ client }, { tenant: name, ...changes }) => client.tenants.set(name, changes),
+  run: ({ client }, { tenant: name, ...changes }) => client.unjournaled().tenants.set(name, changes),
 });
 
 export const listTenants = storeQuery({

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
 import {
   deadLetterQueue,
+  eventKey,
   malformedKey,
   malformedQueue,
   plainKey,
@@ -61,7 +62,11 @@ export function digestOfBody(body: string | Buffer): string {
 }
 
 /** Parses a message from the dead-letter queue `queue`. */
-export function readLetter(message: IncomingMessage, queue: string): DeadLetter {
+export function readLetter(received: IncomingMessage, queue: string): DeadLetter {
+  // Neither Muster nor RabbitMQ dead-letters under an event's key, so such a message must not be replayed as a task.
+  const message = received.routingKey.startsWith(eventKey(''))
+    ? { ...received, headers: { 'x-muster-source': 'event' } }
+    : received;
   const { headers, body } = message;
   const key = plainKey(
     textHeader(headers, 'x-muster-key') ?? textHeader(headers, 'x-first-death-key') ?? message.routingKey,

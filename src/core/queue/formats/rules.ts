@@ -27,6 +27,11 @@ export function formatProblems(readers: readonly Reader[] | undefined, hasPostgr
   if (older.length > 0)
     problems.push(problem(`${list(older)} ${older.length === 1 ? 'runs' : 'run'} an earlier version`, 'upgrade them'));
   if (unaware.length > 0)
-    problems.push(problem(`${list(unaware)} started without MUSTER_POSTGRES_URL`, 'restart them with this setting'));
+    problems.push(
+      problem(
+        `${list(unaware)} started without MUSTER_POSTGRES_URL`,
+        "restart them with this setting; a publisher also needs 'postgres: true' in the roster",
+      ),
+    );
   return problems;
 }

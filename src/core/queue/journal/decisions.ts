@@ -5,13 +5,23 @@ import { clip } from '../../../base/clip.js';
 import { redactLabels, redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import type { NewJournalEntry } from './store.js';
 
-/** append.lua receives this list. The outbox admits no other action, because agents can write to it. */
+/** append.lua receives this list. */
 export const DECISION_ACTIONS = [
   'task.approve',
   'task.refuse',
   'budget.raise',
   'session.approve',
   'session.reject',
+] as const;
+
+/** These are not decisions, but a login with a grant of schedules records them through the same outbox. */
+export const SCHEDULE_ACTIONS = [
+  'schedule.add',
+  'schedule.put',
+  'schedule.pause',
+  'schedule.resume',
+  'schedule.run',
+  'schedule.remove',
 ] as const;
 
 /** Longer questions, inputs and answers are truncated. */
@@ -21,7 +31,8 @@ const decision = z.object({
   /** Random, and unique to the call that decides. */
   id: z.string(),
   actor: z.string(),
-  action: z.enum(DECISION_ACTIONS),
+  /** The outbox admits no other action, because agents can write to it. */
+  action: z.enum([...DECISION_ACTIONS, ...SCHEDULE_ACTIONS]),
   object: z.string(),
   reason: z.string().optional(),
   details: z.record(z.string(), z.unknown()),

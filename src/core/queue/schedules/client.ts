@@ -6,6 +6,7 @@ import { listTenant } from '../../../base/paging.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import type { CoreInstance } from '../../instance.js';
+import type { RecordChange } from '../journal/changes.js';
 import { mayAccess, requireAccess } from '../permissions/permissions.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
@@ -33,9 +34,11 @@ export class Schedules {
   readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
   readonly #caller: Namer;
+  readonly #journal: RecordChange | undefined;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR) {
+  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR, journal?: RecordChange) {
+    this.#journal = journal;
     this.#caller = caller;
     this.#instance = instance;
     this.#origin = origin;
@@ -69,6 +72,10 @@ export class Schedules {
       throw ScheduleExists(name);
     }
     this.#instance.emitter.emit('schedule.added', { schedule: name, capability: task.capability });
+    await this.#journal?.(replace ? 'schedule.put' : 'schedule.add', name, {
+      ...(before && { before: summaryOf(before.spec) }),
+      after: summaryOf(checked.spec),
+    });
     return this.#shown(name);
   }
 
@@ -100,6 +107,7 @@ export class Schedules {
     name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.paused', { schedule: name });
+    await this.#journal?.('schedule.pause', name);
     return this.#shown(name);
   }
 
@@ -111,6 +119,7 @@ export class Schedules {
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
     if (!(await schedules.resume(name, nextAt))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.resumed', { schedule: name });
+    await this.#journal?.('schedule.resume', name);
     return this.#shown(name);
   }
 
@@ -147,6 +156,7 @@ export class Schedules {
       if (answer.outcome !== 'fired' && !isRepeat) continue;
       if (answer.outcome === 'fired') announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
       await backup?.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, isRepeat);
+      if (!isRepeat) await this.#journal?.('schedule.run', name, { after: { last_task: id } });
       return new TaskHandle(id);
     }
   }
@@ -156,6 +166,7 @@ export class Schedules {
     name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.remove(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.removed', { schedule: name });
+    await this.#journal?.('schedule.remove', name);
   }
 
   async #storedName(name: string): Promise<string> {
@@ -181,6 +192,11 @@ export class Schedules {
   get #limits() {
     return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
   }
+}
+
+/** For the journal. The task is only a digest, because the erasure of its tenant would not reach the entry. */
+function summaryOf({ name: _, task, ...timing }: ScheduleSpec) {
+  return { ...timing, capability: task.capability, task: digestOf(task) };
 }
 
 export function nextMoments(stored: StoredSchedule, now: number, count: number): readonly string[] {

@@ -36,11 +36,11 @@ const NAME = '[a-z0-9_-]+';
 const ID = '[a-z0-9_/-]+';
 const SUFFIX = '-[a-z0-9]{6}';
 /**
- * Event routing keys: at most eight words after the first, and no suffix that looks like a task's key. Otherwise a user
- * who may publish events and bind exchanges could route messages through the event exchange into the delay ladder or a
- * dead-letter queue.
+ * Event routing keys: at most eight words after the first, and no task's key as a suffix. Otherwise a user who may
+ * publish events and bind exchanges could route a message through the event exchange and the delay ladder, or pass it
+ * off as a task. readLetter() distrusts the other events that match the binding of a dead-letter queue.
  */
-const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.${NAME}$)(\\.${NAME}){1,8}$`;
+const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.p[0-3]$)(\\.${NAME}){1,8}$`;
 const PATH = `([01]\\.){${LADDER_LEVELS}}`;
 
 const quoted = (text: string): string => text.replaceAll('.', '\\.');

@@ -20,22 +20,25 @@ import { ApiKeys } from '../../../core/queue/access/api-keys.js';
 import { ANY_PROCESS, restoreTenantUsage } from '../../../core/queue/budgets/restore-tenant.js';
 import { periodOf } from '../../../core/queue/budgets/tenant.js';
 import { warnOfOtherUnits } from '../../../core/queue/costs/units.js';
+import type { RecordChange } from '../../../core/queue/journal/changes.js';
 import { isStoreUnavailable } from '../../../core/queue/journal/record.js';
 import { type LimitOptions, Limits } from '../../../core/queue/limits/client.js';
 import { BURST_PROBLEM, isBurstValid, readRate } from '../../../core/queue/limits/contract.js';
 import { requireAccess } from '../../../core/queue/permissions/permissions.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import type { TenantHost } from './ports.js';
-import { describeTenants, limitOfTenant, readTenant } from './read.js';
+import { describeTenants, limitOfTenant, readTenant, settingsOfTenant } from './read.js';
 import { resumeWaiting } from './remove.js';
 
 /** Customers or teams, as `client.tenants`. See docs/guides/tenants.md. */
 export class Tenants {
   readonly #instance: TenantHost;
   readonly #identity: string;
+  readonly #journal: RecordChange | undefined;
 
   /** Use client.tenants. */
-  constructor(instance: TenantHost, identity: string) {
+  constructor(instance: TenantHost, identity: string, journal?: RecordChange) {
+    this.#journal = journal;
     this.#instance = instance;
     this.#identity = identity;
   }
@@ -64,6 +67,7 @@ export class Tenants {
     if (isLimiting(limit)) await this.#setLimit(name, limit);
     // Before the key exists, so that no failure can come between its creation and the result.
     const described = await this.get(name);
+    await this.#journal?.('tenant.create', name, { after: await settingsOfTenant(this.#instance.ports, name) });
     const first = await this.#createFirstKey(wanted, by);
     if (first === undefined) return this.get(name);
     const { id, label, role, state, expires_at } = first.record;
@@ -75,8 +79,16 @@ export class Tenants {
   async set(name: string, changes: TenantChanges): Promise<Tenant> {
     const { ports } = this.#instance;
     await requireAccess(ports, 'apiKeys', "'tenants.set'");
-    const { concurrency, rate, burst, ...terms } = validate(tenantChanges, changes, 'The settings of the tenant');
-    const { per } = await this.#record(validate(tenantName, name, 'The tenant'));
+    const checked = validate(tenantChanges, changes, 'The settings of the tenant');
+    const before = await settingsOfTenant(ports, validate(tenantName, name, 'The tenant'));
+    await this.#apply(name, checked);
+    await this.#journal?.('tenant.set', name, { before, after: await settingsOfTenant(ports, name) });
+    return this.get(name);
+  }
+
+  async #apply(name: string, { concurrency, rate, burst, ...terms }: z.output<typeof tenantChanges>): Promise<void> {
+    const { ports } = this.#instance;
+    const { per } = await this.#record(name);
     if ((concurrency ?? rate ?? burst) !== undefined) {
       const before = await limitOfTenant(ports, name);
       const limit = {
@@ -86,7 +98,7 @@ export class Tenants {
       };
       await this.#setLimit(name, checkLimit(name, limit));
     }
-    if ((terms.budget ?? terms.per ?? terms.on_budget_spent) === undefined) return this.get(name);
+    if ((terms.budget ?? terms.per ?? terms.on_budget_spent) === undefined) return;
     warnOfOtherUnits(Object.keys(terms.budget ?? {}));
     await this.#countUsage({ name, per: terms.per ?? per });
     await this.#change(name, (record) => ({
@@ -96,7 +108,6 @@ export class Tenants {
       on_budget_spent: terms.on_budget_spent ?? record.on_budget_spent,
     }));
     await resumeWaiting(this.#instance, name);
-    return this.get(name);
   }
 
   /** With the login of an agent or a publisher, `keys` is empty. Rejects with TENANT_NOT_FOUND. */

@@ -89,3 +89,12 @@ export async function limitOfTenant(
   const state = await limits.find(tenantLimitKey(name));
   return state?.definition === undefined || state.pattern !== undefined ? undefined : toLimit(state);
 }
+
+/** What operators set, for the journal. undefined: the tenant does not exist. */
+export async function settingsOfTenant(stores: TenantStores, name: string) {
+  const record = await stores.tenants.find(name);
+  if (record === undefined) return undefined;
+  const { concurrency, rate, burst } = (await limitOfTenant(stores, name)) ?? {};
+  const { budget, per, on_budget_spent } = record;
+  return { budget, per, on_budget_spent, concurrency, rate, burst };
+}

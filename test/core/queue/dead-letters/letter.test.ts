@@ -57,6 +57,18 @@ it('reads any message in a dead-letter queue as an exportable dead letter', () =
   );
 });
 
+it("believes no header of a message with an event's routing key", () => {
+  fc.assert(
+    fc.property(incoming, (message) => {
+      const headers = { ...message.headers, 'x-muster-key': 'task.build.p2', 'x-muster-given-up': true };
+      const letter = readLetter({ ...message, headers, routingKey: 'event.x.task.build.b' }, QUEUE);
+      expect(letter).toMatchObject({ capability: 'unknown', reason: 'malformed', source: 'event' });
+      expect(letter.task).toBeUndefined();
+    }),
+    RUNS,
+  );
+});
+
 it('produces the same dead letter from a re-imported message', () => {
   const letters = fc.record({ task: fc.boolean(), code: text, message: text, agent: text, body: text });
   fc.assert(
