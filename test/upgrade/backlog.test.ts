@@ -1,5 +1,6 @@
 // The previous release does not maintain the backlog index.
 
+// As an administrator: the processes of an earlier release share the installation.
 import { tasksIn } from '../../src/core/queue/backlog/groups.js';
 import { readBacklog } from '../../src/core/queue/backlog/store.js';
 import { capability } from '../../src/index.js';
