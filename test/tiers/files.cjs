@@ -189,6 +189,7 @@ const SLOW_UNIT = [
   'core/queue/limits/memory-store.test.ts',
   'core/queue/output/stream.test.ts',
   'core/queue/schedules/overlap.test.ts',
+  'core/queue/releases/releases.test.ts',
   'core/queue/subscriptions/releases.test.ts',
   'core/queue/subscriptions/subscriptions.test.ts',
   'core/queue/tasks/addressed.test.ts',

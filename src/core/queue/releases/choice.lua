@@ -26,9 +26,9 @@ local function follows_run(id, task)
 end
 
 local function choice_for(id, task)
-  local run = read_run((split(id)))
-  for _, choice in ipairs(run.choices) do
-    if choice.release and extends_to(task, choice.release, choice.capability, run.submitted_at) then return choice end
+  local begun = read_run((split(id)))
+  for _, choice in ipairs(begun.choices) do
+    if choice.release and extends_to(task, choice.release, choice.capability, begun.submitted_at) then return choice end
   end
 end
 

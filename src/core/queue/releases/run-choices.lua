@@ -2,17 +2,17 @@
 
 local function runs_key(release) return PREFIX .. ':waiters:#runs:' .. release end
 
--- -> its fields, and `choices`: { { capability, release }, ... }
+-- -> { state, submitted_at, choices: { { capability, release }, ... } }
 local runs = {}
 local function read_run(id)
   if runs[id] then return runs[id] end
   local run = HMGET(PREFIX .. ':run:{' .. id .. '}', RUN.releases, RUN.submitted_at, RUN.state)
-  run.choices = {}
+  local choices = {}
   for capability, release in string.gmatch(run.releases or '', '(%S+)=(%S+)') do
-    table.insert(run.choices, { capability = capability, release = release })
+    table.insert(choices, { capability = capability, release = release })
   end
-  runs[id] = run
-  return run
+  runs[id] = { state = run.state, submitted_at = run.submitted_at, choices = choices }
+  return runs[id]
 end
 
 -- `choice`: one of the run's choices. `release`: nil withdraws it.

@@ -32,9 +32,9 @@ local function apart_since(name, caller, called)
   local from, to = service_of(name, caller), service_of(name, called)
   if from == to then return nil end
   if to.percent == 0 and from.percent > 0 then return 0 end
-  local function succeeds(other, own, capability)
+  local function succeeds(other, earlier, capability)
     local service = service_in(other, capability)
-    return service.percent > 0 and service.rank > own.rank and has_offered(other.name, capability)
+    return service.percent > 0 and service.rank > earlier.rank and has_offered(other.name, capability)
   end
   local since
   all_releases = all_releases or read_releases()
