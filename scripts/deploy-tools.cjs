@@ -1,4 +1,4 @@
-// `node scripts/deploy-tools.cjs`: fetches promtool, kustomize and docker-compose, which validate deploy/ without a
+// `node scripts/deploy-tools.cjs`: fetches the programs in TOOLS, which validate deploy/ without a
 // cluster or container engine. They are unpacked once from Debian packages into .muster/. Helm comes from PATH or from
 // conda-forge. If that fails, the script reports why, and the tests that need them are skipped.
 const { existsSync, mkdirSync, readdirSync, renameSync, rmSync } = require('node:fs');
@@ -14,6 +14,7 @@ const { root, say } = require('./prepare.cjs');
 const SUITE = 'forky';
 /** Package -> its program. Each needs only the C library, and Debian 12's is sufficient. */
 const TOOLS = {
+  prometheus: 'usr/bin/prometheus',
   promtool: 'usr/bin/promtool',
   kustomize: 'usr/bin/kustomize',
   'docker-compose': 'usr/bin/docker-compose',

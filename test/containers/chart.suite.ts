@@ -107,6 +107,15 @@ export function describeChart(): void {
       await manager.exec('muster', 'task', 'approve', waiting);
       expect(await tasks.until(waiting, 'completed')).toMatchObject({ release: 'monday', result: { sent: true } });
 
+      for (const [release, old] of [
+        ['monday', 'tuesday'],
+        ['tuesday', 'monday'],
+      ]) {
+        await helm.apply(valuesWith({ release, oldReleases: [{ release: old, image: 'helpdesk:1' }] }));
+        const id = await publish(amqpUrl, 'answer-ticket', ticket(5));
+        expect(await tasks.until(id, 'completed')).toMatchObject({ release });
+      }
+
       const { items } = await muster<{ items: Release[] }>(manager, 'release', 'list');
       expect(items.find(({ name }) => name === 'monday')).toMatchObject({ pinned: 0 });
       const removed = await helm.apply(valuesWith({ release: 'tuesday' }));

@@ -126,7 +126,7 @@ class Release {
       const ends = spec.restartPolicy === 'Never';
       if (ends) {
         const lookup = lookupIn(await this.list('secrets'));
-        this.jobs.push([metadata.name.startsWith('muster-upgrade') ? 'hook' : 'job', await this.managerImage()]);
+        this.jobs.push([JSON.stringify(spec).includes('"muster-upgrade"') ? 'hook' : 'job', await this.managerImage()]);
         await this.#runJob(object, (container) => resolveEnvironment(container, lookup));
       }
       const next = kind !== 'Pod' ? { phase: 'Bound' } : ends ? { phase: 'Succeeded' } : READY;
@@ -181,9 +181,8 @@ describe('with its own servers', () => {
       ['hook', firstImage],
       ['job', 'muster:2'],
     ]);
-    const { MUSTER_POOL_MUSTER_AGENTS_GREETER_PASSWORD, ...kept } = first;
     expect(await release.passwords()).toEqual({
-      ...kept,
+      ...first,
       MUSTER_POOL_MUSTER_AGENTS_HELPDESK_PASSWORD: expect.any(String),
     });
     expect((await release.list('secrets')).map(({ metadata }) => metadata.name)).not.toContain('muster-upgrade');
@@ -235,6 +234,42 @@ it('the restore functions of docs/operations/kubernetes.md run the setup again, 
   expect(await replicas()).toEqual(['muster-agents-greeter 1', 'muster-api 1', 'muster-manager 1']);
 });
 
+describe('when a deployment goes wrong', () => {
+  const at = (release: string | undefined, ...old: (string | undefined)[]) => ({
+    pools: [{ ...helpdesk, release, oldReleases: old.map((name) => ({ release: name, image: helpdesk.image })) }],
+  });
+  let release: Release;
+  const dryRun = (values: Values) => plane.helm(...release.upgradeWith(values), '--dry-run=server');
+  beforeAll(async () => {
+    release = await Release.create('wrong');
+    await release.apply(at(undefined));
+  });
+
+  it('is rolled back after a failed hook', async () => {
+    await expect(plane.helm(...release.upgradeWith(at(undefined)), '--timeout=2s')).rejects.toThrow('pre-upgrade');
+    await release.kubectl('delete', 'job', 'muster-upgrade', '--cascade=foreground');
+    await release.rollBack(1);
+    expect(release.jobs.map(([kind]) => kind)).toEqual(['hook', 'job']);
+  });
+
+  it('gives a login the same password after a rollback', async () => {
+    const values = { ...at(undefined), publishers: [{ name: 'shop' }] };
+    await release.apply(values);
+    const before = await release.passwords();
+    await release.rollBack(1);
+    await release.apply(values);
+    expect(await release.passwords()).toEqual(before);
+  });
+
+  it('deletes a Deployment only if ready pods have its work', async () => {
+    await expect(dryRun(at('v1'))).rejects.toThrow('would delete muster-agents-helpdesk before');
+    await dryRun({ pools: [{ ...helpdesk, release: 'v1', allowDowntime: true }] });
+    await release.apply(at('v1', undefined));
+    for (const values of [at('v2'), at('v2', undefined)]) await expect(dryRun(values)).rejects.toThrow('would delete');
+    for (const values of [at('v1'), at(undefined), at('v2', 'v1')]) await dryRun(values);
+  });
+});
+
 it('is installed with the production values', async () => {
   const release = await Release.create('production', async () => {});
   const args = ['install', 'muster', CHART, '-n', 'production', '--values', join(CHART, 'values-production.yaml')];
@@ -273,7 +308,7 @@ describe('with real servers, and passwords with special characters', () => {
     const tmp = mkdtempSync(join(folder, 'pod-'));
     for (const container of containersOf(pod.spec)) {
       const env = { ...envOf(container), PATH: `${folder}${delimiter}${process.env.PATH}` };
-      const words = [...(container.command ?? ['muster']), ...container.args!];
+      const words = [...(container.command ?? ['muster']), ...(container.args ?? [])];
       const [program, ...args] = words.map((word) => expand(word, env).replace(/^\/tmp\//, `${tmp}/`));
       await promisify(execFile)(program!, args, { cwd: tmp, env });
     }

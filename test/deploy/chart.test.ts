@@ -16,7 +16,7 @@ import { wrongCustom } from './custom-resources.js';
 import { wrongCommand, wrongSettings } from './known.js';
 import { build, type Container, containersOf, type Labels, labelled, loosePod, type Resource } from './kubernetes.js';
 import { dataOf, expand, lookupIn, type Pod, podsOf, resolveEnvironment } from './pods.js';
-import { copyWithSecrets, itWith, read, run } from './tools.js';
+import { copyWithSecrets, expectQueries, itWith, read, run } from './tools.js';
 
 const withHelm = itWith('helm');
 const SAMPLES = 40;
@@ -272,6 +272,15 @@ describe('for any values', () => {
       }
   });
 
+  holds('every kind of pod may drain, or block its probe, for drainSeconds', (site) => {
+    for (const pod of site.component('agents')) {
+      const { drainSeconds = 30 } = site.valuesOf(pod)!;
+      expect(site.env(pod).MUSTER_DRAIN_MS).toBe(String(drainSeconds * 1000));
+      const probe = pod.spec.containers[0]!.livenessProbe as Values | undefined;
+      if (probe) expect((probe.failureThreshold - 1) * probe.periodSeconds).toBeGreaterThan(drainSeconds);
+    }
+  });
+
   holds('each release of a pool has a Deployment, which KEDA scales on its own tasks', (site) => {
     for (const pool of site.values.pools) {
       const pods = site.component('agents').filter((pod) => site.valuesOf(pod) === pool);
@@ -284,11 +293,11 @@ describe('for any values', () => {
         pool.autoscaling ? pods.map(({ name }) => name) : [],
       );
       expect(pods.map(({ owner }) => owner.spec.replicas)).toEqual(
-        pods.map((_, i) => (pool.autoscaling ? undefined : i > 0 ? 1 : (pool.replicas ?? 1))),
+        pods.map(() => (pool.autoscaling ? undefined : (pool.replicas ?? 1))),
       );
       for (const [i, { spec }] of scaled.entries()) {
         const env = site.env(pods[i]!);
-        expect(spec.minReplicaCount).toBe(i > 0 ? 1 : pool.autoscaling.minReplicas);
+        expect(spec.minReplicaCount).toBe(pods.length > 1 ? 1 : pool.autoscaling.minReplicas);
         const queues = pool.capabilities.flatMap((name: string) =>
           ([0, 1, 2, 3] as const).map((priority) => taskQueue(env.MUSTER_PREFIX ?? 'muster', name, priority)),
         );
@@ -297,8 +306,12 @@ describe('for any values', () => {
           expect.arrayContaining(pool.capabilities),
         );
         expect(Number(spec.triggers.at(-1).metadata.threshold)).toBe(0.75 * Number(env.WORKER_CONCURRENCY));
-        const counted = new RegExp(`^${/agent=~"(.+?)"/.exec(spec.triggers.at(-1).metadata.query)![1]}$`);
-        expect(site.component('agents').filter((pod) => counted.test(site.env(pod).AGENT_ID!))).toEqual([pods[i]]);
+        const matchers = [...spec.triggers.at(-1).metadata.query.matchAll(/agent([=!])~"(.+?)"/g)];
+        const isCounted = (pod: Pod) =>
+          matchers.every(
+            ([, how, pattern]) => new RegExp(`^${pattern}$`).test(site.env(pod).AGENT_ID!) === (how === '='),
+          );
+        expect(site.component('agents').filter(isCounted)).toEqual([pods[i]]);
       }
     }
   });
@@ -398,6 +411,28 @@ describe('the chart', () => {
   withHelm('renders the same each time if no password is generated', () => {
     const given = { ...production(), passwords: { existingSecret: 'of-all' } };
     expect(render(given)).toEqual(render(given));
+  });
+
+  withHelm('shows Argo CD a change that concerns only the setup', () => {
+    const compared = (publisher: Values) =>
+      render({ passwords: { existingSecret: 'of-all' }, publishers: [publisher] }).filter(({ kind }) => kind !== 'Job');
+    expect(compared({ name: 'shop' })).not.toEqual(compared({ name: 'shop', sdk: true }));
+  });
+
+  (withHelm === it ? itWith('promtool') : withHelm).each([
+    [undefined, 1],
+    [[], 1],
+    [['gpu'], 3],
+    [['gpu', 'eu'], 7],
+  ])('counts the work of its release once, for a pool with the tags %j', (tags, count) => {
+    const all = render(pool({ release: '1.0+a', autoscaling: { maxReplicas: 9, tags } }));
+    const { triggers } = all.find(({ kind }) => kind === 'ScaledObject')!.spec;
+    const own = ['', 'gpu', 'eu,gpu', 'gpu,us', 'eugpu'].map((required) => `release="1.0+a",tags="${required}"`);
+    const series = [...own, 'release="1x0a"'].flatMap((labels, i) =>
+      ['a', 'b'].map((pod) => [`muster_backlog_startable{capability="b",instance="${pod}",${labels}}`, `${2 ** i}`]),
+    );
+    const { query } = triggers.find(({ name }: Values) => name === 'waiting').metadata;
+    expectQueries(Object.fromEntries(series), [[query, '0m', { '{}': count }]]);
   });
 
   withHelm('keeps the Deployment of a release that becomes an old one', () => {

@@ -71,7 +71,10 @@ const workload = optional({
 const releases = fc.oneof(
   some({}),
   fc
-    .shuffledSubarray(['42', '1e3', 'V1.2+b', 'v1.2-b', 'a'.repeat(7), 'f'.repeat(64)], { minLength: 1, maxLength: 3 })
+    .shuffledSubarray([undefined, '42', '1e3', 'V1.2+b', 'v1.2-b', 'a'.repeat(7), 'f'.repeat(64)], {
+      minLength: 1,
+      maxLength: 3,
+    })
     .map(([release, ...old]) => ({
       release,
       oldReleases: old.map((one) => ({ release: one, image: 'old:1', capabilities: ['retired'] })),
@@ -81,7 +84,7 @@ const releases = fc.oneof(
 function pool(name: string): fc.Arbitrary<Values> {
   const sdk = merged(
     optional({ login: login(name), concurrency: some(1, 10_000) }),
-    some<Values>({}, { replicas: 0 }, { autoscaling: { minReplicas: 0, maxReplicas: 1_000_000 } }),
+    some<Values>({}, { replicas: 0 }, { replicas: 10 }, { autoscaling: { minReplicas: 0, maxReplicas: 1_000_000 } }),
   );
   const http = merged(some({ kind: 'http' }), fc.record({ apiKey: existing(name, 'key'), probes: fc.boolean() }));
   return merged(

@@ -71,6 +71,7 @@ const trigger = {
     object(
       {
         type: { const: 'prometheus' },
+        metricType: { const: 'AverageValue' },
         name: text,
         metadata: object(
           {
@@ -117,6 +118,7 @@ const SCHEMAS: Readonly<Record<string, Schema>> = {
         maxReplicaCount: { type: 'integer', minimum: 1 },
         pollingInterval: count,
         cooldownPeriod: count,
+        initialCooldownPeriod: count,
         fallback: object(
           {
             failureThreshold: count,

@@ -10,8 +10,8 @@ import { itUnless } from '../support/skip.js';
 export const ROOT = resolve(__dirname, '../..');
 export const DEPLOY = join(ROOT, 'deploy');
 
-type Tool = 'promtool' | 'kustomize' | 'docker-compose' | 'helm';
-const { toolPath } = require('../../scripts/deploy-tools.cjs') as { toolPath(name: Tool): string | undefined };
+type Tool = 'prometheus' | 'promtool' | 'kustomize' | 'docker-compose' | 'helm';
+export const { toolPath } = require('../../scripts/deploy-tools.cjs') as { toolPath(name: Tool): string | undefined };
 
 /** Like it(), but skips the test where the tool is missing. */
 export const itWith = (tool: Tool): jest.It =>

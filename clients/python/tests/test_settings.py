@@ -1,10 +1,10 @@
-"""How a client finds its API and key. Nothing is sent."""
+"""How a client finds its API and key, and an agent its drain time. Nothing is sent."""
 
 from pathlib import Path
 
 import pytest
 
-from muster import AsyncClient
+from muster import Agent, AsyncClient
 from muster._settings import find_endpoint
 from muster.errors import InvalidConfig
 
@@ -25,3 +25,10 @@ def test_a_stale_settings_file_is_ignored(monkeypatch: pytest.MonkeyPatch, tmp_p
     monkeypatch.chdir(tmp_path)
     with pytest.raises(InvalidConfig, match="muster up"):
         AsyncClient()
+
+
+@pytest.mark.parametrize(("setting", "seconds"), [("", 25), ("0", 0), ("600000", 600), ("'5_000'", 5)])
+def test_the_drain_time_defaults_to_its_setting(monkeypatch: pytest.MonkeyPatch, setting: str, seconds: int) -> None:
+    monkeypatch.setenv("MUSTER_DRAIN_MS", setting)
+    assert Agent("a")._drain_timeout == seconds
+    assert Agent("a", drain_timeout=7)._drain_timeout == 7

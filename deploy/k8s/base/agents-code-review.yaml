@@ -61,7 +61,7 @@ spec:
             limits: { memory: 1Gi }
           # Checks only the process: a RabbitMQ or Redis outage must not restart the fleet.
           startupProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 2, failureThreshold: 60 }
-          livenessProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 4 }
+          livenessProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 6 }
           # Checks that RabbitMQ and Redis are available.
           readinessProbe: { httpGet: { path: /readyz, port: metrics }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
           securityContext:

@@ -31,14 +31,17 @@ envFrom: []
 #   apiKey               Of an HTTP pool: { existingSecret, key }. The default key is MUSTER_API_KEY.
 #   probes               Set it if an HTTP pool serves /healthz and /readyz on port 9464, as the Python template does.
 #   concurrency          Tasks per pod of an SDK pool, as WORKER_CONCURRENCY. `autoscaling` makes the default 2.
-#   release              The value of MUSTER_RELEASE.
+#   release              The value of MUSTER_RELEASE. New work goes to it.
 #   oldReleases          Releases that still finish work: { release, image, replicas, capabilities, command, args, settings }.
-#   autoscaling          Of an SDK pool, with KEDA: { minReplicas, maxReplicas, capabilities, waiting, running }.
-#                        The targets per pod are 8 waiting P2 tasks, and running tasks in three quarters of its slots.
+#                        Each inherits the pool's other fields. Omit `release` for the pods from before the first release.
+#   allowDowntime        Lets an upgrade delete the running release before the new one is ready.
+#   autoscaling          Of an SDK pool, with KEDA: { minReplicas, maxReplicas, capabilities, tags, waiting, running }.
+#                        The targets per pod are 8 waiting tasks, and running tasks in three quarters of its slots.
+#                        `tags` are those of its agents.
 # Pools, `manager` and `api` also accept:
 #   replicas, resources, settings, env, envFrom, volumes, volumeMounts
 #                        Without `resources`, a pod requests 100m and 192Mi, and is limited to 512Mi.
-#   drainSeconds         How long running work may take at shutdown. Default: 30.
+#   drainSeconds         How long running work may take at shutdown, or block the liveness probe. Default: 30.
 #   tmpSize              The limit of /tmp, the only writable directory. Default: 1Gi.
 #   internet             With network policies: allows HTTPS to public addresses.
 #   egress               With network policies: further egress rules.

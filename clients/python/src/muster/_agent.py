@@ -78,6 +78,18 @@ def _process_id(pid: int) -> str:
     return uuid.uuid4().hex
 
 
+def _setting(name: str) -> str:
+    return os.environ.get(name, "").strip().strip("\"'")
+
+
+def _default_drain() -> float:
+    ms = _setting("MUSTER_DRAIN_MS") or "25000"
+    try:
+        return float(ms) / 1000
+    except ValueError:
+        raise ValueError(f"MUSTER_DRAIN_MS is {ms!r}. Next: set it to milliseconds, such as 30000.") from None
+
+
 class Agent(Listeners):
     """A process that offers capabilities. Processes with the same `id` share its work, each with its own slots.
 
@@ -85,7 +97,7 @@ class Agent(Listeners):
     other agents. A workflow is released as soon as its running steps have finished. `url` and `api_key` have the same
     defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
     take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS,
-    `muster.defaults` in the project's package.json, or "0.2").
+    `muster.defaults` in the project's package.json, or "0.2"). `drain_timeout` defaults to MUSTER_DRAIN_MS, or 25 s.
 
     `release` names the release of your code, such as a commit (default: MUSTER_RELEASE). Work that waits stays on the
     release that began it, and new work goes to the current one.
@@ -96,7 +108,7 @@ class Agent(Listeners):
         id: str,
         *,
         concurrency: int = 10,
-        drain_timeout: Duration = 25,
+        drain_timeout: Duration | None = None,
         lease: Duration | None = None,
         version: str | None = None,
         release: str | None = None,
@@ -111,9 +123,9 @@ class Agent(Listeners):
         super().__init__()
         self.id = id
         self._concurrency = concurrency
-        self._drain_timeout = seconds(drain_timeout)
+        self._drain_timeout = _default_drain() if drain_timeout is None else seconds(drain_timeout)
         self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
-        self._card.update(present(release=release or os.environ.get("MUSTER_RELEASE", "").strip().strip("\"'") or None))
+        self._card.update(present(release=release or _setting("MUSTER_RELEASE") or None))
         self._card["request_delivery"] = "claim"
         self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))
         self._processes = _processes.Processes()

@@ -90,13 +90,34 @@
     {{- end }}
   {{- end }}
   {{- include "muster.checkSettings" (dict "path" (print $path ".settings") "settings" .settings) }}
-  {{- $releases := list .release }}
+  {{- $releases := list (.release | default "") }}
   {{- range .oldReleases }}
-    {{- $releases = append $releases .release }}
+    {{- $releases = append $releases (.release | default "") }}
     {{- include "muster.checkSettings" (dict "path" (print $path ".oldReleases.settings") "settings" .settings) }}
   {{- end }}
-  {{- if and .oldReleases (or (not .release) (ne (len $releases) (len (uniq $releases)))) }}
-    {{- fail (printf "%s has oldReleases. Give it a release, and list each release once." $path) }}
+  {{- if ne (len $releases) (len (uniq $releases)) }}
+    {{- fail (printf "%s repeats a release. In release and oldReleases, list each release once, and leave at most one unnamed." $path) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Helm deletes a Deployment before it waits for new ones. So one may leave a pool only if ready pods have its work. */}}
+{{- define "muster.checkRemovals" }}
+{{- $kept := list }}
+{{- range .pool.deployments }}{{ $kept = append $kept .name }}{{ end }}
+{{- $ready := list }}
+{{- $removed := list }}
+{{- range .live.items }}
+  {{- if has .metadata.name $kept }}
+    {{- if .status.readyReplicas }}{{ $ready = append $ready .metadata.name }}{{ end }}
+  {{- else if and .spec.replicas (eq (dig "labels" "app.kubernetes.io/name" "" .metadata) $.pool.id) }}
+    {{- $removed = append $removed . }}
+  {{- end }}
+{{- end }}
+{{- range $removed }}
+  {{- $takesNewWork := and .status.readyReplicas (eq (dig "annotations" "muster.dev/current" "" .metadata) "true") }}
+  {{- if or (not $ready) (and $takesNewWork (not (has (first $kept) $ready))) }}
+    {{- fail (printf "This upgrade would delete %s before %s has a ready pod. Add its image, and its release if it has one, to the oldReleases of the pool '%s'. Or set that pool's allowDowntime." .metadata.name (first $kept) $.pool.values.name) }}
   {{- end }}
 {{- end }}
 {{- end }}

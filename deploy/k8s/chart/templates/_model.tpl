@@ -9,13 +9,35 @@ templates see the same generated passwords.
   {{- $_ := set .model "prefix" (.Values.settings.MUSTER_PREFIX | default "muster") }}
   {{- $_ := set .model "stored" dict }}
   {{- if not .Values.passwords.existingSecret }}
-    {{- $_ := set .model "stored" ((lookup "v1" "Secret" .Release.Namespace .model.secret).data | default dict) }}
+    {{- include "muster.model.stored" . }}
   {{- end }}
+  {{- /* Empty without a cluster, as in `helm template` and Argo CD. */}}
+  {{- $_ := set .model "live" (lookup "apps/v1" "Deployment" .Release.Namespace "") }}
   {{- $_ := set .model "hasExternal" (or .Values.rabbitmq.url .Values.redis.url .Values.postgres.url | empty | not) }}
   {{- include "muster.checkValues" . }}
   {{- include "muster.model.servers" . }}
   {{- include "muster.model.workloads" . }}
+  {{- /* A removed pool leaves its login, and a removed server its volume. Both need their password when they return. */}}
+  {{- range $key, $stored := .model.stored }}
+    {{- $isOfLogin := and (hasPrefix "MUSTER_" $key) (not (hasKey $.model.keys $key)) }}
+    {{- if or $isOfLogin (has $key (list "RABBITMQ_PASSWORD" "REDIS_PASSWORD" "POSTGRES_PASSWORD")) }}
+      {{- $_ := merge $.model.passwords (dict $key (b64dec $stored)) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
+{{- end }}
+
+{{/*
+New passwords derive from SEED, because a rollback or a failed upgrade forgets them while the servers keep their logins.
+For the same reason, a Secret from before the seed must give the same seed each time.
+*/}}
+{{- define "muster.model.stored" }}
+{{- $seed := randAlphaNum 40 }}
+{{- with lookup "v1" "Secret" .Release.Namespace .model.secret }}
+  {{- $_ := set $.model "stored" (.data | default dict) }}
+  {{- $seed = get $.model.stored "SEED" | b64dec | default (print .metadata.uid (toJson .data) | sha256sum) }}
+{{- end }}
+{{- $_ := set .model.passwords "SEED" $seed }}
 {{- end }}
 
 {{/* At most 20 characters, so that a pod's name, which is the id of its agent, always begins with the id of its pool. */}}
@@ -54,7 +76,7 @@ templates see the same generated passwords.
   {{- if and (not $password) .claim (lookup "v1" "PersistentVolumeClaim" .root.Release.Namespace .claim) }}
     {{- fail (printf "The volume %s has data, but its password %s is not in the Secret %s. Restore the Secret, set the server's admin.password, or delete the volume." .claim .key $model.secret) }}
   {{- end }}
-  {{- $_ := set $model.passwords .key ($password | default (randAlphaNum 40)) }}
+  {{- $_ := set $model.passwords .key ($password | default (print $model.passwords.SEED ":" .key | sha256sum | trunc 40)) }}
   {{- $_ := set .into "password" (dict "name" $model.secret "key" .key) }}
 {{- end }}
 {{- end }}
@@ -102,10 +124,6 @@ templates see the same generated passwords.
     {{- end }}
   {{- end }}
 {{- end }}
-{{- /* A server that is no longer deployed leaves its volume, which still needs its password. */}}
-{{- range $key, $stored := pick .model.stored "RABBITMQ_PASSWORD" "REDIS_PASSWORD" "POSTGRES_PASSWORD" }}
-  {{- $_ := merge $.model.passwords (dict $key (b64dec $stored)) }}
-{{- end }}
 {{- $_ := set $servers.rabbitmq "managementUrl" (.Values.rabbitmq.managementUrl | default (printf "http://%s:15672" $servers.rabbitmq.name)) }}
 {{- $_ := set .model "servers" $servers }}
 {{- $_ := set .model "traces" (.Values.jaeger.enabled | ternary (printf "http://%s-jaeger:4318" .model.name) .Values.traces.endpoint) }}
@@ -126,6 +144,7 @@ per release, the current one first.
 {{- $users := list (dict "name" "manager" "role" "manager") }}
 {{- $workloads := list }}
 {{- $scaled := list }}
+{{- $released := list }}
 {{- range $component := list "manager" "api" }}
   {{- $id := printf "%s-%s" $model.name $component }}
   {{- $values := merge (dict "image" $image "args" (list $component)) (get $.Values $component) }}
@@ -138,18 +157,22 @@ per release, the current one first.
     {{- $_ := set $pool "image" (include "muster.image" (dict "root" $ "name" "muster-agents")) }}
     {{- $_ := set $pool "args" (list . "$(POD_NAME)") }}
   {{- end }}
-  {{- /* Without a cluster, as in `helm template`, the lookup is empty and every installation seems new. */}}
-  {{- if and .oldReleases (not $model.stored) $.Release.IsInstall (lookup "v1" "Secret" $.Release.Namespace "") }}
+  {{- if and .oldReleases (not $model.stored) $.Release.IsInstall $model.live }}
     {{- fail (printf "In a new installation, an old release of the pool '%s' could join last and become the current one. Remove its oldReleases. If they have run here before, add them with an upgrade." .name) }}
   {{- end }}
   {{- $releases := list $pool }}
   {{- $capabilities := .capabilities }}
+  {{- $oldNames := list }}
   {{- range .oldReleases }}
-    {{- $old := omit $pool "replicas" }}
+    {{- $old := omit $pool "release" }}
     {{- range $field, $value := . }}{{ $_ := set $old $field $value }}{{ end }}
     {{- $_ := set $old "settings" (merge dict (.settings | default dict) ($pool.settings | default dict)) }}
     {{- $releases = append $releases $old }}
     {{- $capabilities = concat $capabilities $old.capabilities }}
+    {{- $oldNames = append $oldNames (.release | default "") }}
+  {{- end }}
+  {{- if or .release .oldReleases }}
+    {{- $released = append $released (dict "release" (.release | default "") "old" $oldNames "capabilities" .capabilities) }}
   {{- end }}
   {{- $deployments := list }}
   {{- range $releases }}
@@ -162,6 +185,7 @@ per release, the current one first.
     {{- $deployments = append $deployments (dict "name" $name "values" .) }}
   {{- end }}
   {{- $workload := dict "id" $id "component" "agents" "values" $pool "deployments" $deployments "capabilities" (uniq $capabilities) }}
+  {{- if not .allowDowntime }}{{ include "muster.checkRemovals" (dict "live" $model.live "pool" $workload) }}{{ end }}
   {{- if ne (.kind | default "sdk") "http" }}
     {{- $login := dict "user" (printf "%s.pool.%s" $model.prefix $id) }}
     {{- include "muster.model.password" (dict "root" $ "into" $login "given" .login "key" (include "muster.variable" (print "muster.pool." $id))) }}
@@ -193,6 +217,7 @@ per release, the current one first.
 {{- $_ := set $model "logins" (concat $logins $publishers) }}
 {{- $_ := set $model "roster" (dict "agents" $agents "users" $users) }}
 {{- $_ := set $model "workloads" $workloads }}
+{{- $_ := set $model "releasedPools" $released }}
 {{- $_ := set $model "scaledCapabilities" $scaled }}
 {{- end }}
 

@@ -1,5 +1,7 @@
 {{- /*
-Creates the logins and the topology. Every revision has this Job, because a hook cannot wait for servers that the same
+Creates the logins and the topology, and promotes releases.
+
+Every revision has this Job, because a hook cannot wait for servers that the same
 revision creates. Upgrades and rollbacks also run it as a hook, before any Deployment changes. A hook sees the previous
 revision's objects, so it brings its own Secret and network policy, and uses nothing else of the chart.
 */}}
@@ -57,12 +59,22 @@ spec:
           args: {{ toJson $args }}
           {{- include "muster.env" (dict "root" $root "env" $access "secret" .secret "extras" (list $root.Values)) | nindent 10 }}
           volumeMounts: {{ toJson $pod.mounts }}
+      {{- if not $model.releasedPools }}
       containers:
+      {{- end }}
         - name: topology
           {{- include "muster.container" (dict "root" $root "image" $model.image) | nindent 10 }}
           args: [topology, apply, --agents, /tmp/agents.yaml]
           {{- include "muster.env" (dict "root" $root "env" $topology "secret" .secret "extras" (list $root.Values)) | nindent 10 }}
           volumeMounts: {{ toJson $pod.mounts }}
+      {{- with $model.releasedPools }}
+      containers:
+        - name: releases
+          {{- include "muster.container" (dict "root" $root "image" $model.image) | nindent 10 }}
+          command: [node, -e, {{ $root.Files.Get "files/promote-releases.cjs" | toJson }}]
+          {{- include "muster.env" (dict "root" $root "env" (merge (dict "SETUP_POOLS" (toJson .)) $topology) "secret" $.secret "extras" (list $root.Values)) | nindent 10 }}
+          volumeMounts: {{ toJson $pod.mounts }}
+      {{- end }}
       volumes: {{ toJson $pod.volumes }}
 {{- end }}
 
@@ -81,6 +93,12 @@ apiVersion: batch/v1
 kind: Job
 {{ include "muster.metadata" (dict "root" . "name" $name "labels" $labels "wave" 1 "annotations" (dict "argocd.argoproj.io/hook" "Sync")) }}
 {{- $spec }}
+---
+{{- /* Argo CD does not compare hooks, so a change to the Job alone would start no sync. */}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "muster.metadata" (dict "root" . "name" (print $model.name "-setup")) }}
+data: { checksum: {{ sha256sum $spec | toJson }} }
 
 {{- $events := "pre-upgrade,pre-rollback" }}
 {{- range $model.servers }}
@@ -95,8 +113,19 @@ kind: Job
 {{- if .Values.networkPolicy.enabled }}
 {{- include "muster.setupPolicy" $before }}
 {{- end }}
+{{- /*
+Helm 3 cannot roll back to a revision whose Job still exists, as it does after a failed hook. A hook of the same name
+replaces that Job. Other tools would take the two for one object.
+*/}}
+{{- $jobs := dict $events $before.name }}
+{{- if $model.live }}
+  {{- $jobs = dict "pre-rollback" $name }}
+  {{- if contains "pre-upgrade" $events }}{{ $_ := set $jobs "pre-upgrade" $before.name }}{{ end }}
+{{- end }}
+{{- range $event, $job := $jobs }}
 ---
 apiVersion: batch/v1
 kind: Job
-{{ include "muster.metadata" (dict "root" . "name" $before.name "labels" $labels "annotations" $hook) }}
-{{- include "muster.setup.spec" (dict "root" . "secret" $before.name) }}
+{{ include "muster.metadata" (dict "root" $ "name" $job "labels" $labels "annotations" (merge (dict "helm.sh/hook" $event) $hook)) }}
+{{- include "muster.setup.spec" (dict "root" $ "secret" $before.name) }}
+{{- end }}

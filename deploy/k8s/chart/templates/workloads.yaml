@@ -5,15 +5,14 @@
 {{- $isApi := eq .component "api" }}
 {{- $connects := hasKey . "login" }}
 {{- $selector := include "muster.selector" (dict "root" $ "id" .id) | fromJson }}
-{{- range .deployments }}
+{{- range $i, $_ := .deployments }}
 {{- $values := .values }}
 {{- $drain := hasKey $values "drainSeconds" | ternary $values.drainSeconds 30 | int }}
 {{- $podName := dict "fieldRef" (dict "fieldPath" "metadata.name") }}
-{{- $env := dict "POD_NAME" $podName }}
+{{- $env := dict "POD_NAME" $podName "MUSTER_DRAIN_MS" (mul $drain 1000 | toString) }}
 {{- $hasProbes := or $connects $values.probes }}
 {{- if $hasProbes }}{{ $_ := merge $env (dict "MUSTER_METRICS_HOST" "0.0.0.0" "MUSTER_METRICS_PORT" "9464") }}{{ end }}
 {{- if $connects }}
-  {{- $_ := set $env "MUSTER_DRAIN_MS" (mul $drain 1000 | toString) }}
   {{- with $model.traces }}{{ $_ := set $env "OTEL_EXPORTER_OTLP_ENDPOINT" . }}{{ end }}
   {{- with $.Values.loki.url }}{{ $_ := set $env "MUSTER_LOKI_URL" . }}{{ end }}
   {{- with $.Values.loki.tenant }}{{ $_ := set $env "MUSTER_LOKI_TENANT" . }}{{ end }}
@@ -54,10 +53,12 @@
 {{- if and $connects (eq $workload.login.password.name $model.secret) }}
   {{- $_ := set $annotations "muster.dev/password-checksum" (print $workload.login.user (get $model.passwords $workload.login.password.key) | sha256sum | trunc 8) }}
 {{- end }}
+{{- /* For muster.checkRemovals. Argo CD cannot run that check, but can delete a Deployment once the others are healthy. */}}
+{{- $removal := dict "muster.dev/current" (eq $i 0 | toString) "argocd.argoproj.io/sync-options" "PruneLast=true" }}
 ---
 apiVersion: apps/v1
 kind: Deployment
-{{ include "muster.metadata" (dict "root" $ "name" .name "wave" 2 "labels" (dict "app.kubernetes.io/name" $workload.id "app.kubernetes.io/component" $workload.component)) }}
+{{ include "muster.metadata" (dict "root" $ "name" .name "wave" 2 "annotations" $removal "labels" (dict "app.kubernetes.io/name" $workload.id "app.kubernetes.io/component" $workload.component)) }}
 spec:
   {{- if not $values.autoscaling }}
   replicas: {{ hasKey $values "replicas" | ternary $values.replicas 1 | int }}
@@ -103,7 +104,8 @@ spec:
             {{- end }}
           {{- /* A server's outage must not restart the fleet, and the API must stay reachable while RabbitMQ is down. */}}
           startupProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 2, failureThreshold: 60 }
-          livenessProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 4 }
+          {{- /* A synchronous step blocks the probe, and may take as long as a drain. */}}
+          livenessProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: {{ divf $drain 15 | ceil | add 2 | max 4 }} }
           readinessProbe: { httpGet: { path: '/readyz{{ if $isApi }}?needs=store{{ end }}', port: {{ $port }} }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
           {{- end }}
           volumeMounts: {{ toJson $pod.mounts }}

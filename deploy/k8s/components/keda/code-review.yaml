@@ -1,4 +1,4 @@
-# Scales on waiting and running tasks. AMQP reports only ready messages, so the running tasks come from Prometheus. A
+# Scales on the running tasks, and on those that more pods would start. Both numbers come from Prometheus. A
 # terminating pod drains: it accepts no new tasks, finishes its tasks within MUSTER_DRAIN_MS, and hands back the rest.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -24,6 +24,7 @@ spec:
           stabilizationWindowSeconds: 600
           policies: [{ type: Pods, value: 1, periodSeconds: 60 }]
   triggers:
+    # The queues only start a first pod, for published tasks that no manager has stored yet.
     - type: rabbitmq
       name: p0
       authenticationRef: { name: muster-broker }
@@ -32,7 +33,7 @@ spec:
         protocol: amqp
         queueName: muster.task.code-review.p0
         mode: QueueLength
-        value: '1'
+        value: '1000000000'
     - type: rabbitmq
       name: p1
       authenticationRef: { name: muster-broker }
@@ -41,7 +42,7 @@ spec:
         protocol: amqp
         queueName: muster.task.code-review.p1
         mode: QueueLength
-        value: '4'
+        value: '1000000000'
     - type: rabbitmq
       name: p2
       authenticationRef: { name: muster-broker }
@@ -50,7 +51,7 @@ spec:
         protocol: amqp
         queueName: muster.task.code-review.p2
         mode: QueueLength
-        value: '8'
+        value: '1000000000'
     - type: rabbitmq
       name: p3
       authenticationRef: { name: muster-broker }
@@ -59,7 +60,7 @@ spec:
         protocol: amqp
         queueName: muster.task.code-review.p3
         mode: QueueLength
-        value: '20'
+        value: '1000000000'
     # The queues of diagnose and apply_fix are not watched, because the infrastructure agent serves them too.
     - type: rabbitmq
       name: review-pr-p0
@@ -69,7 +70,7 @@ spec:
         protocol: amqp
         queueName: muster.task.review_pr.p0
         mode: QueueLength
-        value: '1'
+        value: '1000000000'
     - type: rabbitmq
       name: review-pr-p1
       authenticationRef: { name: muster-broker }
@@ -78,7 +79,7 @@ spec:
         protocol: amqp
         queueName: muster.task.review_pr.p1
         mode: QueueLength
-        value: '4'
+        value: '1000000000'
     - type: rabbitmq
       name: review-pr-p2
       authenticationRef: { name: muster-broker }
@@ -87,7 +88,7 @@ spec:
         protocol: amqp
         queueName: muster.task.review_pr.p2
         mode: QueueLength
-        value: '8'
+        value: '1000000000'
     - type: rabbitmq
       name: review-pr-p3
       authenticationRef: { name: muster-broker }
@@ -96,13 +97,15 @@ spec:
         protocol: amqp
         queueName: muster.task.review_pr.p3
         mode: QueueLength
-        value: '20'
-    # Tasks that wait in Redis and have no message: behind a pause or a breaker, or under a limit that has room.
+        value: '1000000000'
+    # If pools share these capabilities, also select the labels release and tags.
     - type: prometheus
-      name: unpublished
+      name: waiting
+      # The default, but KEDA 2.17.0 refuses a fallback without it.
+      metricType: AverageValue
       metadata:
         serverAddress: http://prometheus-operated.monitoring.svc:9090
-        query: max(muster_queue_unpublished{capability=~"code-review|review_pr"}) or 0 * max(agent_registry_size)
+        query: sum(max by (capability, release, tags) (muster_backlog_startable{capability=~"code-review|review_pr"})) or 0 * max(agent_registry_size)
         threshold: '8'
         ignoreNullValues: 'false'
     # Running tasks. The target is three of the four slots per pod (WORKER_CONCURRENCY), so the pool never shrinks below

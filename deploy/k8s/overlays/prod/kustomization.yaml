@@ -70,3 +70,5 @@ patches:
               - name: agent
                 env:
                   - { name: MUSTER_DRAIN_MS, value: '600000' }
+                # A synchronous step blocks the probe, and may take as long as a drain.
+                livenessProbe: { failureThreshold: 42 }

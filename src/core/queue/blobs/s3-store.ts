@@ -24,16 +24,18 @@ export class S3BlobStore implements BlobStore {
     const object = `${this.#folder}/${key}`;
     let uploadId: string | undefined;
     const tags: string[] = [];
+    let size = 0;
     try {
       for await (const { body, isLast } of partsOf(content)) {
         if (isLast && uploadId === undefined) return void (await this.#bucket.call('PUT', object, { body }));
         uploadId ??= await this.#startUpload(object);
         const query = { partNumber: String(tags.length + 1), uploadId };
         const { headers } = await this.#bucket.call('PUT', object, { query, body });
+        size += body.length;
         tags.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${headers.get('etag')}</ETag></Part>`);
       }
       const body = Buffer.from(`<CompleteMultipartUpload>${tags.join('')}</CompleteMultipartUpload>`);
-      await this.#bucket.call('POST', object, { query: { uploadId: uploadId! }, body });
+      await this.#completeUpload(object, uploadId!, body, size);
     } catch (error) {
       // If this fails too, delete() removes the parts later.
       if (uploadId !== undefined) await this.#abortUpload(object, uploadId).catch(() => undefined);
@@ -59,6 +61,15 @@ export class S3BlobStore implements BlobStore {
     const [id] = elementsOf(text, 'UploadId');
     if (id === undefined) throw BlobStoreUnavailable(this.url, 'it did not start a multipart upload');
     return id;
+  }
+
+  /** If the first response is lost, MinIO answers the repeated request with NoSuchUpload, although it has the object. */
+  async #completeUpload(object: string, uploadId: string, body: Uint8Array, size: number): Promise<void> {
+    const { text } = await this.#bucket.call('POST', object, { query: { uploadId }, body, tolerates: 'NoSuchUpload' });
+    if (elementsOf(text, 'Code')[0] !== 'NoSuchUpload') return;
+    const { headers } = await this.#bucket.call('HEAD', object, {});
+    if (Number(headers.get('content-length')) !== size)
+      throw BlobStoreUnavailable(this.url, 'it discarded a multipart upload (NoSuchUpload)');
   }
 
   async #abortUpload(object: string, uploadId: string): Promise<void> {

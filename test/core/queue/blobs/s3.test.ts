@@ -81,6 +81,16 @@ describe('requests', () => {
     expect(requests.slice(-2)).toEqual(['POST k?uploadId=u', 'DELETE k?uploadId=u']);
   });
 
+  it.each([
+    ['is whole', reply(200, '', { 'content-length': PART_BYTES + 1 }), 'fulfilled'],
+    ['has another size', reply(200, '', { 'content-length': 1 }), 'rejected'],
+    ['is missing', reply(404), 'rejected'],
+  ])('judge a repeated completion by its object, which %s', async (_, head, status) => {
+    const parts = [reply(200, '<UploadId>u</UploadId>'), reply(200), reply(200)];
+    script = [...parts, (response) => response.destroy(), reply(404, error('NoSuchUpload')), head, reply(204)];
+    expect(await Promise.allSettled([put(PART_BYTES + 1)])).toMatchObject([{ status }]);
+  });
+
   it('report an interrupted download as an outage, not as damage', async () => {
     script = [(response) => response.writeHead(200, { 'content-length': 9 }).write('half', () => response.destroy())];
     await expect(contentOf(store, 'k')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
