@@ -148,6 +148,7 @@ async function known(): Promise<Set<string>> {
       counts: () => ({ ready: [0, 0, 0, 0], timers: 0, running: 0 }),
       workflows: () => new Map(),
       limits: () => [],
+      work: () => undefined as never,
       stoppedTriggers: nothing,
       deadLetters: nothing,
       openBreakers: nothing,

@@ -15,7 +15,7 @@ itUnless(missing('amqp-tools'))('publishes a task, and replays its dead letter',
   try {
     const project = await createProject();
     symlinkSync('node_modules/muster/examples', join(project, 'examples'));
-    const reader = new Reader(project, section.replace('-e muster.task', `-e ${foreign.prefix}.task`));
+    const reader = new Reader(project, section.replaceAll('-e muster.task', `-e ${foreign.prefix}.task`));
     const settings = Object.entries(foreign.settings)
       .map(([name, value]) => `export ${name}='${value}'\n`)
       .join('');
@@ -31,7 +31,7 @@ itUnless(missing('amqp-tools'))('publishes a task, and replays its dead letter',
       );
     }
     await agent.interrupt();
-    expect(await foreign.client.task('hello-1')).toMatchObject({ status: 'completed', result: 'Hello, Ann!' });
+    expect(await foreign.client.task('hello-2')).toMatchObject({ status: 'completed', result: 'Hello, Ann!' });
     expect(reader.blocks).toEqual([]);
   } finally {
     await foreign.close();

@@ -21,6 +21,16 @@ local function refusal(kind, name, count_of)
 end
 
 -- -> {"capped", name of the cap, its maximum} | false or nil
-return function(capability, tenant)
+local function refusal_of(capability, tenant)
   return refusal('capability:', capability, count_of_capability) or refusal('tenant:', tenant, count_of_tenant)
 end
+
+-- `subjects`: JSON of a list of [capability] or [capability, tenant].
+local function refusal_of_any(subjects)
+  for _, subject in ipairs(cjson.decode(subjects)) do
+    local found = refusal_of(unpack(subject))
+    if found then return found end
+  end
+end
+
+return { refusal_of = refusal_of, refusal_of_any = refusal_of_any }

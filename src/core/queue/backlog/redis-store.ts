@@ -1,14 +1,21 @@
 // The BacklogStore on Redis.
+
 import { writeAll } from '../../../base/redis/commands.js';
 import { loadReader, loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { subjectsOf } from '../tasks/redis/arguments.js';
 import type { TaskConnection } from '../tasks/redis/connection.js';
+import { cappedAnswer } from '../tasks/redis/replies.js';
 import { type Cap, subjectOf } from './caps.js';
 import { type Backlog, joinGroups, MAX_GROUPS, tasksIn } from './groups.js';
 import type { BacklogStore } from './store.js';
 
 const FOLDER = 'core/queue/backlog';
-const scripts = { read: loadReader(FOLDER, 'read'), repair: loadScript(FOLDER, 'repair') };
+const scripts = {
+  read: loadReader(FOLDER, 'read'),
+  repair: loadScript(FOLDER, 'repair'),
+  fullCap: loadReader(FOLDER, 'full-cap'),
+};
 
 /** How many ready tasks are read while the index is out of date. */
 const MAX_SAMPLED = 2000;
@@ -55,6 +62,11 @@ export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogS
         return tasksIn((await backlog).groups.filter(({ capability }) => capability === subject.capability));
       };
       return Promise.all((await caps()).map(async (cap) => ({ ...cap, waiting: await waitingUnder(cap.name) })));
+    },
+
+    async fullCap(tasks) {
+      const reply = await execute(scripts.fullCap, [subjectsOf(tasks)]);
+      return Array.isArray(reply) ? cappedAnswer(reply) : undefined;
     },
 
     async setCap(name, max) {

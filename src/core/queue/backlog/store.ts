@@ -1,7 +1,8 @@
 // The methods of TaskStore for the backlog index.
 
 import type { FormatStore } from '../formats/store.js';
-import type { Cap, CapState } from './caps.js';
+import type { NewTask } from '../tasks/store-types.js';
+import type { Cap, Capped, CapState } from './caps.js';
 import type { Backlog } from './groups.js';
 
 export interface BacklogStore {
@@ -12,6 +13,8 @@ export interface BacklogStore {
   /** Sorted by name. */
   caps(): Promise<readonly Cap[]>;
   capStates(): Promise<readonly CapState[]>;
+  /** The cap that would refuse these tasks of one run now. */
+  fullCap(tasks: readonly NewTask[]): Promise<Capped | undefined>;
   /** undefined removes the cap. */
   setCap(name: string, max: number | undefined): Promise<void>;
 }

@@ -1,7 +1,7 @@
 // Decides which submissions the watermark (base/redis/memory.ts) applies to. The script that stores a task checks its
 // own Redis, after it has ruled out a duplicate. This file covers the writes that the script cannot see.
 import { partitionOf } from '../../../base/partitions.js';
-import { type MemoryUse, reaches, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
+import { type MemoryUse, reaches, storeFull, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Origin } from './origin.js';
 
@@ -18,12 +18,14 @@ export const isNewWork = ({ hops = 0, parent, isAccepted }: Origin): boolean =>
 export interface Entrance {
   /** See SubmitContext. */
   readonly watermark?: number;
-  /** Set if Redis is already known to be full. The submission can then only be a duplicate. */
-  readonly full?: MemoryUse;
+  /** Set if Redis or a backlog is already known to be full. The submission can then only be a duplicate. */
+  readonly refusal?: Error;
 }
 
 const OPEN: Entrance = {};
 const CHECKED: Entrance = { watermark: WATERMARK_PERCENT };
+
+export const closedBy = (refusal: Error): Entrance => ({ watermark: 0, refusal });
 
 export class Watermark {
   readonly #read: ((partition: number) => Promise<MemoryUse | undefined>) | undefined;
@@ -47,7 +49,7 @@ export class Watermark {
     if (this.#read === undefined || partitions.length === 0) return CHECKED;
     return Promise.all(partitions.map((partition) => this.full(partition))).then((found) => {
       const full = found.find((memory) => memory !== undefined);
-      return full === undefined ? CHECKED : { watermark: 0, full };
+      return full === undefined ? CHECKED : closedBy(storeFull(full));
     });
   }
 

@@ -2,6 +2,7 @@
 
 import { UnreadableRequest } from '../../../base/errors/http-errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { quoteLongNumbers, readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 import { secretFromEnv } from '../../../base/process/secrets.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
@@ -55,6 +56,8 @@ export async function receiveWebhook(
   };
   const tried = await tryDelivery(instance, trigger, incoming);
   if (!('obstacle' in tried)) return { ...tried, challenge: challengeOf(when, arrival) };
+  // Stored for later, the delivery would take the memory that the cap protects.
+  if (tried.obstacle === 'outage' && propertyOf(tried.error, 'code') === 'BACKLOG_FULL') throw tried.error;
   const stored = await storeDelivery(instance, trigger, incoming, tried).catch((error) => {
     if (tried.obstacle !== 'rate' || !isStoreFull(error)) throw error;
     const seconds = Math.ceil(tried.retryInMs / 1000);

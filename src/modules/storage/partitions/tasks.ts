@@ -252,6 +252,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       };
     },
     caps: () => router.first.caps(),
+    fullCap: (tasks) => router.of(tasks[0]!.id).fullCap(tasks),
     setCap: (...args) => router.first.setCap(...args),
     async capStates() {
       const all = await router.all((store) => store.capStates());

@@ -47,6 +47,8 @@ async function check({ operator, app, worker }: Stage, name: string): Promise<vo
     ],
   };
   await expect(app.run(run)).rejects.toMatchObject(refusal);
+  await expect(app.run({ ...run, id: 'costly', budget: { usd: 1 } })).rejects.toMatchObject(refusal);
+  expect(await operator.instance.ports.budgets.find('costly')).toBeUndefined();
   await operator.schedules.add({ name: 'daily', every_ms: 86_400_000, task: { capability: 'job', ...ACME } });
   await expect(operator.schedules.run('daily')).rejects.toMatchObject(refusal);
   const { needs } = overviewOf(await new FleetReader().read(storeReader(operator.instance)));

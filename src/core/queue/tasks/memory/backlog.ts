@@ -3,7 +3,7 @@
 import type { Cap, Capped, CapState } from '../../backlog/caps.js';
 import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
 import { writeRoute } from '../../routes/names.js';
-import type { NewTask, SubmitContext } from '../store-types.js';
+import type { AboveWatermark, NewTask, SubmitContext } from '../store-types.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
 function kindOf({ state, withheldBy, task }: TaskRecord): WaitKind | undefined {
@@ -43,11 +43,21 @@ export const capStates = (model: TaskModel): CapState[] =>
   capsOf(model).map((cap) => ({ ...cap, waiting: waitingUnder(model, cap.name) }));
 
 /** The model of caps.lua. */
-export function refusalByCap(model: TaskModel, tasks: readonly NewTask[], context: SubmitContext): Capped | undefined {
-  if (model.caps.size === 0 || context.watermark === undefined) return undefined;
+export function fullCap(model: TaskModel, tasks: readonly NewTask[]): Capped | undefined {
+  if (model.caps.size === 0) return undefined;
   for (const name of new Set(tasks.flatMap(capsOver))) {
     const max = model.caps.get(name);
     if (max !== undefined && waitingUnder(model, name) >= max) return { outcome: 'capped', cap: { name, max } };
   }
   return undefined;
+}
+
+/** The model has no limit of memory, but a watermark of 0 is always reached. */
+export function refusalOfNewWork(
+  model: TaskModel,
+  tasks: readonly NewTask[],
+  { watermark }: SubmitContext,
+): AboveWatermark | Capped | undefined {
+  if (watermark === undefined) return undefined;
+  return watermark === 0 ? { outcome: 'full', memory: { used: 0, max: 0 } } : fullCap(model, tasks);
 }

@@ -33,7 +33,7 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
-import { backlogOf, capStates, capsOf } from './backlog.js';
+import { backlogOf, capStates, capsOf, fullCap } from './backlog.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
 import { apply, type Command, type CommandName } from './machine.js';
@@ -384,6 +384,8 @@ class MemoryTaskStore implements TaskStore {
   caps = async (): ReturnType<TaskStore['caps']> => capsOf(this.#model);
 
   capStates = async (): ReturnType<TaskStore['capStates']> => capStates(this.#model);
+
+  fullCap: TaskStore['fullCap'] = async (tasks) => fullCap(this.#model, tasks);
 
   async setCap(name: string, max: number | undefined): Promise<void> {
     if (max === undefined) this.#model.caps.delete(name);

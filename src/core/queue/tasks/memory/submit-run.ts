@@ -11,7 +11,7 @@ import { APPROVAL } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
 import type { NewRun, NewTask, ReadyTask, SubmitContext, SubmitRunAnswer } from '../store-types.js';
 import { assign, assignReady } from './assign.js';
-import { refusalByCap } from './backlog.js';
+import { refusalOfNewWork } from './backlog.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { endDependent, release, releaseDependents } from './dependents.js';
 import { findMerge } from './merges.js';
@@ -53,7 +53,7 @@ export function submitRun(
   const ordered = [...countByOrderKey(run.tasks)];
   const full = ordered.find(([key, tasks]) => !hasRoomInOrder(model, key, tasks));
   if (full !== undefined) return { outcome: 'order_full', key: full[0] };
-  const capped = part.first ? refusalByCap(model, run.tasks, context) : undefined;
+  const capped = part.first ? refusalOfNewWork(model, run.tasks, context) : undefined;
   if (capped !== undefined) return capped;
   if (run.append) reopenRun(model, run);
   else if (part.first) openRun(model, run, context, part.total);

@@ -10,7 +10,7 @@ import { APPROVAL } from '../rules/reserved-keys.js';
 import type { NewTask, ReadyTask, SubmitAnswer, SubmitContext } from '../store-types.js';
 import { isForeign } from '../tenant-names.js';
 import { assign } from './assign.js';
-import { refusalByCap } from './backlog.js';
+import { refusalOfNewWork } from './backlog.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { mergeDebounced } from './debounce.js';
 import { findMerge, recordMerge } from './merges.js';
@@ -53,7 +53,7 @@ export function submit(
   }
   if (task.orderKey !== undefined && !hasRoomInOrder(model, task.orderKey, 1)) return { outcome: 'order_full' };
   const keepsPosition = digest === RESTORED_DIGEST && (task.orderKey ?? debounce) !== undefined;
-  const capped = keepsPosition ? undefined : refusalByCap(model, [task], context);
+  const capped = keepsPosition ? undefined : refusalOfNewWork(model, [task], context);
   if (capped !== undefined) return capped;
   const notBefore = debounce === undefined ? task.notBefore : model.now + debounce.ms;
   const waits = notBefore !== undefined && notBefore > model.now;

@@ -221,7 +221,8 @@ export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string 
   return isNew === true ? 'new' : '';
 }
 
-function subjectsOf(tasks: readonly NewTask[]): string {
+/** For caps.lua. */
+export function subjectsOf(tasks: readonly NewTask[]): string {
   const subjects = tasks.map(({ capability, tenant }) =>
     JSON.stringify(tenant === undefined ? [capability] : [capability, tenant]),
   );

@@ -5,6 +5,7 @@ import { BrokerUnavailable, InvalidInput, Throttled } from '../../../../base/err
 import { splitTaskId } from '../../../../base/names.js';
 import { checkColocated, isSpread } from '../../../../base/partitions.js';
 import { isDenied } from '../../../../base/redis/store-errors.js';
+import { backlogFull } from '../../backlog/caps.js';
 import type { BudgetTerms } from '../../budgets/contract.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../../budgets/open.js';
 import type { TaskCommandsDeps } from '../commands.js';
@@ -17,7 +18,7 @@ import { atTenantLimits, newRunId } from '../placement.js';
 import { oversize } from '../prepare.js';
 import type { NewTask } from '../store-types.js';
 import { mayCollide, storedIdempotencyKey } from '../tenant-keys.js';
-import type { Entrance } from '../watermark.js';
+import { closedBy, type Entrance } from '../watermark.js';
 import { hasRelativeTime, withAbsoluteTimes } from './relative-times.js';
 import { contextOf } from './writer.js';
 
@@ -123,11 +124,19 @@ async function provision(
   if (backup !== undefined) await Promise.all(records.map((task) => backup.prepare(task, isRepeatable(request))));
   const hasBudget = request.terms.budget !== undefined;
   const entrance = await deps.watermark.entrance(id, origin, hasBudget);
+  // A refusal would leave the budget behind.
+  const capped =
+    hasBudget && entrance.watermark && !keepsPosition(request, records[0]!) && (await deps.tasks.fullCap(records));
+  if (capped) return closedBy(backlogFull(capped));
   const mayBeKnown = isRepeatable(request) && request.appendTo === undefined;
-  if ((hasBudget || (mayBeKnown && origin.root === undefined)) && entrance.full === undefined)
+  if ((hasBudget || (mayBeKnown && origin.root === undefined)) && entrance.refusal === undefined)
     await openRootBudget(deps, id, origin, request.terms, mayBeKnown);
   return entrance;
 }
+
+/** No cap refuses such a task: see backlog/caps.ts. */
+const keepsPosition = ({ message }: SubmitRequest, { orderKey, unique }: NewTask): boolean =>
+  message !== undefined && (orderKey ?? unique?.debounce) !== undefined;
 
 /**
  * Sets the budget of a new root. Throws INVALID_INPUT if the submitter is a handler. With `mayBeKnown`, a task or run

@@ -122,7 +122,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       case 'capped':
         throw backlogFull(answer);
       case 'full':
-        throw storeFull(entrance.full ?? answer.memory);
+        throw entrance.refusal ?? storeFull(answer.memory);
       case 'order_full':
         throw OrderKeyFull(record.orderKey!, MAX_PER_ORDER_KEY);
       case 'tree_cancelled':

@@ -142,7 +142,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       case 'capped':
         throw backlogFull(answer);
       case 'full':
-        throw storeFull(entrance.full ?? answer.memory);
+        throw entrance.refusal ?? storeFull(answer.memory);
       case 'busy':
         throw SubmissionInProgress(run);
       case 'tree_cancelled':

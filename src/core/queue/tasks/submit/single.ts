@@ -88,7 +88,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
       case 'capped':
         throw backlogFull(answer);
       case 'full':
-        throw storeFull(entrance.full ?? answer.memory);
+        throw entrance.refusal ?? storeFull(answer.memory);
       case 'order_full':
         throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
       case 'too_many':

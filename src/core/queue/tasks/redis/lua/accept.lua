@@ -87,7 +87,7 @@ local function accept(submission, watermark, lineage)
   local full = not taken and above_watermark(watermark)
   local keeps_position = digest == 'adopted' and (order_key or debounce)
   if not (full or taken or keeps_position) and watermark ~= '' and not is_unrestricted() then
-    full = module(load_caps)(submission.capability, tenant)
+    full = module(load_caps).refusal_of(submission.capability, tenant)
   end
   if full and redis.call('EXISTS', body_key) == 0 then return full end
   -- NX checks that the id is free and writes the body in one command.

@@ -152,12 +152,8 @@ end
 local full = above_watermark(watermark)
 if full then return full end
 
-if subjects ~= '' and not is_unrestricted() then
-  for _, subject in ipairs(cjson.decode(subjects)) do
-    local refusal = module(load_caps)(unpack(subject))
-    if refusal then return refusal end
-  end
-end
+local capped = subjects ~= '' and not is_unrestricted() and module(load_caps).refusal_of_any(subjects)
+if capped then return capped end
 
 if mode == 'new' then
   redis.call(

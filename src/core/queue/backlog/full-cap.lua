@@ -1,0 +1,12 @@
+#!lua flags=no-writes
+-- Finds a cap that would refuse new tasks.
+--
+-- ARGV[4]: JSON of their distinct [capability] or [capability, tenant]
+-- Reply: {"capped", name, maximum} | 0
+
+-- @include core/queue/tasks/redis/lua/common
+local load_caps
+-- @lazy caps
+
+local subjects = ARGV[4]
+return module(load_caps).refusal_of_any(subjects) or 0
