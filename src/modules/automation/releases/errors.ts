@@ -4,8 +4,7 @@ import { defineError } from '../../../base/errors/muster-error.js';
 export const ReleaseNotFound = defineError(
   'RELEASE_NOT_FOUND',
   { status: 404, retryable: false },
-  (name: string, capability?: string) =>
-    `No release${capability === undefined ? '' : ` of '${capability}'`} is named '${name}'. 'muster release list' shows the releases.`,
+  (name: string) => `No release is named '${name}'. 'muster release list' shows the releases.`,
 );
 
 export const ReleaseNotReady = defineError(

@@ -94,8 +94,15 @@ async function setShare(
   const name = act.object;
   const { capability } = scope;
   const set = async (): Promise<number | undefined> => {
-    const [before] = servicesOf(await ports.releases.all(), name, capability);
-    if (before === undefined && !mayBeNew) throw ReleaseNotFound(name, capability);
+    const records = await ports.releases.all();
+    const [before] = servicesOf(records, name, capability);
+    if (before === undefined && !mayBeNew) {
+      if (!records.some((each) => each.name === name)) throw ReleaseNotFound(name);
+      throw InvalidInput(
+        'The capability',
+        `release '${name}' has not offered '${capability}'. Run 'muster release show ${name}'`,
+      );
+    }
     await ports.releases.promote(name, percent, noteText(note), scope);
     return before?.percent;
   };

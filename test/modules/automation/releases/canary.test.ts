@@ -139,4 +139,6 @@ it('refuses what is probably a mistake', async () => {
   await expect(releases.promote('r2', { rollbackIf })).rejects.toThrow('only a canary');
   await expect(releases.promote('r2', { percent: 5, rollbackIf: { minRequests: 5 } })).rejects.toThrow('needs a limit');
   expect(await releases.list()).toEqual([]);
+  await deploy('r1');
+  await expect(releases.rollback('r1', { capability: 'typo' })).rejects.toThrow("has not offered 'typo'");
 });
