@@ -34,6 +34,7 @@ const figures = {
   ...require('./figures/fleets.cjs'),
   ...require('./figures/capabilities.cjs'),
   ...require('./figures/retries.cjs'),
+  ...require('./figures/repairs.cjs'),
   ...require('./figures/locks.cjs'),
   ...require('./figures/page.cjs'),
   ...require('./figures/workflows.cjs'),

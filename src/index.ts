@@ -111,6 +111,16 @@ export type {
   TranscriptOptions,
 } from './integrations/chat/conversations/client.js';
 export type { Transcript } from './integrations/chat/conversations/contract.js';
+export type {
+  Backlog,
+  BacklogFilter,
+  BacklogOptions,
+  DeadLetterFilter,
+  DeadLetterQueue,
+  DeadLetterReplay,
+  DeadLetterReplayOptions,
+  Queues,
+} from './interfaces/operations/sdk.js';
 export type { Notifications } from './modules/automation/notifications/client.js';
 export type {
   NotificationRule,
@@ -121,6 +131,7 @@ export { merge } from './modules/automation/patterns/merge.js';
 export { patterns } from './modules/automation/patterns/offer.js';
 export type { MoveOptions, PromoteOptions, Releases } from './modules/automation/releases/client.js';
 export type { MoveReport, Release, ReleaseDetails } from './modules/automation/releases/contract.js';
+export type { RepairReport } from './modules/backlog/contract.js';
 export type { Coordination, Split, SplitOptions, SyncOptions } from './modules/collaboration/coordination/client.js';
 export type { ReadOptions, Session, SessionOptions, Sessions } from './modules/collaboration/sessions/client.js';
 export type {

@@ -33,7 +33,7 @@ const LAYERS = [
   'app/catalog.ts',
   'app/redis-permissions.ts',
   ...below('integrations', 'ai/models ai/history ai/web langgraph/graphs'),
-  ...below('modules', 'database dead-letters'),
+  ...below('modules', 'database dead-letters backlog'),
   ...below('modules/views', 'tree tasks why'),
   ...below('modules/views', 'audit throughput'),
   ...below('modules/collaboration', 'threads handoffs votes'),
@@ -60,6 +60,7 @@ const LAYERS = [
 
 /** Imports against that order, each with its reason. */
 const EXCEPTIONS = {
+  'app/client/client.ts -> interfaces/operations/sdk.ts': "an operator's methods are the operations of the API",
   'app/agent/check-offer.ts -> integrations/changes/verdicts.ts': 'only an agent has the code of its release',
   'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
   'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',

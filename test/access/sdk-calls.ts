@@ -38,6 +38,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     await admin.outcome(task);
     return task.id;
   };
+  const delayed = async (offer: string) => (await admin.submit(offer, {}, { delayMs: 3_600_000 })).id;
   const blocked = () => admin.submit('echo', {}, { requiresApproval: true });
   const [task, completed, dead] = await Promise.all([ended('echo', ''), ended('flow', ''), ended('flow', 'fail')]);
   await eventually(() => admin.instance.ports.letters.find(deadLetterIdOf(dead, 1)), Boolean);
@@ -101,6 +102,14 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     'autonomy.route': (c) => c.autonomy.route(name, 'off'),
     'autonomy.routing': (c) => c.autonomy.routing(),
     'autonomy.wrong': (c) => failsWith('NOT_APPROVED_BY_RULE', c.autonomy.wrong(task, 'too risky')),
+    'backlog.move': async (c) => c.backlog.move({ run: await delayed('ecko') }, 'echo'),
+    'backlog.runNow': async (c) => c.backlog.runNow({ run: await delayed('echo') }),
+    'backlog.cancel': (c) => c.backlog.cancel({ states: ['scheduled'] }),
+    'deadLetters.list': (c) => c.deadLetters.list(),
+    'deadLetters.replay': (c) => c.deadLetters.replay({ capability: name }),
+    'deadLetters.discard': (c) => c.deadLetters.discard({ capability: name }, { reason: 'a test' }),
+    'queues.pause': (c) => c.queues.pause(name),
+    'queues.resume': (c) => c.queues.resume(name),
     'budgets.get': (c) => c.budgets.get(task),
     'budgets.raise': (c) => c.budgets.raise(dead, { usd: 2 }, { replay: true }),
     'conversations.list': (c) => c.conversations.list(),

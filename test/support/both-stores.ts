@@ -249,6 +249,10 @@ async function carryOut(
       return store.popFinishedRuns(command.limit);
     case 'redrive':
       return store.redrive(command);
+    case 'move':
+      return store.move(command);
+    case 'runNow':
+      return store.runNow(command.id);
     case 'setPriority':
       return store.setPriority(command.id, command.priority);
     case 'deleteRejected':

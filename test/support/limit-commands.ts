@@ -1,9 +1,11 @@
 // Random commands that keep limits crowded, for the comparison of the scripts with the model. The general generator
 // rarely builds the backlogs in which windows, side lines, the order of classes and lent slots matter.
+
 import type { PriorityClass } from '../../src/base/priority.js';
 import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
 import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
 import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
+import { backlogCommand } from './backlog-commands.js';
 import type { Chance, Step } from './task-commands.js';
 import { aContext, aTask, CANCEL, COMPLETE, retry } from './task-stage.js';
 
@@ -64,6 +66,7 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
   if (draw < 13) return { commands: submissions(chance, model) };
   if (draw < 19) {
     const id = chance.one([ready, limited, limited]) ?? running ?? 'never';
+    if (draw < 16) return one(backlogCommand(model, id, chance.below(4)));
     return one({ do: 'setPriority', id, priority: chance.below(4) as PriorityClass });
   }
   if (draw < 48 && ready !== undefined) {

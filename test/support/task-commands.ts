@@ -10,6 +10,7 @@ import type { RunPart } from '../../src/core/queue/tasks/memory/submit-run.js';
 import { MAX_CHECKS } from '../../src/core/queue/tasks/rules/outbox.js';
 import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
 import type { NewRun, NewTask, Settlement, SubmitContext, TaskDeath } from '../../src/core/queue/tasks/store-types.js';
+import { backlogCommand } from './backlog-commands.js';
 
 /** A seeded pseudorandom number generator (mulberry32). */
 export class Chance {
@@ -512,6 +513,7 @@ function randomDeaths(chance: Chance, model: TaskModel): TaskDeath[] {
 function randomRedrive(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.4)) {
     const waiting = anyTask(chance, model, 'blocked', 'scheduled', 'limited', 'ready', 'retrying', 'suspended');
+    if (chance.hit(0.5)) return backlogCommand(model, waiting, chance.below(4));
     return { do: 'setPriority', id: waiting, priority: chance.one([0, 1, 2, 3] as const) };
   }
   const id = anyTask(chance, model, 'dead', ...(chance.hit(0.2) ? (['cancelled'] as const) : []));

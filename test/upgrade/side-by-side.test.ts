@@ -94,6 +94,22 @@ describe.each(RELEASES)('[describe] alongside release %s', (release) => {
     },
   );
 
+  (earlier === undefined ? it.skip : it)('an earlier agent drops the old message of a moved task', async () => {
+    await w.manager();
+    const task = await w.client.submit('work', work({}));
+    await eventually(
+      () => w.client.instance.ports.bus.inspect(w.queueOf('work')),
+      (queue) => queue?.messages === 1,
+    );
+    await w.stopManagers();
+    await w.client.backlog.move({ capability: 'work' }, 'other');
+    await w.spawnAgent('ann', { from: earlier });
+    await w.until('task.duplicate', { task: task.id });
+    await w.manager();
+    await w.spawnAgent('bob', { from: earlier, can: ['other'] });
+    expect(await w.client.result(task)).toMatchObject({ agent: 'bob' });
+  });
+
   (earlier === undefined ? it.skip : it).each([
     ['up', 'from the earlier version to this one', earlier, undefined],
     ['down', 'from this version to the earlier one', undefined, earlier],

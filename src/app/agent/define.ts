@@ -48,7 +48,14 @@ export function agent(
   const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {
-      return await RunningAgent.start(id, list, options, instance, closePorts);
+      let closeMetrics = async (): Promise<void> => {};
+      const running = await RunningAgent.start(id, list, options, instance, async () => {
+        // Closed last, so that health probes get a response while the agent drains.
+        await closeMetrics();
+        await closePorts();
+      });
+      closeMetrics = await serveMetrics(running, instance.config.MUSTER_METRICS_PORT);
+      return running;
     } catch (error) {
       // Otherwise the instance's mailbox and timers would outlive the failed start.
       await instance.close();
@@ -75,14 +82,7 @@ export function agent(
     try {
       const instance = await Instance.open(ports, config, id);
       watchOffers(instance);
-      let closeMetrics = async (): Promise<void> => {};
-      const running = await startOn(instance, async () => {
-        // Closed last, so that health probes get a response while the agent drains.
-        await closeMetrics();
-        await ports.close();
-      });
-      closeMetrics = await serveMetrics(running, config.MUSTER_METRICS_PORT);
-      return running;
+      return await startOn(instance, () => ports.close());
     } catch (error) {
       await ports.close();
       throw error;
@@ -97,16 +97,13 @@ function poolOf(config: Config): string | undefined {
   return login?.kind === 'pool' ? login.name : undefined;
 }
 
-/**
- * Serves /metrics and the health probes of an agent that has its own process. Returns a function that closes the
- * server.
- */
+/** Adds the agent to /metrics and the health probes of its process. Returns a function that removes it. */
 async function serveMetrics(running: RunningAgent, port: number): Promise<() => Promise<void>> {
   const nothing = async (): Promise<void> => {};
   if (port === 0) return nothing;
-  const { startMetrics } = await import('../telemetry/metrics-endpoint.js');
+  const { joinAsAgent } = await import('../telemetry/shared-endpoint.js');
   try {
-    return (await startMetrics(running.instance, port, [running])).close;
+    return (await joinAsAgent(running.instance, port, running)).close;
   } catch (error) {
     // Another process is using the port. The agent continues without metrics.
     running.instance.emitter.emit('loop.failed', {

@@ -57,6 +57,9 @@ const CLIENT: Arities<Client> = {
 const FEATURES: { readonly [Name in Feature]: Arities<Client[Name]> } = {
   schedules: { add: 2, get: 1, moments: 2, list: 1, pause: 1, resume: 1, run: 2, remove: 1 },
   limits: { set: 2, get: 1, list: 0, clear: 1, pause: 2, resume: 1 },
+  backlog: { cancel: 2, move: 3, runNow: 2 },
+  deadLetters: { list: 1, replay: 2, discard: 2 },
+  queues: { pause: 2, resume: 1 },
   locks: { acquire: 3, get: 1, list: 1, free: 2 },
   threads: { open: 2, get: 1, list: 1, unread: 1, listen: 1, send: 3, read: 1, close: 1 },
   conversations: { list: 1, get: 2, delete: 2 },

@@ -72,6 +72,7 @@ import type { Workflows } from '../../core/runtime/workflows/client.js';
 import { approveSpan, requestSpan, submitSpan, submittedRun } from '../../core/spans.js';
 import type { StreamResponseOptions, StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { Conversations } from '../../integrations/chat/conversations/client.js';
+import type { Backlog, DeadLetterQueue, Queues } from '../../interfaces/operations/sdk.js';
 import type { Autonomy } from '../../modules/automation/autonomy/client.js';
 import type { Notifications } from '../../modules/automation/notifications/client.js';
 import type { Releases } from '../../modules/automation/releases/client.js';
@@ -102,6 +103,9 @@ const withoutTransaction = ({ transaction: _, ...options }: SubmitOptions & Outb
 const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
 
+const operations = () =>
+  require('../../interfaces/operations/sdk.js') as typeof import('../../interfaces/operations/sdk.js');
+
 /** The options of Client.publish(). */
 export interface PublishOptions extends OutboxOptions {
   /** The tenant of the event, and so of the work that it causes. Default: that of the running work, which cannot name another. */
@@ -118,6 +122,9 @@ export class Client {
   #callerContext: CallerContext | undefined;
   #schedules: Schedules | undefined;
   #limits: Limits | undefined;
+  #backlog: Backlog | undefined;
+  #deadLetters: DeadLetterQueue | undefined;
+  #queues: Queues | undefined;
   #budgets: Budgets | undefined;
   #tenants: Tenants | undefined;
   #handoffs: Handoffs | undefined;
@@ -180,6 +187,28 @@ export class Client {
   get limits(): Limits {
     this.#limits ??= forOperators('limits', new Limits(this.#instance), this.callerContext, ['get', 'list']);
     return withCheckedArguments('limits', this.#limits);
+  }
+
+  /** Cancels, moves or starts all tasks that match a filter. */
+  get backlog(): Backlog {
+    this.#backlog ??= forOperators('backlog', new (operations().Backlog)(this), this.callerContext, []);
+    return withCheckedArguments('backlog', this.#backlog);
+  }
+
+  /** Lists, replays and discards dead letters. */
+  get deadLetters(): DeadLetterQueue {
+    if (this.#deadLetters === undefined) {
+      const deadLetters = new (operations().DeadLetterQueue)(this);
+      this.#deadLetters = forOperators('deadLetters', deadLetters, this.callerContext, ['list']);
+      requiringAccess(this.#instance.ports, 'deadLetters', deadLetters);
+    }
+    return withCheckedArguments('deadLetters', this.#deadLetters);
+  }
+
+  /** Pauses and resumes capabilities. */
+  get queues(): Queues {
+    this.#queues ??= forOperators('queues', new (operations().Queues)(this), this.callerContext, []);
+    return withCheckedArguments('queues', this.#queues);
   }
 
   /** Named locks, shared by the whole fleet. */

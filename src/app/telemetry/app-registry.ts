@@ -4,7 +4,7 @@ import type { Clock } from '../../base/time/clock.js';
 import type { EventListener } from '../../core/emitter.js';
 import type { ProcessPorts } from '../../core/instance.js';
 import { createMetrics } from './metrics.js';
-import { createSlotMeter, type SlotMeter } from './slots.js';
+import { createSlotMeters } from './slots.js';
 
 /** A `Registry` of prom-client, such as its default `register`. */
 export interface MetricsRegistry {
@@ -30,21 +30,11 @@ export function registerMetrics(registry: MetricsRegistry, clock: Clock): Regist
 }
 
 function register(registry: MetricsRegistry, clock: Clock): Registered {
-  const meters = new Map<string, SlotMeter>();
-  const slots = () => new Map([...meters].map(([id, meter]) => [id, meter.read()]));
+  const { slots, measureSlots } = createSlotMeters(clock);
   const { listener, all } = createMetrics({ clock, gauges: { slots }, processMetrics: false });
   for (const [name, metric] of all) {
     registry.removeSingleMetric(name);
     registry.registerMetric(metric as never);
   }
-  return {
-    listener,
-    measureSlots(agent) {
-      const meter = createSlotMeter(clock);
-      meter.set(agent.capacity, 0);
-      agent.onBusy((busy) => meter.set(agent.capacity, busy));
-      meters.set(agent.id, meter);
-      return () => void (meters.get(agent.id) === meter && meters.delete(agent.id));
-    },
-  };
+  return { listener, measureSlots };
 }

@@ -1,9 +1,5 @@
 // /metrics of one process: counts its events, reads gauges at each scrape, and serves its probes.
 
-import { InvalidConfig } from '../../base/errors/errors.js';
-import type { MusterError } from '../../base/errors/muster-error.js';
-import { errorRecord } from '../../base/errors/record.js';
-import type { SlotReading } from '../../base/telemetry/metrics.js';
 import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
@@ -12,60 +8,26 @@ import { readOutbox } from '../../modules/database/outbox/state.js';
 import { countUnpublished } from '../../modules/views/overview/load.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
-import type { Exposition } from './exposition.js';
-import { missingServers, probesOf } from './health.js';
-import { createMetrics, type MetricsOptions } from './metrics.js';
-import { localUrl, type MetricsServer, servePrometheus } from './prometheus.js';
-import { createSlotMeter } from './slots.js';
-
-/** The slots of an agent in this process. */
-export interface SlotsOf {
-  readonly id: string;
-  readonly capacity: number;
-  onBusy(listener: (busy: number) => void): void;
-}
+import type { MetricsOptions } from './metrics.js';
+import { type ProcessMetrics, processMetrics } from './process-metrics.js';
+import { localUrl } from './prometheus.js';
+import { joinAsHost } from './shared-endpoint.js';
+import type { SlotsOf } from './slots.js';
 
 export interface MetricsEndpoint {
   readonly url: string;
   close(): Promise<void>;
 }
 
-/**
- * Starts serving metrics. `agents` are the agents of this process. If there are none, as in a manager, fleet-wide
- * gauges are included, and so are the counts of clients without metrics.
- */
-export async function startMetrics(
-  instance: Instance,
-  port: number,
-  agents: readonly SlotsOf[] = [],
-): Promise<MetricsEndpoint> {
-  const unscraped = agents.length === 0 ? instance.ports.unscraped : undefined;
-  const exposed = await metricsOf(instance, agents, { takeUnscraped: unscraped && (() => unscraped.take()) });
-  const server = await serveExposition(instance, port, exposed);
+/** Serves the metrics of a manager, with the fleet-wide gauges and the counts of clients without metrics. */
+export async function startMetrics(instance: Instance, port: number): Promise<MetricsEndpoint> {
+  const { unscraped } = instance.ports;
+  const exposed = await metricsOf(instance, [], { takeUnscraped: unscraped && (() => unscraped.take()) });
+  const server = await joinAsHost(instance, port, exposed);
   return {
     url: localUrl(instance.config.MUSTER_METRICS_HOST, server.port, '/metrics'),
     close: () => server.close(),
   };
-}
-
-/** Serves on MUSTER_METRICS_HOST, with the probes of the instance. Rejects with INVALID_CONFIG if the port is taken. */
-export function serveExposition(instance: Instance, port: number, exposed: Exposition): Promise<MetricsServer> {
-  const host = instance.config.MUSTER_METRICS_HOST;
-  return servePrometheus(exposed, { port, host, probes: probesOf(instance) }).catch((error) => {
-    throw portRefused('MUSTER_METRICS_PORT', port, host, error);
-  });
-}
-
-/** INVALID_CONFIG for a port that cannot be opened. `name`: the setting. */
-export function portRefused(name: string, port: number, host: string, error: unknown): MusterError {
-  const { code, message } = errorRecord(error);
-  const why =
-    code === 'EADDRINUSE'
-      ? `another program listens on port ${port} of ${host} (${code}); stop it, or choose another port`
-      : code === 'EACCES'
-        ? `this user may not listen on port ${port} (${code}); choose one above 1023`
-        : `port ${port} of ${host} cannot be used (${message})`;
-  return InvalidConfig(`${name}: ${why}`, { cause: error });
 }
 
 /** Counts the events of the instance from now on. Call it once per instance. `more`: additional gauges. */
@@ -73,17 +35,8 @@ export async function metricsOf(
   instance: Instance,
   agents: readonly SlotsOf[] = [],
   { takeUnscraped, ...more }: Pick<GaugeSources, 'streams'> & Pick<MetricsOptions, 'takeUnscraped'> = {},
-): Promise<Exposition> {
-  const { ports, emitter } = instance;
-  const meters = new Map(
-    agents.map((agent) => {
-      const meter = createSlotMeter(ports.clock);
-      meter.set(agent.capacity, 0);
-      agent.onBusy((busy) => meter.set(agent.capacity, busy));
-      return [agent.id, meter] as const;
-    }),
-  );
-  const slots = (): Map<string, SlotReading> => new Map([...meters].map(([id, meter]) => [id, meter.read()]));
+): Promise<ProcessMetrics> {
+  const { ports } = instance;
   const registry = agents.length === 0 ? await instance.agents() : undefined;
   const fleet =
     registry === undefined
@@ -137,14 +90,8 @@ export async function metricsOf(
           openBreakers: async () =>
             (await ports.breakers.list()).filter(({ state }) => state?.state !== 'closed').length,
         };
-  const lost = ports.lostSpans === undefined ? {} : { lostSpans: ports.lostSpans };
-  const servers = {
-    bus: () => ports.bus.state,
-    store: async () => !(await missingServers(ports)).some(({ what }) => what === 'store'),
-  };
-  const gauges = { ...servers, ...(meters.size > 0 ? { slots } : fleet), ...lost, ...more };
-  const metrics = createMetrics({ clock: ports.clock, gauges, takeUnscraped });
-  emitter.on(metrics.listener);
+  const metrics = processMetrics(ports, { ...fleet, ...more }, takeUnscraped);
+  metrics.add(instance, agents);
   await instance.endUnscraped?.();
-  return metrics.registry;
+  return metrics;
 }

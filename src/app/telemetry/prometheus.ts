@@ -37,7 +37,10 @@ export interface ServerOptions {
 export const LOOPBACK = '127.0.0.1';
 
 /** Rejects if the port is taken. The server does not keep the process alive. */
-export async function servePrometheus(exposed: Exposition, options: ServerOptions): Promise<MetricsServer> {
+export async function servePrometheus(
+  exposed: Pick<Exposition, 'expose'>,
+  options: ServerOptions,
+): Promise<MetricsServer> {
   const server = http.createServer((request, response) => {
     void respond(exposed, options.probes, request, response);
   });
@@ -68,7 +71,7 @@ export function localUrl(host: string, port: number, path = ''): string {
 type Response = http.ServerResponse;
 
 async function respond(
-  exposed: Exposition,
+  exposed: Pick<Exposition, 'expose'>,
   probes: Probes | undefined,
   request: http.IncomingMessage,
   response: Response,

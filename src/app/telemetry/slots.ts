@@ -2,7 +2,7 @@
 // The agent reports each change; slot-seconds are added up in between.
 
 import type { SlotReading } from '../../base/telemetry/metrics.js';
-import type { Clock } from '../../base/time/clock.js';
+import type { Cancel, Clock } from '../../base/time/clock.js';
 
 export interface SlotMeter {
   /** The agent has `slots` slots from now on, of which `busy` are taken. */
@@ -45,4 +45,26 @@ export function createSlotMeter(clock: Clock): SlotMeter {
   }
 
   return { set, read };
+}
+
+/** The slots of an agent in this process. */
+export interface SlotsOf {
+  readonly id: string;
+  readonly capacity: number;
+  onBusy(listener: (busy: number) => void): void;
+}
+
+/** The meters of agents that come and go. */
+export function createSlotMeters(clock: Clock) {
+  const meters = new Map<string, SlotMeter>();
+  return {
+    slots: (): Map<string, SlotReading> => new Map([...meters].map(([id, meter]) => [id, meter.read()])),
+    measureSlots(agent: SlotsOf): Cancel {
+      const meter = createSlotMeter(clock);
+      meter.set(agent.capacity, 0);
+      agent.onBusy((busy) => meter.set(agent.capacity, busy));
+      meters.set(agent.id, meter);
+      return () => void (meters.get(agent.id) === meter && meters.delete(agent.id));
+    },
+  };
 }

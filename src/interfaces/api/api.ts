@@ -3,9 +3,9 @@
 import { setMaxListeners } from 'node:events';
 import type { FastifyInstance } from 'fastify';
 import type { Client } from '../../app/client/client.js';
-import type { Exposition } from '../../app/telemetry/exposition.js';
-import { portRefused, serveExposition } from '../../app/telemetry/metrics-endpoint.js';
+import type { ProcessMetrics } from '../../app/telemetry/process-metrics.js';
 import type { MetricsServer } from '../../app/telemetry/prometheus.js';
+import { joinAsHost, portRefused } from '../../app/telemetry/shared-endpoint.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { isLoopback } from '../../base/net/loopback.js';
 import { serverTls } from '../../base/net/tls.js';
@@ -122,10 +122,10 @@ function requireTls(host: string, config: Config): void {
 }
 
 /** Also serves the metrics on MUSTER_METRICS_PORT, if set, without authentication, as other processes do. */
-async function serveMetrics(client: Client, metrics: Exposition): Promise<MetricsServer | undefined> {
+async function serveMetrics(client: Client, metrics: ProcessMetrics): Promise<MetricsServer | undefined> {
   const { MUSTER_METRICS_PORT: port } = client.instance.config;
   if (port === 0) return undefined;
-  return serveExposition(client.instance, port, metrics);
+  return joinAsHost(client.instance, port, metrics);
 }
 
 /**

@@ -1,8 +1,8 @@
 // Objects that all requests of one API process share.
 
 import type { Client } from '../../app/client/client.js';
-import type { Exposition } from '../../app/telemetry/exposition.js';
 import { metricsOf } from '../../app/telemetry/metrics-endpoint.js';
+import type { ProcessMetrics } from '../../app/telemetry/process-metrics.js';
 import { callbackRules } from '../../base/net/addresses.js';
 import type { Authenticator } from '../../core/queue/access/store.js';
 import { ShortLeases } from '../http-agents/short-leases.js';
@@ -14,7 +14,7 @@ export interface Services {
   readonly callbacks: Callbacks;
   readonly pusher: RequestPusher;
   readonly leases: ShortLeases;
-  readonly metrics: Exposition;
+  readonly metrics: ProcessMetrics;
   readonly live: LiveEvents;
   readonly authenticator: Authenticator;
 }

@@ -149,6 +149,8 @@ interface PromptOptions {
   readonly kind?: 'line' | 'json' | 'sure';
   /** The label of the confirm button. */
   readonly ok?: string;
+  /** The label of the other button. */
+  readonly dismiss?: string;
 }
 
 const question = signal<
@@ -175,7 +177,7 @@ export function Question() {
     if (asked !== undefined && dialog.current?.open === false) dialog.current.showModal();
   }, [asked]);
   if (asked === undefined) return null;
-  const { text, kind = 'line', ok = 'OK' } = asked;
+  const { text, kind = 'line', ok = 'OK', dismiss = 'Cancel' } = asked;
   const finish = (given?: string): void => {
     // Returns the focus to the button that opened the dialog.
     dialog.current?.close();
@@ -200,7 +202,7 @@ export function Question() {
         {kind === 'json' && <textarea id="answer" name="text" class="mono" rows={4} onInput={check} />}
         <p class="actions">
           <button type="button" onClick={() => finish()}>
-            Cancel
+            {dismiss}
           </button>
           <button type="submit" class="main">
             {ok}

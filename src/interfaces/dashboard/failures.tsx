@@ -29,6 +29,7 @@ export function Failures() {
   const isGone = linked.problem?.status === 404;
   // Keep the selection when another group grows larger, because the user may be typing.
   const first = useRef<string | undefined>(undefined);
+  if (groups.data === undefined && groups.problem === undefined) return <p class="empty soft">Loading failures…</p>;
   return (
     <WithData of={groups} title="Failures">
       {({ items }) => {
@@ -182,6 +183,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
         )}
       </dl>
       <Replay group={group} reload={changed} onReplayed={onReplayed} />
+      {(listed.current.data ?? listed.current.problem) === undefined && <p class="soft">Loading dead letters…</p>}
       <WithData of={listed.current}>
         {({ items, next }) => {
           const isListed = next !== undefined || items.some(({ id }) => id === first.current);

@@ -27,6 +27,7 @@ export const FEATURES: readonly Feature[] = [
     command: 'task',
     files: () => [
       require('./tasks.js'),
+      require('./backlog.js'),
       require('./task-trees.js'),
       require('./streams.js'),
       require('./logs.js'),

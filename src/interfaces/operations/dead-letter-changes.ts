@@ -74,7 +74,7 @@ const replayRequest = takes(
 );
 const begun = gives('BegunReplay', z.strictObject({ id: z.string() }));
 const refused = z.array(z.strictObject({ letter: z.string(), code: z.string(), why: z.string() }));
-const replayed = gives(
+export const replayed = gives(
   'ReplayReport',
   z.strictObject({
     selected: z.int(),
@@ -248,7 +248,7 @@ export const replayDeadLetters = operation({
     (await deadLettersOf(caller)).replay({ ...toOptions(given), signal: caller.signal }),
 });
 
-const discardDeadLetters = operation({
+export const discardDeadLetters = operation({
   id: 'discardDeadLetters',
   path: 'POST /api/v1/dead-letters/discard',
   command: 'dlq discard',

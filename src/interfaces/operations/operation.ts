@@ -99,6 +99,8 @@ export interface Caller {
   readonly idempotencyKey?: string;
   /** Aborts when the caller disconnects. */
   readonly signal?: AbortSignal;
+  /** Called by an operation on many objects. */
+  readonly onProgress?: ((done: number, of: number) => void) | undefined;
   /** Present for a request over HTTP. */
   readonly http?: { readonly leases: ShortLeases; readonly connection: Connection } | undefined;
 }

@@ -212,6 +212,27 @@ const sendTask = operation({
   },
 });
 
+/** The filters of the list and of repairs, besides `state` and `capability`. */
+export const taskFilters = {
+  tenant: tenantFilter,
+  run: runId.optional(),
+  root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
+  parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),
+  label,
+  since: timestamp.optional().meta({
+    description: 'Only tasks submitted at or after this time. Tasks added to an older run are not found.',
+  }),
+  until: timestamp.optional().meta({ description: 'Only tasks submitted at or before this time.' }),
+  agent: z.string().min(1).max(128).optional().meta({
+    description: 'The agent, or the instance, that runs the task or ran it last.',
+  }),
+  assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
+  text: z.string().min(1).max(500).optional().meta({
+    description:
+      'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',
+  }),
+};
+
 const listTasks = storeQuery({
   id: 'listTasks',
   path: 'GET /api/v1/tasks',
@@ -223,23 +244,7 @@ const listTasks = storeQuery({
     'Paging neither skips nor repeats tasks while they are added or changed. A page of large tasks may have fewer than `limit` items; continue while `next` is set.',
   input: z.strictObject({
     ...listQuery,
-    tenant: tenantFilter,
-    run: runId.optional(),
-    root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
-    parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),
-    label,
-    since: timestamp.optional().meta({
-      description: 'Only tasks submitted at or after this time. Tasks added to an older run are not found.',
-    }),
-    until: timestamp.optional().meta({ description: 'Only tasks submitted at or before this time.' }),
-    agent: z.string().min(1).max(128).optional().meta({
-      description: 'The agent, or the instance, that runs the task or ran it last.',
-    }),
-    assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
-    text: z.string().min(1).max(500).optional().meta({
-      description:
-        'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',
-    }),
+    ...taskFilters,
   }),
   output: taskPage,
   answer: 'A page of tasks.',

@@ -343,6 +343,12 @@ describe('every operation', () => {
     const fixed = await call('setTaskPriority', { path: { task_id: parked.id }, body: { priority: 'P1' } });
     expect(fixed.body).toMatchObject({ code: 'PRIORITY_FIXED' });
 
+    const { body: later } = await call('submitTask', { body: { capability: 'misspelled', delay_ms: 3_600_000 } });
+    const select = { run: later.id };
+    expect((await call('moveTasks', { body: { select, to: 'offered-by-nobody' } })).body.changed).toBe(1);
+    for (const id of ['runTasksNow', 'cancelTasks'])
+      expect((await call(id, { body: { select } })).body.changed).toBe(1);
+
     const ids: string[] = [];
     for (let cursor: string | undefined; ; ) {
       const { body } = await call('listTasks', { query: { limit: 2, ...(cursor === undefined ? {} : { cursor }) } });
@@ -1148,6 +1154,9 @@ describe('every error', () => {
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },
     setTaskPriority: { priority: 'P1' },
+    cancelTasks: { select: { capability: 'never' } },
+    moveTasks: { select: { capability: 'never' }, to: 'mill' },
+    runTasksNow: { select: { capability: 'never' } },
     addSchedule: { name: 'never', every_ms: 60_000, task: { capability: 'mill' } },
     putSchedule: { name: 'never', every_ms: 60_000, task: { capability: 'mill' } },
     openBreaker: { reason: 'a test' },

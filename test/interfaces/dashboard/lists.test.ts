@@ -66,6 +66,33 @@ describeInBrowser('the lists of the dashboard', () => {
     expect(faults).toEqual([]);
   });
 
+  it('moves and cancels the tasks of a filter after a preview', async () => {
+    const moved = await client.submit('darft', {});
+    const refused = await client.submit('darft', {}, { requiresApproval: true });
+    const { page, faults } = await open('work?list=tasks&capability=darft');
+    const press = (name: string) => page.getByRole('button', { name }).click();
+    await press('Move…');
+    await page.getByLabel('Move the tasks to').fill('draft');
+    await press('Preview');
+    await page.getByText(`${refused}: its approval`).waitFor();
+    await page.screenshot({ path: '/tmp/repair/a.png' });
+    await press('Move the tasks');
+    await page.getByText("1 task moved to 'draft'").waitFor();
+    expect(await client.result(moved)).toBe('text');
+    await page.screenshot({ path: '/tmp/repair/b.png' });
+    await press('Cancel…');
+    await press('Cancel the tasks');
+    expect((await client.outcome(refused)).status).toBe('cancelled');
+    expect(faults).toEqual([]);
+  });
+
+  it('shows that the failures are loading', async () => {
+    const { page } = await open('fleet');
+    await page.route('**/dead-letters/groups*', () => undefined);
+    await page.goto(`${http.api.url}/ui/failures`);
+    await page.getByText('Loading failures…').waitFor();
+  });
+
   it('does not claim that nothing matches before everything has been searched', async () => {
     const { page } = await open('fleet');
     await page.route('**/api/v1/executions?*', (route) => route.fulfill({ json: { items: [], next: 'older' } }));

@@ -4,6 +4,7 @@ import { limitKey, limitKeyOrPattern } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
+import { tenantLimitKey } from '../../ports/tenants/contract.js';
 import { type Limit, limitSpec, pauseMs, readRate, writeRate } from './contract.js';
 import { LimitNotFound } from './errors.js';
 import type { LimitState } from './store.js';
@@ -45,7 +46,8 @@ export class Limits {
       concurrency,
       rate,
     });
-    return toLimit(await this.#found(key));
+    const warning = await this.#warnIfNoTenant(key);
+    return { ...toLimit(await this.#found(key)), ...(warning && { warning }) };
   }
 
   /**
@@ -84,6 +86,20 @@ export class Limits {
     const wasPaused = await this.#instance.ports.limits.resume(validate(limitKey, key, 'The limit'));
     if (wasPaused) this.#instance.emitter.emit('limit.resumed', { limit: key });
     return wasPaused;
+  }
+
+  /** Programs may use such a key as an ordinary limit, so it is neither refused nor applied to other tasks. */
+  async #warnIfNoTenant(key: string): Promise<string | undefined> {
+    const { ports, emitter } = this.#instance;
+    const prefix = tenantLimitKey('');
+    const tenant = key.slice(prefix.length);
+    if (!key.startsWith(prefix) || (await ports.tenants.find(tenant)) !== undefined) return undefined;
+    const next = tenant.endsWith('*')
+      ? "give each tenant its own with 'muster tenant create NAME --concurrency N'"
+      : `run 'muster tenant create ${tenant}'`;
+    const warning = `The limit '${key}' applies only to tasks that name it in 'limits'. To limit all tasks of a tenant, ${next}`;
+    emitter.emit('limit.without_tenant', { limit: key, warning });
+    return warning;
   }
 
   async #found(key: string): Promise<LimitState> {

@@ -65,6 +65,10 @@ export const limit = z.strictObject({
   /** The key that tasks name, or a pattern. */
   key: limitKeyOrPattern,
   pattern: z.string().optional().meta({ description: 'The pattern whose concurrency and rate apply to the key.' }),
+  warning: z
+    .string()
+    .optional()
+    .meta({ description: 'When it is set: why it does not apply to all tasks of the tenant in its key.' }),
   paused_ms: z.int().optional().meta({ description: 'If the limit is paused, the ms until the pause ends.' }),
   /** The maximum number of running tasks. */
   concurrency: z.int().optional(),

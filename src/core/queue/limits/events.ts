@@ -8,6 +8,11 @@ export const limitEvents = {
     message: (e) =>
       `limit ${e.limit} set to ${[e.concurrency === undefined ? '' : `concurrency ${e.concurrency}`, e.rate ?? ''].filter(Boolean).join(', ')}`,
   }),
+  /** A limit is named after a tenant that has not been created. */
+  'limit.without_tenant': event<{ readonly limit: string; readonly warning: string }>({
+    level: 'warn',
+    message: (e) => e.warning,
+  }),
   /** No task that names the limit starts for `ms`. */
   'limit.paused': event<{ readonly limit: string; readonly ms: number }>({
     level: 'info',

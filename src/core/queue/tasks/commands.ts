@@ -89,21 +89,22 @@ export class TaskCommands {
 
   /**
    * Ends an unfinished task. Its dependents fail, are skipped or continue according to their failure rules. `by` is the
-   * requester.
+   * requester. `backlogStates`: see CancelOptions.
    */
   async cancel(
     id: string,
     reason: TaskReason = 'cancelled_by_request',
     note?: string,
     by?: string,
+    backlogStates?: readonly string[],
   ): Promise<{ cancelled: boolean; state: string }> {
     const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
     if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
-    let answer = await tasks.cancel(id, { state, reason, note });
+    let answer = await tasks.cancel(id, { state, reason, note, backlogStates });
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
-      if (await backup.recover(id)) answer = await tasks.cancel(id, { state, reason, note });
+      if (await backup.recover(id)) answer = await tasks.cancel(id, { state, reason, note, backlogStates });
     }
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
     if (answer.outcome === 'already_final') return { cancelled: false, state: answer.state };

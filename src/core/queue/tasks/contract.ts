@@ -374,8 +374,10 @@ export const task = z.strictObject({
       'Attempts that ended because the handler was suspended. They are included in `attempt` but are not failures.',
   }),
   deaths: z.int().optional().meta({
-    description: 'The number of times the task was dead-lettered, including those before a replay.',
+    description:
+      'The number of times the task was dead-lettered, including those before a replay. Once it is set, each move counts too.',
   }),
+  moved_from: z.array(z.string()).optional().meta({ description: 'Its capability before each move, oldest first.' }),
   retired_by: taskId.optional().meta({
     description:
       'For a dead task: the workflow that retried its step with a new task, or its own id for a rejected row of the outbox. A retired task cannot be replayed.',

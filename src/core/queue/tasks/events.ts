@@ -175,6 +175,11 @@ export const taskEvents = {
     level: 'info',
     message: (e) => `${e.by} changed the priority of task ${e.task} from ${e.previous} to ${e.priority}`,
   }),
+  /** An operator moved a waiting task to `capability`. */
+  'task.moved': event<OfTask & { readonly previous: string; readonly by: string }>({
+    level: 'info',
+    message: (e) => `${e.by} moved task ${e.task} from ${e.previous} to ${e.capability}`,
+  }),
   /** A caller cancelled the task or run `top` with its descendants. See docs/guides/cancellation.md. */
   'tree.cancelled': event<{ readonly root: string; readonly top: string; readonly by?: string }>({
     level: 'info',

@@ -70,7 +70,7 @@ export const taskKeys = {
   ),
   spare: key(
     'waiters:#spare',
-    'zset; "<task id> <attempt>" -> ms when the attempt started ahead of its message; until an agent drops that message, or for 30 days',
+    'zset; "<task id> <attempt>" -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
   ),
   expiring: key(
     'waiters:#expiring',
@@ -193,6 +193,7 @@ export const taskKeys = {
 export const TASK = defineHash('TASK', {
   state: text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled'),
   capability: text('c', 'capability required to run it'),
+  moved_from: text('c0', 'its capability before each move, separated by spaces'),
   priority: number('p', 'its class, 0 to 3'),
   submitted_priority: number('p0', 'the class that it was submitted with, once its priority has been changed'),
   max_attempts: number('m', 'failed attempts after which it is dead'),
@@ -304,7 +305,7 @@ export const TASK = defineHash('TASK', {
   error: json('er', 'JSON of the error of its last failed attempt'),
   tool_errors: text('te', 'latest distinct errors of its tool calls, one per line'),
   reason: text('r', 'why it is dead or cancelled'),
-  deaths: number('x', 'number of times it was dead-lettered'),
+  deaths: number('x', 'number of times it was dead-lettered or moved'),
   retired_by: text('rb', 'for a dead task: the workflow that retried its step, which prevents a redrive'),
   continues: flag('cn', '1: it continues after a failed dependency, once all tasks above it have ended'),
   failed_dependencies: number(

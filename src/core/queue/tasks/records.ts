@@ -53,6 +53,10 @@ export function isAlone(id: string, { digest }: TaskFields): boolean {
   return digest !== undefined && splitTaskId(id).key !== '';
 }
 
+/** A move uses up the number of a death (move.lua). undefined: the task has never died. */
+export const latestDeath = ({ deaths, moved_from }: Pick<TaskFields, 'deaths' | 'moved_from'>): number | undefined =>
+  deaths === moved_from?.split(' ').length ? undefined : deaths;
+
 export function toTask(id: string, { fields, body, outcome, open, after, dueAt, dispatchAt }: StoredTask): Task {
   const ended = outcome === null ? undefined : (JSON.parse(outcome) as TaskOutcome);
   const message =
@@ -64,7 +68,8 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     reason: fields.reason === '' ? undefined : fields.reason,
     rate_limited: fields.rate_limited,
     suspensions: fields.suspensions,
-    deaths: fields.deaths,
+    deaths: latestDeath(fields),
+    moved_from: fields.moved_from?.split(' '),
     retired_by: fields.retired_by,
     ...viewUses(limit),
     locks: locks?.split('\n'),

@@ -287,6 +287,24 @@ export interface PickScope {
   readonly capabilities: readonly string[];
 }
 
+export interface TaskMove {
+  readonly id: string;
+  /** The task moves only if it still has this body. */
+  readonly judgedBody: string;
+  readonly capability: string;
+  readonly body: string;
+}
+
+export interface BacklogAnswer {
+  /**
+   * changed: the task is no longer as the caller saw it. expiring: its published message has an expiry. eager: an agent
+   * would run its old message too.
+   */
+  readonly outcome: 'done' | 'changed' | 'expiring' | 'eager';
+  /** The caller must dispatch these. */
+  readonly ready: readonly ReadyTask[];
+}
+
 export interface Repin {
   readonly id: string;
   /** The release that the task is pinned to now. */
@@ -653,6 +671,8 @@ export type CancelOptions = {
   readonly code?: string;
   readonly note?: string;
   readonly onlyReady?: boolean;
+  /** For a cancellation by filter: only in these stored states. Its message then stays void beyond its retention. */
+  readonly backlogStates?: readonly string[] | undefined;
   /** Like `onlyReady`, for the state 'limited'. */
   readonly onlyLimited?: boolean;
   /** Like `onlyReady`, for a task with `startBy` that has neither started nor been replayed. */

@@ -11,6 +11,7 @@ import type { PickCounts } from './rules/pick-lists.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
+  BacklogAnswer,
   CachedAnswer,
   CachedTask,
   CancelAnswer,
@@ -65,6 +66,7 @@ import type {
   TaskCursor,
   TaskDeath,
   TaskFilter,
+  TaskMove,
   TaskPage,
   TaskReader,
   TaskTimes,
@@ -156,6 +158,10 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
   /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
   setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
+  /** Moves a task that has never started to a capability, for any agent. Its earlier messages become obsolete. */
+  move(request: TaskMove): Promise<BacklogAnswer>;
+  /** Ends the delay of a scheduled or retrying task. */
+  runNow(id: string): Promise<BacklogAnswer>;
   /** Moves a task that is not running to another release. A dead task is then replayed there. */
   repin(request: Repin): Promise<RepinAnswer>;
   /**

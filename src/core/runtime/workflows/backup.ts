@@ -74,16 +74,24 @@ export class WorkflowBackup implements TaskBackup {
   }
 
   inputReplaced(id: string, capability: string): Promise<void> {
+    return this.#ifWorkflow(capability, () => this.#updateBody(id));
+  }
+
+  /** Call after a task has moved to `task.capability`. Idempotent. */
+  async moved(task: Task): Promise<void> {
+    if ((await submissionOf(this.#instance, task.id)) !== undefined) await this.#updateBody(task.id);
+    else await this.#ifWorkflow(task.capability, () => this.saveLate(task));
+  }
+
+  async #updateBody(id: string): Promise<void> {
     const { tasks, workflows } = this.#instance.ports;
-    return this.#ifWorkflow(capability, async () => {
-      // Concurrent submitters may write in any order, so each checks afterwards that its copy is still the latest.
-      for (let written: string | undefined; ; ) {
-        const [body, saved] = await Promise.all([tasks.body(id), submissionOf(this.#instance, id)]);
-        if (body === undefined || saved === undefined || body === saved.body || body === written) return;
-        await workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
-        written = body;
-      }
-    });
+    // Concurrent submitters may write in any order, so each checks afterwards that its copy is still the latest.
+    for (let written: string | undefined; ; ) {
+      const [body, saved] = await Promise.all([tasks.body(id), submissionOf(this.#instance, id)]);
+      if (body === undefined || saved === undefined || body === saved.body || body === written) return;
+      await workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
+      written = body;
+    }
   }
 
   /** Saves a workflow whose submitter did not, because the save failed or the submitter runs the first release. */

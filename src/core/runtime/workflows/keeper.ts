@@ -85,6 +85,8 @@ async function check(instance: CoreInstance, workflow: StoredWorkflow, retention
     return keep(untilExpiry(Date.parse(task.finished_at!)));
   }
   if (workflow.isSaved !== true && workflow.isHidden !== true) await backup?.saveLate(task);
+  // The process that moved it may have died before it updated the copy.
+  if (task.moved_from !== undefined) await backup?.moved(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);
   return keep(Math.min(MAX_CHECK_MS, Math.max(MIN_CHECK_MS, (now - startedAt) / 10)));
 }

@@ -6,6 +6,7 @@ import { markOf, titleOf } from '../format.js';
 import { NameCell, StateCell } from './cells.js';
 import { CAPABILITY, type Field, FilterBar, LABEL, SINCE } from './filter-bar.js';
 import type { View } from './filters.js';
+import { Repairs } from './repairs.js';
 import { Results } from './results.js';
 import { lastAttemptOf } from './rows.js';
 import { show, urlOf } from './view.js';
@@ -27,6 +28,7 @@ export function Tasks({ view }: { readonly view: View }) {
   return (
     <>
       <FilterBar fields={FIELDS} filters={view.filters} onChange={(filters) => show({ ...view, filters })} />
+      {view.filters.length > 0 && <Repairs key={urlOf(view)} filters={view.filters} />}
       <Results<Task>
         path="/api/v1/tasks"
         filters={view.filters}

@@ -1,4 +1,5 @@
 // The RecoveryStore on Redis.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { writeAll } from '../../../base/redis/commands.js';
@@ -14,6 +15,7 @@ import type {
 } from '../../../core/ports/recovery/store.js';
 import type { TaskState } from '../../../core/queue/tasks/contract.js';
 import { TASK } from '../../../core/queue/tasks/keys.js';
+import { latestDeath } from '../../../core/queue/tasks/records.js';
 import {
   type TaskConnection,
   type TaskStoreOptions,
@@ -30,9 +32,15 @@ const markHistory = loadScript('modules/storage/recovery', 'mark-history');
 /** The prefix of a field in the hash of the recovery. A tenant follows it. */
 const UNERASED = 'unerased:';
 const PAGE = 1000;
-const FACTS = [TASK.state, TASK.untrusted, TASK.token, TASK.deaths, TASK.submitted_at, TASK.order_position].map(
-  ({ stored }) => stored,
-);
+const FACTS = [
+  TASK.state,
+  TASK.untrusted,
+  TASK.moved_from,
+  TASK.token,
+  TASK.deaths,
+  TASK.submitted_at,
+  TASK.order_position,
+].map(({ stored }) => stored);
 
 export class RedisRecoveryStore implements RecoveryStore {
   known: RecoveryState | undefined;
@@ -173,8 +181,12 @@ export class RedisRecoveryStore implements RecoveryStore {
 
   async facts(id: string): Promise<TaskFacts | undefined> {
     const { redis, keys } = this.#connection;
-    const [state, mark, ...numbers] = await withStoreErrors(() => redis.hmget(keys.task(id), ...FACTS), 'recovery');
-    const [token = 0, deaths = 0, submittedAt = 0, orderPosition = 0] = numbers.map(Number);
+    const [state, mark, movedFrom, ...numbers] = await withStoreErrors(
+      () => redis.hmget(keys.task(id), ...FACTS),
+      'recovery',
+    );
+    const [token = 0, counted, submittedAt = 0, orderPosition = 0] = numbers.map(Number);
+    const deaths = latestDeath({ deaths: counted, moved_from: movedFrom ?? undefined }) ?? 0;
     return state === null
       ? undefined
       : { state: state as TaskState, token, deaths, submittedAt, orderPosition, untrusted: mark ?? undefined };

@@ -151,6 +151,7 @@ it('performs every read and every administrative operation above maxmemory', asy
     submit('echo', { ...later(), budget: { usd: 1 } }),
     submit('risky', { ...asks, risk: 0.1 }),
   ]);
+  const misspelled = await w.client.submit('misspelled', {}, later());
   const dead = await Promise.all([submit('burn'), submit('burn')]);
   const [replayed, discarded] = dead.map((id) => `${id}:1`);
   const chat = { type: 'waits', key: 'customer', inbox: 'other' };
@@ -207,6 +208,9 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('rollBackRelease', { reason }, { release: 'one' });
   await call('pauseQueue', { reason });
   await call('setTaskPriority', { priority: 'P1' });
+  const select = { run: misspelled.id };
+  expect((await call('moveTasks', { select, to: 'corrected' })).body.changed).toBe(1);
+  for (const id of ['runTasksNow', 'cancelTasks']) expect((await call(id, { select })).body.changed).toBe(1);
   await call('raiseBudget', { limits: { usd: 2 } });
   await call('createStreamToken', {});
   await call('approveTask', {}, { task_id: approved });

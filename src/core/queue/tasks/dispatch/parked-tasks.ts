@@ -18,11 +18,13 @@ import { errorRecord } from '../../../../base/errors/record.js';
 import { NAME_PATTERN, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { type PriorityClass, priorityInput, toClass } from '../../../../base/priority.js';
 import type { Cancel } from '../../../../base/time/clock.js';
-import { isFinal } from '../contract.js';
+import { isFinal, type Task } from '../contract.js';
+import { NO_LIMITS } from '../prepare.js';
 import { copyOf } from '../recovery/left-inboxes.js';
 import type { TaskStore } from '../store.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
 import { pack, unpack } from './packs/message.js';
+import { type DecodedTask, decodeTask } from './read-message.js';
 
 /**
  * Once this many capabilities have queues, none is declared for a further capability that no agent offers. Its tasks
@@ -173,22 +175,39 @@ export interface Remainder {
   readonly ended: readonly { readonly task: string; readonly state: string }[];
 }
 
-/** Removes finished tasks from a message or pack. Once their records expire, an agent would treat them as new tasks. */
+/** Removes finished and moved tasks from a message or pack. Once their records expire, an agent would treat them as new tasks. */
 export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): Promise<Remainder> {
   const all = unpack(message) ?? [message];
-  const states = await Promise.all(all.map(({ messageId }) => stateIfOver(tasks, messageId)));
-  const ended = states.flatMap((state, i) => (state === undefined ? [] : [{ task: all[i]!.messageId!, state }]));
+  const outdated = await Promise.all(all.map((one) => outdatedTask(tasks, one)));
+  const ended = outdated.flatMap((task) => (task === undefined ? [] : [{ task: task.id, state: task.status }]));
   if (ended.length === 0) return { rest: message, ended };
-  const left = all.filter((_, i) => states[i] === undefined);
+  const left = all.filter((_, i) => outdated[i] === undefined);
   return { rest: left.length > 1 ? { ...message, body: pack(left).body } : left[0], ended };
 }
 
 /**
- * The task's status if it has finished, otherwise undefined. A task published directly to the broker may not be
- * stored yet, so an unknown task has not finished.
+ * The task of a message that can no longer start it. A task published directly to the broker may not be stored yet, so
+ * the message of an unknown task is kept.
  */
-async function stateIfOver(tasks: TaskStore, id: string | undefined): Promise<string | undefined> {
-  if (id === undefined || !TASK_ID_PATTERN.test(id)) return undefined;
-  const task = await tasks.find(id);
-  return task !== undefined && isFinal(task.status) ? task.status : undefined;
+async function outdatedTask(tasks: TaskStore, message: IncomingMessage): Promise<Task | undefined> {
+  const id = await taskIdOf(tasks, message);
+  const task = id !== undefined && TASK_ID_PATTERN.test(id) ? await tasks.find(id) : undefined;
+  if (task === undefined) return undefined;
+  const hasMoved = Number(message.headers['x-muster-deaths'] ?? 0) < (task.moved_from?.length ?? 0);
+  return hasMoved || isFinal(task.status) ? task : undefined;
+}
+
+/** Another program may give the id only in the body, or as that of a CloudEvent. */
+async function taskIdOf(tasks: TaskStore, message: IncomingMessage): Promise<string | undefined> {
+  if (message.appId === 'muster') return message.messageId;
+  let decoded: DecodedTask;
+  try {
+    decoded = decodeTask(message, NO_LIMITS);
+  } catch {
+    // The agent that receives a malformed message dead-letters it.
+    return message.messageId;
+  }
+  const { id, otherId, task } = decoded;
+  if (otherId === undefined) return id;
+  return JSON.parse((await tasks.body(id)) ?? '{}').event_source === task.event_source ? id : otherId;
 }

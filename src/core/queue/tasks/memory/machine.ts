@@ -33,6 +33,7 @@ import { approve } from './approvals.js';
 import { setOpenings } from './assign.js';
 import { addToolError, extend, forgetEffects, once, progress, resetFailureCount } from './attempt-reports.js';
 import { claim, overdue, rescue, settle } from './attempts.js';
+import { move, runNow } from './backlog.js';
 import { resumeCached } from './cached.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
@@ -43,6 +44,7 @@ import { locksOf } from './locks.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
 import { accepted, canExpire, describe, endTask, newChanges, notify, publishedIn } from './moves.js';
 import { observe, taskTimes } from './observe.js';
+import { markSpare } from './old-messages.js';
 import { giveUpOrder } from './order.js';
 import { unlist } from './pick-lists.js';
 import { countPicks, pick } from './picks.js';
@@ -100,6 +102,8 @@ const commands = {
   answerHandoff: (model: TaskModel, c: HandoffAnswer) => answerHandoff(model, c),
   cancel: (model: TaskModel, c: { id: string; how: CancelHow }) => cancel(model, c.id, c.how),
   setPriority,
+  move,
+  runNow,
   repin,
   rejectInput,
   requireVersion,
@@ -180,6 +184,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   const isUnapproved = state === 'blocked' && record.open.has(APPROVAL);
   if (
     isFinalState(state) ||
+    how.backlogStates?.includes(state) === false ||
     (how.onlyReady === true && state !== 'ready') ||
     (how.onlyLimited === true && state !== 'limited') ||
     (how.onlyExpiring === true && !(isOwnMessage && canExpire(record))) ||
@@ -187,6 +192,8 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   ) {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };
   }
+  if (how.backlogStates !== undefined && (state === 'ready' || record.queuedFor !== undefined))
+    markSpare(model, id, record.attempt + 1);
   const changes = newChanges();
   const isStopping = beginGrace(model, record);
   endTask(model, record, { state: how.state, reason: how.reason, error: cancelError(id, how), isStopping }, changes);

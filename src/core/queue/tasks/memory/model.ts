@@ -64,6 +64,7 @@ export interface TaskRecord {
   attempt: number;
   /** The priority that it was submitted with, once that has been changed. */
   submittedPriority?: PriorityClass;
+  movedFrom?: readonly string[];
   /** The number of failed attempts. */
   failed: number;
   /** The number of attempts that were lost with their agent. */

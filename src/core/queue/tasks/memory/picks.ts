@@ -8,15 +8,15 @@ import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { refusalOf, tryStart } from '../../admission/memory/start.js';
 import { isRoute, readRoute } from '../../routes/names.js';
 import { isSuperseded } from '../../routes/rules.js';
-import { bandOf, listOfAgent, type PickCounts, SPARE_MS } from '../rules/pick-lists.js';
+import { bandOf, listOfAgent, type PickCounts } from '../rules/pick-lists.js';
 import type { Grant, Picked, PickRequest, PickScope } from '../store-types.js';
 import { agentsOf } from './assign.js';
 import { startOrWait } from './attempts.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { describe, newChanges } from './moves.js';
+import { ABSENT_MS, markSpare } from './old-messages.js';
 import { pickListOf, removeEntry, unlist } from './pick-lists.js';
 import { fleetOf, makeDue, routesFor } from './routes.js';
-import { ABSENT_MS } from './set-priority.js';
 
 /** The maximum number of outdated entries that one call removes. */
 const MAX_SKIPPED = 100;
@@ -85,14 +85,7 @@ function isPickable(model: TaskModel, record: TaskRecord, list: string, { priori
 
 /** The record of the task may be deleted before its message arrives, which would then store and run the task again. */
 function recordSpare(model: TaskModel, { task, attempt }: TaskRecord): void {
-  const entry = `${task.id} ${attempt}`;
-  // The map is kept in the order of time.
-  model.spare.delete(entry);
-  model.spare.set(entry, model.now);
-  for (const [other, since] of model.spare) {
-    if (since > model.now - SPARE_MS) break;
-    model.spare.delete(other);
-  }
+  markSpare(model, task.id, attempt);
   if (task.assignedTo === undefined)
     model.leftovers.set(task.capability, (model.leftovers.get(task.capability) ?? 0) + 1);
 }

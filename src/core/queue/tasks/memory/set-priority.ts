@@ -2,23 +2,20 @@
 
 import type { PriorityClass } from '../../../../base/priority.js';
 import { withhold } from '../../admission/memory/gates.js';
-import { hasBusOnlyAgent, invite } from '../../admission/memory/invitations.js';
+import { invite } from '../../admission/memory/invitations.js';
 import { dropLocks, waitForLocksAgain } from '../../admission/memory/lanes.js';
 import { admitFreed } from '../../admission/memory/limits.js';
 import { giveBack, queueAtLimits, stopWaiting } from '../../admission/memory/slots.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { isFinalState } from '../rules/states.js';
 import type { PriorityAnswer } from '../store-types.js';
-import { agentsOf } from './assign.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, type Changes, describe, moveTo, newChanges, placeReady } from './moves.js';
+import { mayGetEagerAgent } from './old-messages.js';
 import { enlist } from './pick-lists.js';
 
 const PRIORITY_IN_BODY = /"priority":"P(\d)"/;
-
-/** As in claim.lua. */
-export const ABSENT_MS = 30 * 86_400_000;
 
 /** Whether a message with this priority predates a change. */
 export function hasOldPriority({ task, submittedPriority }: TaskRecord, priority: PriorityClass | undefined): boolean {
@@ -55,12 +52,6 @@ export function setPriority(
   enlist(model, record, dueAt, true);
   return { ...answer, delayed: { task: describe(model, record), afterMs: Math.max(0, dueAt - model.now) } };
 }
-
-/** An eager agent that has left may return. */
-const mayGetEagerAgent = (model: TaskModel, capability: string): boolean =>
-  hasBusOnlyAgent(model, capability) ||
-  (agentsOf(model).offers(capability).length === 0 &&
-    (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now);
 
 function storeClass(model: TaskModel, record: TaskRecord, priority: PriorityClass): void {
   const { task } = record;

@@ -84,6 +84,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     traceparent: context.traceparent,
     limit: task.limit,
     locks: task.locks?.join('\n'),
+    moved_from: record.movedFrom?.join(' '),
     submitted_priority: record.submittedPriority,
     tenant: task.tenant,
     risk: task.risk,

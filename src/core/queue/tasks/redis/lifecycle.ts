@@ -20,6 +20,7 @@ import type { TaskStore } from '../store.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
+  BacklogAnswer,
   CachedAnswer,
   CachedTask,
   CancelAnswer,
@@ -51,6 +52,7 @@ import type {
   SubmitContext,
   SubmitRunAnswer,
   TaskDeath,
+  TaskMove,
   TaskReader,
   Transfer,
 } from '../store-types.js';
@@ -229,6 +231,14 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return (await call('markUntrusted', [id, token, markJson(mark)])) === 1;
     },
 
+    async move({ id, judgedBody, capability, body }: TaskMove): Promise<BacklogAnswer> {
+      return backlogAnswer(await call('move', [id, judgedBody, capability, body]));
+    },
+
+    async runNow(id: string): Promise<BacklogAnswer> {
+      return backlogAnswer(await call('runNow', [id]));
+    },
+
     async repin({ id, from = '', to = '', attempt }: Repin): Promise<RepinAnswer> {
       const [outcome, ready = []] = (await call('repin', [id, from, to, attempt ?? ''])) as [
         RepinAnswer['outcome'],
@@ -350,6 +360,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
         cancelCondition(how),
         JSON.stringify(how.decision) ?? '',
         how.fingerprint ?? '',
+        how.backlogStates === undefined ? '' : `,${how.backlogStates.join()},`,
       ];
       const [outcome, state, holder, capability, ...released] = (await call('cancel', args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
@@ -535,4 +546,9 @@ function noticesOf(text: string): StoreNotice[] {
   const notices = JSON.parse(text) as { kind?: StoreNotice['kind'] }[];
   for (const notice of notices) notice.kind ??= 'ended';
   return notices as StoreNotice[];
+}
+
+function backlogAnswer(reply: Reply): BacklogAnswer {
+  const [outcome, ready = []] = reply as [BacklogAnswer['outcome'], Reply?];
+  return { outcome, ready: readyTasks(ready) };
 }

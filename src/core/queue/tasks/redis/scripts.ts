@@ -22,6 +22,8 @@ export const scripts = {
   cancel: taskScript('cancel'),
   approve: taskScript('approve'),
   setPriority: taskScript('set-priority'),
+  move: taskScript('move'),
+  runNow: taskScript('run-now'),
   repin: taskScript('repin'),
   rejectInput: taskScript('reject-input'),
   requireVersion: taskScript('require-version'),

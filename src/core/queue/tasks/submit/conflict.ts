@@ -30,7 +30,8 @@ export async function taskDifferences(tasks: TaskStore, again: NewTask, spec: Ta
   const [known, body, handoffs] = await Promise.all([tasks.find(id), tasks.body(id), tasks.handoffs(id)]);
   if (known === undefined || body === undefined) return [];
   // A replay, a debounced submission or a handoff may have changed the body.
-  const isCertain = (known.deaths ?? 0) === 0 && known.merged === undefined && handoffs.length === 0;
+  const isCertain =
+    (known.deaths ?? 0) === 0 && (known.merged ?? known.moved_from) === undefined && handoffs.length === 0;
   const stored = JSON.parse(body) as TaskMessage;
   const given = JSON.parse(again.body) as TaskMessage;
   // The caller may have no right to read the tasks of another capability.

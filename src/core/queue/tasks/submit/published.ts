@@ -139,7 +139,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
 export async function findSame(tasks: TaskStore, task: NewTask, stated: Stated): Promise<Task | undefined> {
   const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
   if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
-  // The body of a redriven or debounced task may differ from its original message.
-  if ((known.deaths ?? 0) > 0 || known.merged !== undefined) return known;
+  // The body of a redriven, moved or debounced task may differ from its original message.
+  if ((known.deaths ?? 0) > 0 || (known.merged ?? known.moved_from) !== undefined) return known;
   return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
 }

@@ -28,7 +28,7 @@ export interface TaskListOptions extends Partial<TaskFilter> {
 export type LabelFilter = Readonly<Record<string, string | null>>;
 
 export const labelFilter = z.record(z.string(), z.string().nullable());
-const listOptions = z.looseObject({
+export const listOptions = z.looseObject({
   root: taskId.optional(),
   parent: taskId.optional(),
   labels: labelFilter.optional(),

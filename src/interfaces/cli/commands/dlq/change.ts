@@ -120,6 +120,13 @@ function printPlan(output: Output, plan: readonly PlannedLetter[], filter: Lette
   return lines.length === 0 ? exitOfNone(filter) : EXITS.ok.code;
 }
 
+function nextStep({ stopped, canary }: ReplayReport): string {
+  if (stopped !== 'canary') return 'run it again for the rest';
+  return canary?.failed
+    ? "the rest would probably fail too, so fix the cause that 'muster dlq groups' shows before you replay again"
+    : "find out with 'muster status' why the canaries have not finished, or allow more time with --canary-timeout";
+}
+
 function replayText(report: ReplayReport): string[] {
   const { selected, superseded, awaiting_approval, redriven, refused, left, stopped, why, canary, duration_ms } =
     report;
@@ -139,7 +146,7 @@ function replayText(report: ReplayReport): string[] {
   const interrupted =
     stopped === undefined
       ? []
-      : [`${paint.red('stopped')} (${stopped})${why === undefined ? '' : `: ${why}`}. Next: run it again for the rest`];
+      : [`${paint.red('stopped')} (${stopped})${why === undefined ? '' : `: ${why}`}. Next: ${nextStep(report)}`];
   const summary = `${count(redriven, 'dead letter')} redriven, ${refused.length} refused, ${left} left, in ${formatDuration(duration_ms)}`;
   if (superseded && redriven > 0)
     skipped.push("If a task fails again for lack of them, 'muster task why ID' shows how to replay both");

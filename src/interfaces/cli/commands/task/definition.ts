@@ -2,25 +2,37 @@
 import type { Command } from 'commander';
 import { collect, withAction } from '../../program/command.js';
 
+/** Without --run, which takes no value in `task cancel`. */
+const withFilters = (command: Command): Command =>
+  command
+    .option('-s, --state <state>', 'only in this state; may be repeated or comma-separated', collect)
+    .option('--status <state>', 'the same as --state', collect)
+    .option('-c, --capability <name>', 'only this capability')
+    .option('--root <id>', 'only this tree: the id of its root or of any member')
+    .option('--parent <id>', 'only tasks that this task submitted')
+    .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
+    .option('--tenant <name>', 'only the work of this tenant')
+    .option('--since <age>', 'only submitted since this time: a duration such as 2h, or ISO 8601')
+    .option('--until <age>', 'only submitted up to this time')
+    .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')
+    .option('--assigned-to <agent>', 'only tasks that are addressed to this agent')
+    .option('--search <text>', 'only with this text in the id, the capability or the error');
+
+const asRepair = (command: Command): Command =>
+  withFilters(command)
+    .option('--all', 'every task; required if there is no filter')
+    .option('-n, --limit <count>', 'change at most this many tasks')
+    .option('--reason <text>', 'the reason, for the journal')
+    .option('--dry-run', 'show what would happen, and change nothing')
+    .option('-y, --yes', 'do not ask for confirmation');
+
 export function registerTasks(program: Command): void {
   const task = program.command('task').description('inspect, cancel and approve tasks and runs');
   const module = () => import('./task.js');
   withAction(
-    task
-      .command('list')
+    withFilters(task.command('list'))
       .description('list tasks, newest runs first')
-      .option('-s, --state <state>', 'only in this state; may be repeated or comma-separated', collect)
-      .option('-c, --capability <name>', 'only this capability')
       .option('-r, --run <id>', 'only this run')
-      .option('--root <id>', 'only this tree: the id of its root or of any member')
-      .option('--parent <id>', 'only tasks that this task submitted')
-      .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
-      .option('--tenant <name>', 'only the work of this tenant')
-      .option('--since <age>', 'only submitted since this time: a duration such as 2h, or ISO 8601')
-      .option('--until <age>', 'only submitted up to this time')
-      .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')
-      .option('--assigned-to <agent>', 'only tasks that are addressed to this agent')
-      .option('--search <text>', 'only with this text in the id, the capability or the error')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
     async () => (await module()).taskList,
   );
@@ -86,13 +98,25 @@ export function registerTasks(program: Command): void {
     async () => (await import('./logs.js')).taskLogs,
   );
   withAction(
-    task
-      .command('cancel')
-      .argument('<id>', 'a task')
-      .description('cancel an unfinished task; its dependents follow their failure rules')
+    asRepair(task.command('cancel'))
+      .argument('[id]', 'a task; omit it to select by filter')
+      .description('cancel an unfinished task, or all that match a filter; dependents follow their failure rules')
       .option('--tree', 'also cancel its descendants, even if the task has finished')
       .option('--run', 'cancel all unfinished tasks of its run, and their descendants'),
-    async () => (await module()).taskCancel,
+    async () => (await import('./repair.js')).taskCancel,
+  );
+  withAction(
+    asRepair(task.command('move'))
+      .description('move the unstarted tasks that match a filter to another capability')
+      .option('-r, --run <id>', 'only this run, or this standalone task')
+      .requiredOption('--to <capability>', 'the new capability'),
+    async () => (await import('./repair.js')).taskMove,
+  );
+  withAction(
+    asRepair(task.command('run-now'))
+      .description('end the delay of the scheduled and retrying tasks that match a filter')
+      .option('-r, --run <id>', 'only this run, or this standalone task'),
+    async () => (await import('./repair.js')).taskRunNow,
   );
   withAction(
     task

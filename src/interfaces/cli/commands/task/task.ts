@@ -17,7 +17,7 @@ import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
 import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
 import { attemptColumn, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
-import { countsByName, STATE_NAMES, stateName, statesNamed } from '../../../../core/queue/tasks/rules/state-names.js';
+import { countsByName, stateName } from '../../../../core/queue/tasks/rules/state-names.js';
 import { chainText } from '../../../../core/queue/tasks/untrusted/rules.js';
 import { findTasks } from '../../../../core/queue/tasks/views/list.js';
 import { MAX_READY, readyForWork } from '../../../../core/queue/tasks/views/ready.js';
@@ -33,18 +33,11 @@ import { approvalBelow } from '../../../../modules/views/why/approval-below.js';
 import { explain } from '../../../../modules/views/why/read.js';
 import { openApprovalText } from '../../../../modules/views/why/rules/approval.js';
 import { msSince, type Why } from '../../../../modules/views/why/rules/snapshot.js';
+import { filterOf } from '../../../operations/backlog.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { cancelRun } from '../../../operations/runs.js';
 import { approveTask, cancelTask, cancelTree, isRun, refuseTask, setTaskPriority } from '../../../operations/tasks.js';
-import {
-  quote,
-  readCount,
-  readInputOnce,
-  readName,
-  readPastTime,
-  readTaskId,
-  readTenant,
-} from '../../input/option-values.js';
+import { readCount, readInputOnce, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
@@ -55,39 +48,19 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
+import { readSelection } from './selection.js';
 
 type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;
 
 export async function taskList(output: Output, _words: Args, options: Options): Promise<number> {
-  const words = ((options.state as string[] | undefined) ?? []).flatMap((given) => given.split(','));
-  const states = [...new Set(words.flatMap(statesNamed))];
-  const wrong = words.find((word) => statesNamed(word).length === 0);
-  if (wrong !== undefined)
-    throw InvalidInput('--state', `${quote(wrong)} is not a state; use one of ${STATE_NAMES.join(', ')}`);
-  const capability = text(options, 'capability');
-  const run = text(options, 'run');
-  const filter = {
-    limit: readCount(text(options, 'limit') ?? '50', '--limit', 10_000),
-    ...(states.length === 0 ? {} : { states }),
-    ...(capability === undefined ? {} : { capability: readName(capability, '--capability') }),
-    ...(run === undefined ? {} : { run: readTaskId(run) }),
-  };
-  const agent = text(options, 'agent');
-  const [root, parent] = [text(options, 'root'), text(options, 'parent')].map((id) =>
-    id === undefined ? id : readTaskId(id),
-  );
-  const labels = readLabels(options.label as string[] | undefined);
-  const tenant = readTenant(text(options, 'tenant'));
+  const limit = readCount(text(options, 'limit') ?? '50', '--limit', 10_000);
+  const selectionAt = readSelection(options);
   return withStores(async ({ tasks, now }) => {
     const nowMs = await now();
-    const [since, until] = ['since', 'until'].map((option) => {
-      const typed = text(options, option);
-      return typed === undefined ? undefined : readPastTime(typed, `--${option}`, nowMs).getTime();
-    });
-    const sought = { since, until, agent, root, parent, labels, tenant, text: text(options, 'search') };
-    const found = await findTasks(tasks, { ...filter, ...sought, assignedTo: text(options, 'assignedTo') });
-    output.redactedResult(await tasksWithPaths(tasks, found, tenant), (shown) =>
+    const filter = filterOf(selectionAt(nowMs));
+    const found = await findTasks(tasks, { ...filter, limit });
+    output.redactedResult(await tasksWithPaths(tasks, found, filter.tenant), (shown) =>
       found.length === 0
         ? 'No tasks found.'
         : namedTable(
@@ -211,6 +184,7 @@ function taskText(task: ShownTask): string[] {
     ['task', paint.bold(task.id)],
     ['name', task.path],
     ['capability', task.capability],
+    ['moved from', task.moved_from?.join(', ')],
     ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
     ['state', painted(stateName(task.status))],
     ['reason', task.reason],
@@ -258,8 +232,8 @@ function taskText(task: ShownTask): string[] {
   ]);
 }
 
-export async function taskCancel(output: Output, [word]: Args, options: Options): Promise<number> {
-  const id = readTaskId(word ?? '');
+export async function cancelById(output: Output, word: string, options: Options): Promise<number> {
+  const id = readTaskId(word);
   return withClient(async (client) => {
     const isWholeRun = await isRun(client, id);
     if (options.run === true || (options.tree === true && isWholeRun)) {

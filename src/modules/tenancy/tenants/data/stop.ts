@@ -62,8 +62,8 @@ export async function visitTriggers({ instance, tenant, actor, found }: Visit): 
 const isOfCompensation = ({ id, parent }: Task): boolean => hasUndoKey(id) || hasUndoKey(parent ?? '');
 
 /** Whether a message of the task may still be in a queue. An agent that finds no record for a message runs the task. */
-export function mayBeQueued({ status, reason, attempt, ready_at, submitted_priority }: Task): boolean {
-  if (submitted_priority !== undefined) return true;
+export function mayBeQueued({ status, reason, attempt, ready_at, submitted_priority, moved_from }: Task): boolean {
+  if ((submitted_priority ?? moved_from) !== undefined) return true;
   if (status === 'completed' || (ready_at === undefined && attempt === 0)) return false;
   return status !== 'dead' || attempt === 0 || reason === 'deadline';
 }
@@ -89,7 +89,7 @@ export async function visitUnfinished(visit: Visit): Promise<Survey> {
       if (task.finished_at !== undefined) survey.lastEnd = Math.max(survey.lastEnd, Date.parse(task.finished_at));
       // The end of a dependency can make an unfinished task ready before it is cancelled.
       if (isFinal(task.status) && !mayBeQueued(task)) continue;
-      survey.capabilities.add(task.capability);
+      for (const capability of [task.capability, ...(task.moved_from ?? [])]) survey.capabilities.add(capability);
       if (task.assigned_to !== undefined) survey.agents.add(task.assigned_to);
     }
   };

@@ -10,17 +10,19 @@
 --     "expiring": only if the expiry of its message still applies | ''
 --   decision: JSON for the journal | ''
 --   fingerprint: with "expiring", that of the message which has expired | ''
+--   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
 -- Reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
 --   {"unknown"}
 
 -- @include prelude
+-- @include old-messages
 -- @include core/queue/ledger/outbox
 -- @lazy suspended
 -- @include finish-task
 
-local id, ends_as, reason, err, only, decision, fingerprint = unpack(ARGV, 4, 10)
+local id, ends_as, reason, err, only, decision, fingerprint, backlog_states = unpack(ARGV, 4, 11)
 local task = read_task(id)
 local state = task.state
 local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
@@ -38,11 +40,15 @@ local capability = redis.call('HGET', key_of('task', id), TASK.capability)
 local is_eligible = only == '' or state == only or is_expiring and can_expire(task)
 if only == 'approval' then
   is_eligible = state == 'blocked' and redis.call('SISMEMBER', key_of('open', id), '#approval') == 1
+elseif backlog_states ~= '' then
+  is_eligible = string.find(backlog_states, ',' .. state .. ',', 1, true)
 end
 if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
   return { 'already_final', state, '', capability, {}, {}, 0 }
 end
 record_decision(PREFIX, decision)
+-- The queue of a backlog may stay paused or stuck for longer than the record is kept.
+if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
 -- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
 local is_stopping = state == 'running' and task.defaults and module(load_grace).begin(id, task)
 local ready, ended, parents = {}, {}, {}

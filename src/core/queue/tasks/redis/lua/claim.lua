@@ -33,7 +33,7 @@ local EARLY_MS = 50
 local QUEUED_MS = 60000
 -- For this long, the store assumes that an eager agent may take any task of the capability (admission/invitations.lua).
 local BUS_ONLY_MS = 3600000
--- For this much longer, it assumes that while no agent is registered (set-priority.lua).
+-- For this much longer, it assumes that while no agent is registered (old-messages.lua).
 local ABSENT_MS = 30 * 86400000
 
 -- Whether both values are known and different.
@@ -155,7 +155,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if is_spare(id, task, attempt) and not (is_bus_only(holder) and nonce == '') then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
   if queue ~= '' then record_delivery(queue, task, copy) end
-  -- The task was redriven since, possibly with another payload, capability or agent.
+  -- The task was redriven or moved since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
   is_delivered[task], has_started[task] = true, is_bus_only(holder) and nonce == ''

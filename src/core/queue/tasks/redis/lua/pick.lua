@@ -13,12 +13,12 @@
 -- Reply, per request: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
 
 -- @include prelude
+-- @include old-messages
 -- @include cancel-gate
 -- @include core/queue/admission/start
 
 -- The maximum number of outdated entries that one request removes, and of tasks that it skips in one list.
 local MAX_SKIPPED = 100
-local SPARE_MS = 30 * 86400000
 
 local function decode_request(holder, level, kind, class, agent, failing, capabilities)
   return {
@@ -100,11 +100,8 @@ local function is_pickable(request, task, list)
   return task.assigned_to or not has_eager_agent(task.capability)
 end
 
--- The record of the task may be deleted before its message arrives, which would then store and run the task again.
 local function record_spare(id, task)
-  redis.call('ZADD', SPARE, NOW, id .. ' ' .. ((tonumber(task.attempt) or 0) + 1))
-  redis.call('ZREMRANGEBYSCORE', SPARE, '-inf', digits(now - SPARE_MS))
-  redis.call('PEXPIRE', SPARE, digits(SPARE_MS))
+  mark_spare(id, task)
   -- So that a manager can purge the queue if no agent consumes it.
   if not task.assigned_to then redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1) end
 end

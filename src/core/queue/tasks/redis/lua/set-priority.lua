@@ -10,6 +10,7 @@
 --   {"unknown"}
 
 -- @include prelude
+-- @include old-messages
 
 local id, class = unpack(ARGV, 4, 5)
 local key, task = key_of('task', id), read_task(id)
@@ -21,13 +22,7 @@ end
 if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
 local is_delayed = state == 'retrying' and task.due_at
 local has_message = is_delayed or state == 'ready' and not task.withheld_by
--- An eager agent that has left may return.
-local function may_get_eager_agent()
-  return limits().has_bus_only_agent(task.capability)
-    or redis.call('EXISTS', PREFIX .. ':offers:' .. task.capability) == 0
-      and redis.call('EXISTS', PREFIX .. ':turns:bus:' .. task.capability) == 1
-end
-if has_message and may_get_eager_agent() then return { 'published' } end
+if has_message and may_get_eager_agent(task.capability) then return { 'published' } end
 
 local function store_class()
   task.priority = class

@@ -1,0 +1,56 @@
+// Moves a waiting task to another capability, or ends its delay. The model of move.lua and run-now.lua.
+
+import { admitFreed } from '../../admission/memory/limits.js';
+import { leaveLimit } from '../../admission/memory/slots.js';
+import { isFinalState } from '../rules/states.js';
+import type { BacklogAnswer, TaskMove } from '../store-types.js';
+import { DEPENDENT_BATCH_SIZE, type TaskModel } from './model.js';
+import { accepted, canExpire, makeReady, newChanges } from './moves.js';
+import { markSpare, mayGetEagerAgent } from './old-messages.js';
+import { unlist } from './pick-lists.js';
+import { inheritPin } from './pins.js';
+
+export function move(model: TaskModel, { id, judgedBody, capability, body }: TaskMove): BacklogAnswer {
+  const record = accepted(model, id);
+  if (record === undefined || isFinalState(record.state) || record.attempt > 0 || record.task.body !== judgedBody)
+    return { outcome: 'changed', ready: [] };
+  if (canExpire(record)) return { outcome: 'expiring', ready: [] };
+  const { state, task } = record;
+  if (state === 'ready' || record.queuedFor !== undefined) {
+    if (mayGetEagerAgent(model, task.capability)) return { outcome: 'eager', ready: [] };
+    markSpare(model, id, 1);
+    model.leftovers.set(task.capability, (model.leftovers.get(task.capability) ?? 0) + 1);
+  }
+  model.ready[task.priority].delete(id);
+  model.slotsFreed.push(id);
+  unlist(model, record);
+  leaveLimit(model, record);
+
+  record.task = { ...task, capability, body, assignedTo: undefined, release: undefined };
+  record.movedFrom = [...(record.movedFrom ?? []), task.capability];
+  record.deaths += 1;
+  record.queuedFor = undefined;
+  inheritPin(model, record);
+
+  const changes = newChanges();
+  if (state === 'ready' || state === 'limited') makeReady(model, record, changes);
+  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+  return { outcome: 'done', ready: changes.ready };
+}
+
+export function runNow(model: TaskModel, { id }: { readonly id: string }): BacklogAnswer {
+  const record = accepted(model, id);
+  if (record?.state !== 'scheduled' && record?.state !== 'retrying') return { outcome: 'changed', ready: [] };
+  if (record.state === 'retrying' && record.dueAt !== undefined) {
+    if (mayGetEagerAgent(model, record.task.capability)) return { outcome: 'eager', ready: [] };
+    markSpare(model, id, record.attempt + 1);
+  }
+  model.timers.delete(id);
+  record.task = { ...record.task, notBefore: undefined };
+  unlist(model, record);
+
+  const changes = newChanges();
+  makeReady(model, record, changes);
+  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+  return { outcome: 'done', ready: changes.ready };
+}

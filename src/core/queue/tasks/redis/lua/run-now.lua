@@ -1,0 +1,25 @@
+-- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply. The model is memory/backlog.ts.
+--
+-- ARGV[4]: id
+-- Reply: {"done", {tasks that are now ready}} | {"changed"} | {"eager"}; see BacklogAnswer
+
+-- @include prelude
+-- @include old-messages
+
+local id = ARGV[4]
+local task = read_task(id)
+if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
+if task.state == 'retrying' and task.due_at then
+  -- Its message still returns from the delay ladder.
+  if may_get_eager_agent(task.capability) then return { 'eager' } end
+  mark_spare(id, task)
+end
+redis.call('ZREM', PREFIX .. ':timers', id)
+redis.call('HDEL', key_of('task', id), TASK.not_before)
+if task.listed_in then unlist(id, task) end
+
+local ready = {}
+make_ready(id, ready, task)
+admit_freed(BUDGET, ready)
+flush_notices()
+return { 'done', ready }

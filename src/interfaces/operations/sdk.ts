@@ -1,0 +1,184 @@
+// client.backlog, client.deadLetters and client.queues. They perform the operations behind the CLI and the HTTP API, and so
+// share their validation and their journal entries.
+import type { z } from 'zod';
+import type { Client } from '../../app/client/client.js';
+import type { Page } from '../../base/paging.js';
+import { checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
+import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
+import { listOptions, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
+import type { RepairReport } from '../../modules/backlog/contract.js';
+import type { selection } from '../../modules/dead-letters/selection.js';
+import { cancelTasks, moveTasks, runTasksNow } from './backlog.js';
+import { discardDeadLetters, replayDeadLetters, type replayed } from './dead-letter-changes.js';
+import { listDeadLetters } from './dead-letters.js';
+import { type Caller, checked, type Operation, perform } from './operation.js';
+import { pauseQueue, resumeQueue } from './queues.js';
+
+/** The tasks of a repair. A task must match all fields. */
+export interface BacklogFilter extends Omit<TaskListOptions, 'limit'> {
+  /** The agent that runs the task, or ran it last. */
+  readonly agent?: string;
+  /** A substring of the id, the capability, a label's value or the error. */
+  readonly text?: string;
+  /** Selects every task. Required if there is no other filter. */
+  readonly all?: true;
+}
+
+/** The options of a repair. */
+export interface BacklogOptions {
+  /** Reports what would happen, and changes nothing. */
+  readonly dryRun?: boolean;
+  /** The maximum number of tasks to change. */
+  readonly limit?: number;
+  /** The reason, for the journal. */
+  readonly reason?: string;
+  /** Stops the repair, which then resolves to what it has done. */
+  readonly signal?: AbortSignal;
+  /** Called after each batch of tasks. */
+  readonly onProgress?: (done: number, of: number) => void;
+}
+
+/** Selects dead letters. `since` and `until` are ISO 8601 times. */
+export type DeadLetterFilter = z.input<typeof selection>;
+/** What a replay of dead letters has done. */
+export type DeadLetterReplay = z.output<typeof replayed>;
+
+/** The options of a replay. */
+export interface DeadLetterReplayOptions {
+  /** The maximum number of dead letters, oldest first. */
+  readonly limit?: number;
+  /** The maximum number per second. */
+  readonly rate?: number;
+  /** Replays this many first, and continues only if all of them complete. */
+  readonly canary?: number;
+  /** Redirects the tasks. */
+  readonly to?: { readonly capability?: string; readonly agent?: string };
+  /** Also replays inputs that do not match the schema. The value is the reason. */
+  readonly force?: string;
+  /** Stops the replay after the current dead letter. */
+  readonly signal?: AbortSignal;
+}
+
+function call<In, Out>(
+  client: Client,
+  operation: Operation<In, Out>,
+  given: object,
+  more?: Partial<Caller>,
+): Promise<Out> {
+  return perform(operation, { client, actor: client.identity, ...more }, checked(operation, { ...given }, 'The call'));
+}
+
+/** Repairs of all tasks that match a filter, as `client.backlog`. See docs/operations/backlogs.md. */
+export class Backlog {
+  readonly #client: Client;
+
+  /** Use client.backlog. */
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Cancels unfinished tasks, except compensation. */
+  async cancel(filter: BacklogFilter, options?: BacklogOptions): Promise<RepairReport> {
+    return this.#repair(cancelTasks, filter, options);
+  }
+
+  /** Moves tasks that have not started to the capability `to`. They keep their ids. */
+  async move(filter: BacklogFilter, to: string, options?: BacklogOptions): Promise<RepairReport> {
+    return this.#repair(moveTasks, filter, options, { to });
+  }
+
+  /** Ends the delay of scheduled and retrying tasks. */
+  async runNow(filter: BacklogFilter, options?: BacklogOptions): Promise<RepairReport> {
+    return this.#repair(runTasksNow, filter, options);
+  }
+
+  #repair<In>(
+    operation: Operation<In, RepairReport>,
+    filter: BacklogFilter = {},
+    options: BacklogOptions = {},
+    target = {},
+  ) {
+    checkOptions(
+      'backlog',
+      options,
+      { dryRun: true, limit: true, reason: true, signal: true, onProgress: true },
+      'strict',
+    );
+    const { dryRun: dry_run, signal, onProgress, ...rest } = options;
+    return call(
+      this.#client,
+      operation,
+      { select: toSelection(filter), dry_run, ...rest, ...target },
+      { signal, onProgress },
+    );
+  }
+}
+
+/** Keeps unknown fields, so that the operation rejects a misspelled filter. */
+function toSelection(filter: BacklogFilter): object {
+  validate(listOptions, filter, 'The filter');
+  const { states, labels, assignedTo, since, until, ...rest } = filter;
+  return {
+    state: states,
+    label: labels && Object.entries(labels).map(([name, value]) => (value === null ? name : `${name}=${value}`)),
+    assigned_to: assignedTo,
+    since: since?.toISOString(),
+    until: until?.toISOString(),
+    ...rest,
+  };
+}
+
+/** Failed tasks and rejected messages, as `client.deadLetters`. See docs/guides/dead-letters.md. */
+export class DeadLetterQueue {
+  readonly #client: Client;
+
+  /** Use client.deadLetters. */
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Lists up to `limit` (default 50) dead letters, newest first. Pass `next` as `cursor` for the next page. */
+  async list(
+    filter: Omit<DeadLetterFilter, 'ids' | 'all'> & { limit?: number; cursor?: string } = {},
+  ): Promise<Page<DeadLetter>> {
+    const page = await call(this.#client, listDeadLetters, { ...filter, unreadable: filter.unreadable?.toString() });
+    await this.#client.callerContext.readTasks(page.items.flatMap(({ task }) => task ?? []));
+    return page;
+  }
+
+  /** Runs the tasks again under their ids. Safe to repeat: nothing is replayed twice. */
+  async replay(filter: DeadLetterFilter, options: DeadLetterReplayOptions = {}): Promise<DeadLetterReplay> {
+    const { signal, ...rest } = options;
+    const report = await call(this.#client, replayDeadLetters, { ...rest, select: filter }, { signal });
+    return { ...report, refused: [...report.refused] };
+  }
+
+  /** Deletes dead letters permanently. `coming` counts the dead tasks that no manager has indexed yet. */
+  async discard(
+    filter: DeadLetterFilter,
+    options: { reason: string; limit?: number },
+  ): Promise<{ discarded: readonly string[]; coming: number }> {
+    return call(this.#client, discardDeadLetters, { ...options, select: filter });
+  }
+}
+
+/** The queues of capabilities, as `client.queues`. */
+export class Queues {
+  readonly #client: Client;
+
+  /** Use client.queues. */
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Agents finish the running tasks of the capability, and start no others until resume(). */
+  async pause(capability: string, options: { reason?: string } = {}): Promise<void> {
+    await call(this.#client, pauseQueue, { ...options, capability });
+  }
+
+  /** Ends a pause. */
+  async resume(capability: string): Promise<void> {
+    await call(this.#client, resumeQueue, { capability });
+  }
+}
