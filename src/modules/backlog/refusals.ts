@@ -2,8 +2,8 @@
 //
 // Invariant: a move carries nothing to the target that was decided or recorded for another capability.
 import { InvalidInput } from '../../base/errors/errors.js';
+import { readCapabilities } from '../../base/names.js';
 import { isSpread } from '../../base/partitions.js';
-import { readCapabilities } from '../../base/process/config.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { CONVERSATION_LABEL } from '../../core/ports/reserved-names.js';
 import type { Task, TaskMessage } from '../../core/queue/tasks/contract.js';
@@ -43,6 +43,7 @@ export async function moveCheck(instance: CoreInstance, to: string) {
   const { ports, values, config } = instance;
   const problemsOf = schemaChecks(await ports.agents.all());
   const guard = await findGuard(instance, to);
+  const spreads = readCapabilities(config.MUSTER_SPREAD);
   const keys = await ports.apiKeys.list();
   const barred = new Set(
     keys
@@ -60,7 +61,7 @@ export async function moveCheck(instance: CoreInstance, to: string) {
     if (message.unique !== undefined) return REFUSALS.unique;
     if (barred.has(message.submitted_by ?? '')) return REFUSALS.scope;
     if (task.untrusted !== undefined && guard === 'refuse') return REFUSALS.untrusted;
-    if (isSpread(task.run) && !readCapabilities(config.MUSTER_SPREAD).has(to)) return REFUSALS.spread;
+    if (isSpread(task.run) && !spreads(to)) return REFUSALS.spread;
     const [problem] = problemsOf(to, (await values.load(task)).parameters);
     return problem === undefined ? undefined : refusal('INVALID_INPUT', `its input does not fit '${to}': ${problem}`);
   };

@@ -325,7 +325,7 @@ it('serves only /metrics', async () => {
 
 it('responds 500 without details when the registry fails', async () => {
   const metrics = () => Promise.reject(new Error('secret'));
-  const server = await servePrometheus({ contentType: 'text/plain', metrics, expose: metrics }, { port: 0 });
+  const server = await servePrometheus({ expose: metrics }, { port: 0 });
   const response = await fetch(`http://127.0.0.1:${server.port}/metrics`);
   expect([response.status, await response.text()]).toEqual([500, 'The metrics cannot be collected.\n']);
   await server.close();

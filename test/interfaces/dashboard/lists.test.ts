@@ -75,11 +75,9 @@ describeInBrowser('the lists of the dashboard', () => {
     await page.getByLabel('Move the tasks to').fill('draft');
     await press('Preview');
     await page.getByText(`${refused}: its approval`).waitFor();
-    await page.screenshot({ path: '/tmp/repair/a.png' });
     await press('Move the tasks');
     await page.getByText("1 task moved to 'draft'").waitFor();
     expect(await client.result(moved)).toBe('text');
-    await page.screenshot({ path: '/tmp/repair/b.png' });
     await press('Cancel…');
     await press('Cancel the tasks');
     expect((await client.outcome(refused)).status).toBe('cancelled');

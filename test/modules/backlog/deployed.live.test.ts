@@ -94,7 +94,7 @@ it('keeps to the scopes of the caller and the submitter', async () => {
     const other = await operator.submit('shared', {}, { tenant: 'other' });
     expect((await operator.backlog.move({ tenant: 'acme' }, 'new')).refusals).toMatchObject([{ code: 'SCOPE' }]);
     expect((await post('operator', 'backlog/move', { select: { all: true }, to: 'new' })).status).toBe(403);
-    expect((await post('operator', 'backlog/cancel', { select: {} })).status).toBe(400);
+    expect((await post('operator', 'backlog/cancel', { select: {} })).status).toBe(422);
     expect((await post('operator', 'backlog/cancel', { select: { all: true } })).body).toMatchObject({
       selected: 1,
       changed: 1,

@@ -39,8 +39,11 @@ describe.each(['cancel', 'move'] as const)('%s', (repair) => {
     else {
       const event = { specversion: '1.0', id: 'a', source: '/shop', type: 'task', data: OLD };
       const body = Buffer.from(JSON.stringify(source === 'event' ? event : { ...OLD, id: 'a' }));
+      const contentType = source === 'event' ? 'application/cloudevents+json' : undefined;
       const messageId = source === 'property' ? 'a' : undefined;
-      await world.until(bus.publish({ exchange: 'muster.task', routingKey: 'task.old.p2', messageId, body }));
+      await world.until(
+        bus.publish({ exchange: 'muster.task', routingKey: 'task.old.p2', messageId, contentType, body }),
+      );
     }
     await world.advance(30_000);
     expect(await bus.inspect('muster.task.old.p2')).toMatchObject({ messages: 1 });
@@ -99,7 +102,7 @@ it('lets the compensation of a cancelled workflow run', async () => {
   );
   await world.approval(await submit(1));
   await client.queues.pause('old');
-  expect((await REPAIRS.move()).refusals).toMatchObject([{ code: 'STARTED' }]);
+  expect((await REPAIRS.move()).refusals).toMatchObject([{ code: 'STARTED' }, { code: 'COMPENSATION' }]);
   expect((await REPAIRS.cancel()).changed).toBe(1);
   await world.advance(60_000);
   for (const repair of Object.values(REPAIRS))
