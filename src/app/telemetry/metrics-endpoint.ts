@@ -1,11 +1,11 @@
 // /metrics of one process: counts its events, reads gauges at each scrape, and serves its probes.
 
-import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
+import { brokerStateOf } from '../../core/runtime/outages/alarms.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
 import { readOutbox } from '../../modules/database/outbox/state.js';
-import { countUnpublished } from '../../modules/views/overview/load.js';
+import { WorkReader } from '../../modules/views/backlog/read.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
 import type { MetricsOptions } from './metrics.js';
@@ -38,6 +38,7 @@ export async function metricsOf(
 ): Promise<ProcessMetrics> {
   const { ports } = instance;
   const registry = agents.length === 0 ? await instance.agents() : undefined;
+  const reader = new WorkReader();
   const fleet =
     registry === undefined
       ? {}
@@ -53,13 +54,8 @@ export async function metricsOf(
                 .all()
                 .map((agent) => [agent.agent_id, (ports.clock.now() - Date.parse(agent.last_heartbeat)) / 1000]),
             ),
-          counts: async () => {
-            const [counts, backlog] = await Promise.all([ports.tasks.counts(), ports.limits.backlog()]);
-            const limited = [...countLimited(backlog).values()];
-            const ready = counts.ready.map((tasks, i) => limited.reduce((sum, one) => sum + one.forAgents[i]!, tasks));
-            return { ...counts, ready };
-          },
-          unpublished: () => countUnpublished(ports),
+          counts: () => ports.tasks.counts(),
+          work: () => reader.read(ports, brokerStateOf(ports.bus.state)),
           workflows: async () => {
             const [runs, workflows] = await Promise.all([ports.tasks.underway(), ports.workflows.underway()]);
             const types = new Set([...runs.keys(), ...workflows.keys()]);

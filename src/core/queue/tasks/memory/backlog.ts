@@ -1,56 +1,53 @@
-// Moves a waiting task to another capability, or ends its delay. The model of move.lua and run-now.lua.
+// The backlog of the model. It is computed from the records, and so checks the index that the scripts maintain.
 
-import { admitFreed } from '../../admission/memory/limits.js';
-import { leaveLimit } from '../../admission/memory/slots.js';
-import { isFinalState } from '../rules/states.js';
-import type { BacklogAnswer, TaskMove } from '../store-types.js';
-import { DEPENDENT_BATCH_SIZE, type TaskModel } from './model.js';
-import { accepted, canExpire, makeReady, newChanges } from './moves.js';
-import { markSpare, mayGetEagerAgent } from './old-messages.js';
-import { unlist } from './pick-lists.js';
-import { inheritPin } from './pins.js';
+import type { Cap, Capped, CapState } from '../../backlog/caps.js';
+import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
+import { writeRoute } from '../../routes/names.js';
+import type { NewTask, SubmitContext } from '../store-types.js';
+import type { TaskModel, TaskRecord } from './model.js';
 
-export function move(model: TaskModel, { id, judgedBody, capability, body }: TaskMove): BacklogAnswer {
-  const record = accepted(model, id);
-  if (record === undefined || isFinalState(record.state) || record.attempt > 0 || record.task.body !== judgedBody)
-    return { outcome: 'changed', ready: [] };
-  if (canExpire(record)) return { outcome: 'expiring', ready: [] };
-  const { state, task } = record;
-  if (state === 'ready' || record.queuedFor !== undefined) {
-    if (mayGetEagerAgent(model, task.capability)) return { outcome: 'eager', ready: [] };
-    markSpare(model, id, 1);
-    model.leftovers.set(task.capability, (model.leftovers.get(task.capability) ?? 0) + 1);
-  }
-  model.ready[task.priority].delete(id);
-  model.slotsFreed.push(id);
-  unlist(model, record);
-  leaveLimit(model, record);
-
-  record.task = { ...task, capability, body, assignedTo: undefined, release: undefined };
-  record.movedFrom = [...(record.movedFrom ?? []), task.capability];
-  record.deaths += 1;
-  record.queuedFor = undefined;
-  inheritPin(model, record);
-
-  const changes = newChanges();
-  if (state === 'ready' || state === 'limited') makeReady(model, record, changes);
-  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
-  return { outcome: 'done', ready: changes.ready };
+function kindOf({ state, withheldBy, task }: TaskRecord): WaitKind | undefined {
+  if (state === 'ready') return withheldBy === undefined ? state : 'withheld';
+  if (state === 'scheduled' || state === 'retrying') return 'delayed';
+  if (state === 'blocked') return task.requiresApproval || task.orderKey !== undefined ? state : undefined;
+  return state === 'limited' ? state : undefined;
 }
 
-export function runNow(model: TaskModel, { id }: { readonly id: string }): BacklogAnswer {
-  const record = accepted(model, id);
-  if (record?.state !== 'scheduled' && record?.state !== 'retrying') return { outcome: 'changed', ready: [] };
-  if (record.state === 'retrying' && record.dueAt !== undefined) {
-    if (mayGetEagerAgent(model, record.task.capability)) return { outcome: 'eager', ready: [] };
-    markSpare(model, id, record.attempt + 1);
-  }
-  model.timers.delete(id);
-  record.task = { ...record.task, notBefore: undefined };
-  unlist(model, record);
+const routeOf = ({ task: { capability, requires, release, version, rejectedBy, assignedTo } }: TaskRecord): string =>
+  writeRoute({ capability, tags: requires, release, version, rejectedBy, agent: assignedTo });
 
-  const changes = newChanges();
-  makeReady(model, record, changes);
-  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
-  return { outcome: 'done', ready: changes.ready };
+export function backlogOf({ tasks, timers }: TaskModel): Backlog {
+  const waiting: StoredGroup[] = [];
+  const starts = new Map<string, number>();
+  for (const [id, record] of tasks) {
+    const [kind, route] = [kindOf(record), routeOf(record)];
+    starts.set(route, Math.max(starts.get(route) ?? 0, record.startedAt ?? 0));
+    if (kind === undefined) continue;
+    const since = (record.state === 'ready' ? record.readyAt : timers.get(id)) ?? record.submittedAt;
+    waiting.push({ name: `${route} ${record.task.priority} ${kind}`, count: 1, since, first: id, startedAt: 0 });
+  }
+  const groups = joinGroups(waiting).map((group) => ({ ...group, startedAt: starts.get(group.route)! }));
+  return { groups, isMore: false, isOutdated: false };
+}
+
+const capsOver = ({ capability, tenant }: NewTask): string[] =>
+  tenant === undefined ? [`capability:${capability}`] : [`capability:${capability}`, `tenant:${tenant}`];
+
+const waitingUnder = ({ tasks }: TaskModel, name: string): number =>
+  [...tasks.values()].filter((record) => kindOf(record) !== undefined && capsOver(record.task).includes(name)).length;
+
+export const capsOf = ({ caps }: TaskModel): Cap[] =>
+  [...caps.keys()].sort().map((name) => ({ name, max: caps.get(name)! }));
+
+export const capStates = (model: TaskModel): CapState[] =>
+  capsOf(model).map((cap) => ({ ...cap, waiting: waitingUnder(model, cap.name) }));
+
+/** The model of caps.lua. */
+export function refusalByCap(model: TaskModel, tasks: readonly NewTask[], context: SubmitContext): Capped | undefined {
+  if (model.caps.size === 0 || context.watermark === undefined) return undefined;
+  for (const name of new Set(tasks.flatMap(capsOver))) {
+    const max = model.caps.get(name);
+    if (max !== undefined && waitingUnder(model, name) >= max) return { outcome: 'capped', cap: { name, max } };
+  }
+  return undefined;
 }

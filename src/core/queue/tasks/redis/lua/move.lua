@@ -1,4 +1,5 @@
--- Moves a task that has never started to another capability, and removes its address. The model is memory/backlog.ts.
+-- Moves a task that has never started to another capability, and removes its address.
+-- The model is memory/change-waiting.ts.
 --
 -- Invariant: no message from before the move starts the task. The move advances TASK.deaths, with which the claims of
 -- every version compare a message.
@@ -41,6 +42,7 @@ if has_releases() then pins().inherit(id, task) end
 
 local ready = {}
 if state == 'ready' or state == 'limited' then make_ready(id, ready, task) end
+backlog().update(id)
 admit_freed(BUDGET, ready)
 flush_notices()
 return { 'done', ready }

@@ -1,4 +1,5 @@
--- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply. The model is memory/backlog.ts.
+-- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply.
+-- The model is memory/change-waiting.ts.
 --
 -- ARGV[4]: id
 -- Reply: {"done", {tasks that are now ready}} | {"changed"} | {"eager"}; see BacklogAnswer
