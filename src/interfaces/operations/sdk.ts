@@ -69,7 +69,7 @@ function call<In, Out>(
   return perform(operation, { client, actor: client.identity, ...more }, checked(operation, { ...given }, 'The call'));
 }
 
-/** Repairs of all tasks that match a filter, as `client.backlog`. See docs/operations/backlogs.md. */
+/** Repairs of all tasks that match a filter, as `client.backlog`. See docs/operations/repairs.md. */
 export class Backlog {
   readonly #client: Client;
 
