@@ -7,6 +7,7 @@ import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import type { CoreInstance } from '../../instance.js';
 import { backlogFull } from '../backlog/caps.js';
+import type { RecordChange } from '../journal/changes.js';
 import { mayAccess, requireAccess } from '../permissions/permissions.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
@@ -34,9 +35,11 @@ export class Schedules {
   readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
   readonly #caller: Namer;
+  readonly #journal: RecordChange | undefined;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR) {
+  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR, journal?: RecordChange) {
+    this.#journal = journal;
     this.#caller = caller;
     this.#instance = instance;
     this.#origin = origin;
@@ -70,6 +73,10 @@ export class Schedules {
       throw ScheduleExists(name);
     }
     this.#instance.emitter.emit('schedule.added', { schedule: name, capability: task.capability });
+    await this.#journal?.(replace ? 'schedule.put' : 'schedule.add', name, {
+      ...(before && { before: summaryOf(before.spec) }),
+      after: summaryOf(checked.spec),
+    });
     return this.#shown(name);
   }
 
@@ -101,6 +108,7 @@ export class Schedules {
     name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.paused', { schedule: name });
+    await this.#journal?.('schedule.pause', name);
     return this.#shown(name);
   }
 
@@ -112,6 +120,7 @@ export class Schedules {
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
     if (!(await schedules.resume(name, nextAt))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.resumed', { schedule: name });
+    await this.#journal?.('schedule.resume', name);
     return this.#shown(name);
   }
 
@@ -149,6 +158,7 @@ export class Schedules {
       if (answer.outcome !== 'fired' && !isRepeat) continue;
       if (answer.outcome === 'fired') announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
       await backup?.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, isRepeat);
+      if (!isRepeat) await this.#journal?.('schedule.run', name, { after: { last_task: id } });
       return new TaskHandle(id);
     }
   }
@@ -158,6 +168,7 @@ export class Schedules {
     name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.remove(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.removed', { schedule: name });
+    await this.#journal?.('schedule.remove', name);
   }
 
   async #storedName(name: string): Promise<string> {
@@ -183,6 +194,11 @@ export class Schedules {
   get #limits() {
     return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
   }
+}
+
+/** For the journal. The task is only a digest, because the erasure of its tenant would not reach the entry. */
+function summaryOf({ name: _, task, ...timing }: ScheduleSpec) {
+  return { ...timing, capability: task.capability, task: digestOf(task) };
 }
 
 export function nextMoments(stored: StoredSchedule, now: number, count: number): readonly string[] {
