@@ -77,13 +77,16 @@ const refused = z.array(z.strictObject({ letter: z.string(), code: z.string(), w
 export const replayed = gives(
   'ReplayReport',
   z.strictObject({
+    /** The number of dead letters that matched. */
     selected: z.int(),
     superseded: z
       .int()
       .optional()
       .meta({ description: 'Superseded dead letters that were skipped. Not in `selected`.' }),
+    /** The number of dead letters that were replayed. */
     redriven: z.int(),
     awaiting_approval: z.int().optional().meta({ description: 'Replayed tasks that wait for a new approval.' }),
+    /** The dead letters that were not replayed, each with its reason. */
     refused,
     left: z.int().meta({ description: 'Number of dead letters that were not attempted, including those in `coming`.' }),
     coming: z.int().meta({
@@ -93,8 +96,11 @@ export const replayed = gives(
       description:
         'Set if the replay ended early. aborted: the caller disconnected; canary: a canary failed again; unreachable: Redis or RabbitMQ is unavailable.',
     }),
+    /** Why the replay ended early. */
     why: z.string().optional(),
+    /** How the canaries ended. */
     canary: z.strictObject({ completed: z.int(), failed: z.int(), undecided: z.int() }).optional(),
+    /** The duration of the replay. */
     duration_ms: z.number(),
   }),
 );

@@ -21,6 +21,7 @@ const common = {
   capability: name.optional().meta({ description: "'unknown' selects messages that name no capability." }),
   subscription: subscriptionName.optional().meta({ description: 'Only the events of this durable subscription.' }),
   tenant: tenantFilter,
+  /** Why the task or message failed. */
   reason: z.enum(LETTER_REASONS).optional(),
   fingerprint: z
     .string()
@@ -32,7 +33,9 @@ const common = {
   text: z.string().min(1).max(500).optional().meta({
     description: 'A case-insensitive substring of the error, the agent or the start of the body.',
   }),
+  /** Only the dead letters of this task. */
   task: taskId.optional(),
+  /** Only the dead letters of this run. */
   run: runId.optional(),
   agent: z.string().min(1).max(128).optional().meta({ description: 'The agent or instance that last ran the task.' }),
   version: z
