@@ -43,6 +43,8 @@ const EXTENDED = [
 
 /** Only in `npm run test:full`: further tests of subjects that have a test in CI. */
 const LONG = [
+  // CI has the same month in memory.
+  'faults/releases-month.test.ts',
   // Adapters. CI has their unit tests and the promise sample.
   'integrations/ai/killed.live.test.ts',
   'integrations/langgraph/killed.live.test.ts',
@@ -187,6 +189,7 @@ const SLOW_UNIT = [
   'core/queue/limits/memory-store.test.ts',
   'core/queue/output/stream.test.ts',
   'core/queue/schedules/overlap.test.ts',
+  'core/queue/releases/releases.test.ts',
   'core/queue/subscriptions/releases.test.ts',
   'core/queue/subscriptions/subscriptions.test.ts',
   'core/queue/tasks/addressed.test.ts',
@@ -218,6 +221,7 @@ const SLOW_UNIT = [
   'interfaces/mcp/tools.test.ts',
   'modules/automation/autonomy/routing/rules.test.ts',
   'modules/automation/releases/canary.test.ts',
+  'modules/automation/releases/fairness.test.ts',
   'modules/automation/triggers/stored-deliveries.test.ts',
   'modules/automation/triggers/webhooks.test.ts',
   'modules/tenancy/tenants/budgets.test.ts',

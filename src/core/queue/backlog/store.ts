@@ -1,17 +1,22 @@
 // The methods of TaskStore for the backlog index.
 
 import type { FormatStore } from '../formats/store.js';
-import type { Cap, CapState } from './caps.js';
+import type { NewTask } from '../tasks/store-types.js';
+import type { Cap, Capped, CapState } from './caps.js';
 import type { Backlog } from './groups.js';
 
 export interface BacklogStore {
   /** Its cost depends on the number of groups, and not on that of tasks. */
   backlog(): Promise<Backlog>;
+  /** The ids of the first tasks of a group. */
+  waitingIn(group: string, limit: number): Promise<readonly string[]>;
   /** Checks every entry, ready task and timer in small batches, if the index is out of date or `isForced`. */
   repairBacklog(signal: AbortSignal, isForced: boolean): Promise<void>;
   /** Sorted by name. */
   caps(): Promise<readonly Cap[]>;
   capStates(): Promise<readonly CapState[]>;
+  /** The cap that would refuse these tasks of one run now. */
+  fullCap(tasks: readonly NewTask[]): Promise<Capped | undefined>;
   /** undefined removes the cap. */
   setCap(name: string, max: number | undefined): Promise<void>;
 }

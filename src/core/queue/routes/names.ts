@@ -1,7 +1,6 @@
 // The strings in which the stores keep tags, traits and routes. routes.lua reads the same formats.
 import type { AgentCard, AgentRecord } from '../registry/contract.js';
 import { releaseOf } from '../releases/rules.js';
-import type { WaitingRoute } from '../releases/store.js';
 
 /** What an agent must have to run a task. */
 export interface Needs {
@@ -10,7 +9,7 @@ export interface Needs {
   readonly tags?: string | undefined;
   /** The only release that may run it. */
   readonly release?: string | undefined;
-  /** That release is a canary, which the task leaves if the canary ends. */
+  /** The task is not pinned to that release, and leaves it if the release has no agent. */
   readonly isDrawn?: boolean | undefined;
   /** The version of a workflow that has begun. It counts only while a ready agent has it. */
   readonly version?: string | undefined;
@@ -50,9 +49,4 @@ export function readRoute(route: string): Needs {
   const [capability, ...parts] = route.split(/[?;]/);
   const [tags, release, version, rejectedBy, agent] = parts.map((part) => part || undefined);
   return { capability: capability!, tags, release: release?.replace('~', ''), version, rejectedBy, agent };
-}
-
-export function waitingRouteOf(route: string, count: number): WaitingRoute {
-  const { capability, tags = '', release } = readRoute(route);
-  return { capability, requires: readTags(tags), release, count };
 }

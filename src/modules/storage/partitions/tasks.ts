@@ -253,7 +253,9 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
         isOutdated: all.some(({ isOutdated }) => isOutdated),
       };
     },
+    waitingIn: async (...args) => (await router.all((store) => store.waitingIn(...args))).flat(),
     caps: () => router.first.caps(),
+    fullCap: (tasks) => router.of(tasks[0]!.id).fullCap(tasks),
     setCap: (...args) => router.first.setCap(...args),
     async capStates() {
       const all = await router.all((store) => store.capStates());

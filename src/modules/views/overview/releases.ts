@@ -2,12 +2,14 @@
 
 import { count } from '../../../base/wording.js';
 import type { Release } from '../../automation/releases/contract.js';
+import { rowsOf } from '../../automation/releases/text.js';
 import type { Need } from './contract.js';
 
 const tasksWait = (tasks: number): string => `${count(tasks, 'task')} ${tasks === 1 ? 'waits' : 'wait'}`;
 
 export function releaseNeeds(releases: readonly Release[]): Need[] {
   return releases
+    .flatMap(rowsOf)
     .filter(({ status }) => status === 'stranded')
     .map(({ name, pinned }) => ({
       kind: 'release_stranded',

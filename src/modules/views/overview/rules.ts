@@ -5,7 +5,7 @@ import { count, list, shorten } from '../../../base/wording.js';
 import type { CapState } from '../../../core/queue/backlog/caps.js';
 import { isReady, tasksIn } from '../../../core/queue/backlog/groups.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
-import { capabilityOf } from '../../../core/queue/breakers/rules.js';
+import { capabilityOf, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { type AgentRecord, busySlots } from '../../../core/queue/registry/contract.js';
@@ -313,7 +313,9 @@ function breakerNeeds(fleet: Fleet): Need[] {
     if (state === undefined || state.state === 'closed') return [];
     const ofTenant = tenantOf(name);
     const { capability, agent } = ofTenant ?? capabilityOf(name) ?? {};
-    const tasks = ofTenant === undefined ? capability : `${capability} for tenant ${ofTenant.tenant}`;
+    const release = releaseOfBreaker(name);
+    const scope = release === undefined ? capability : `${capability} in release ${release}`;
+    const tasks = ofTenant === undefined ? scope : `${scope} for tenant ${ofTenant.tenant}`;
     // An agent's breaker holds up no tasks, since other agents can run them. A tenant's tasks are deferred.
     const waits =
       capability === undefined || agent !== undefined || ofTenant !== undefined ? 0 : readyOf(capability, fleet);

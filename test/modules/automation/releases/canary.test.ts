@@ -105,6 +105,33 @@ it('removes only the releases that have long had no agent and no work', async ()
   expect(await statuses()).toEqual({ waits: 'stranded', idle: 'current', newest: 'standby' });
 });
 
+it('keeps the record of a release until the tasks of its time have started', async () => {
+  await deploy('r1');
+  await start('ask', {}, { delayMs: 9 * DAY });
+  await deploy('r2');
+  await stop('r1');
+  await world.advance(8 * DAY);
+  expect(await statuses()).toHaveProperty('r1');
+  await world.advance(2 * DAY);
+  expect(await statuses()).toEqual({ r2: 'current' });
+});
+
+it('needs the first release for a workflow that began before it', async () => {
+  running.set(
+    'none',
+    await agent(
+      'none',
+      workflow('refund', (_, flow) => flow.approval('ok')),
+    ).start(world.client),
+  );
+  await start('refund');
+  await deploy('r1');
+  await stop('none');
+  await world.advance(15_000);
+  await deploy('r2');
+  expect(await statuses()).toEqual({ r1: 'draining', r2: 'current' });
+});
+
 it('refuses what is probably a mistake', async () => {
   const { releases } = world.client;
   await expect(releases.promote('typo')).rejects.toMatchObject({ code: 'RELEASE_NOT_FOUND' });

@@ -112,6 +112,14 @@ it('leaves a replayed workflow whose input the target rejects', async () => {
   expect(reasons(await move())).toContain('order misfit');
 }, 30_000);
 
+it('moves a workflow that has failed before its first step', async () => {
+  await deploy('r1', [workflow('order', () => Promise.reject(new Error('SHOP_URL is not set')))]);
+  const id = await start('order', {}, { retry: { base_ms: 600_000, cap_ms: 600_000 } });
+  await deploy('r2', [workflow('order', (_, flow) => flow.step('book', () => 'r2'))]);
+  expect((await move()).moved).toEqual({ r2: 1 });
+  expect(await result(id)).toBe('r2');
+}, 30_000);
+
 it('leaves a workflow that has run since its check', async () => {
   const code = workflow('order', (_, flow) => flow.approval('first').then(() => flow.approval('second')));
   await deploy('r1', [code]);

@@ -3,7 +3,7 @@
 import type { Cap, Capped, CapState } from '../../backlog/caps.js';
 import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
 import { writeRoute } from '../../routes/names.js';
-import type { NewTask, SubmitContext } from '../store-types.js';
+import type { AboveWatermark, NewTask, SubmitContext } from '../store-types.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
 function kindOf({ state, withheldBy, task }: TaskRecord): WaitKind | undefined {
@@ -16,17 +16,29 @@ function kindOf({ state, withheldBy, task }: TaskRecord): WaitKind | undefined {
 const routeOf = ({ task: { capability, requires, release, version, rejectedBy, assignedTo } }: TaskRecord): string =>
   writeRoute({ capability, tags: requires, release, version, rejectedBy, agent: assignedTo });
 
-export function backlogOf({ tasks, timers }: TaskModel): Backlog {
-  const waiting: StoredGroup[] = [];
-  const starts = new Map<string, number>();
-  for (const [id, record] of tasks) {
-    const [kind, route] = [kindOf(record), routeOf(record)];
-    starts.set(route, Math.max(starts.get(route) ?? 0, record.startedAt ?? 0));
-    if (kind === undefined) continue;
+/** A group of one for each waiting task. */
+function entriesOf({ tasks, timers }: TaskModel): StoredGroup[] {
+  return [...tasks].flatMap(([id, record]) => {
+    const kind = kindOf(record);
+    if (kind === undefined) return [];
     const since = (record.state === 'ready' ? record.readyAt : timers.get(id)) ?? record.submittedAt;
-    waiting.push({ name: `${route} ${record.task.priority} ${kind}`, count: 1, since, first: id, startedAt: 0 });
+    return { name: `${routeOf(record)} ${record.task.priority} ${kind}`, count: 1, since, first: id, startedAt: 0 };
+  });
+}
+
+export const waitingIn = (model: TaskModel, group: string): string[] =>
+  entriesOf(model)
+    .filter(({ name }) => name === group)
+    .sort((a, b) => a.since - b.since)
+    .map(({ first }) => first);
+
+export function backlogOf(model: TaskModel): Backlog {
+  const starts = new Map<string, number>();
+  for (const record of model.tasks.values()) {
+    const route = routeOf(record);
+    starts.set(route, Math.max(starts.get(route) ?? 0, record.startedAt ?? 0));
   }
-  const groups = joinGroups(waiting).map((group) => ({ ...group, startedAt: starts.get(group.route)! }));
+  const groups = joinGroups(entriesOf(model)).map((group) => ({ ...group, startedAt: starts.get(group.route)! }));
   return { groups, isMore: false, isOutdated: false };
 }
 
@@ -43,11 +55,21 @@ export const capStates = (model: TaskModel): CapState[] =>
   capsOf(model).map((cap) => ({ ...cap, waiting: waitingUnder(model, cap.name) }));
 
 /** The model of caps.lua. */
-export function refusalByCap(model: TaskModel, tasks: readonly NewTask[], context: SubmitContext): Capped | undefined {
-  if (model.caps.size === 0 || context.watermark === undefined) return undefined;
+export function fullCap(model: TaskModel, tasks: readonly NewTask[]): Capped | undefined {
+  if (model.caps.size === 0) return undefined;
   for (const name of new Set(tasks.flatMap(capsOver))) {
     const max = model.caps.get(name);
     if (max !== undefined && waitingUnder(model, name) >= max) return { outcome: 'capped', cap: { name, max } };
   }
   return undefined;
+}
+
+/** The model has no limit of memory, but a watermark of 0 is always reached. */
+export function refusalOfNewWork(
+  model: TaskModel,
+  tasks: readonly NewTask[],
+  { watermark }: SubmitContext,
+): AboveWatermark | Capped | undefined {
+  if (watermark === undefined) return undefined;
+  return watermark === 0 ? { outcome: 'full', memory: { used: 0, max: 0 } } : fullCap(model, tasks);
 }

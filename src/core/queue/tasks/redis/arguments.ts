@@ -88,6 +88,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     least_connections: task.leastConnections,
     requires: task.requires,
     release: task.release,
+    waits_for_release: task.waitsForRelease,
     limit: task.limit,
     locks: task.locks?.join('\n'),
     tenant: task.tenant,
@@ -221,7 +222,8 @@ export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string 
   return isNew === true ? 'new' : '';
 }
 
-function subjectsOf(tasks: readonly NewTask[]): string {
+/** For caps.lua. */
+export function subjectsOf(tasks: readonly NewTask[]): string {
   const subjects = tasks.map(({ capability, tenant }) =>
     JSON.stringify(tenant === undefined ? [capability] : [capability, tenant]),
   );

@@ -87,7 +87,7 @@ local function accept(submission, watermark, lineage)
   local full = not taken and above_watermark(watermark)
   local keeps_position = digest == 'adopted' and (order_key or debounce)
   if not (full or taken or keeps_position) and watermark ~= '' and not is_unrestricted() then
-    full = module(load_caps)(submission.capability, tenant)
+    full = module(load_caps).refusal_of(submission.capability, tenant)
   end
   if full and redis.call('EXISTS', body_key) == 0 then return full end
   -- NX checks that the id is free and writes the body in one command.
@@ -146,7 +146,7 @@ local function accept(submission, watermark, lineage)
       }
       if record then
         task.release, task.root, task.order_key = record.release, record.root, record.order_key
-        task.version = record.version
+        task.version, task.parent, task.detached = record.version, record.parent, record.detached
       end
       for i = 1, #fields, 2 do
         if fields[i] == TASK.defaults then task.defaults = fields[i + 1] end
