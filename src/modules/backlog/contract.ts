@@ -13,7 +13,7 @@ export const repairReport = z.strictObject({
   refused: z.int().meta({ description: 'The number of tasks that cannot be changed safely.' }),
   refusals: z
     .array(z.strictObject({ task: z.string(), code: z.string(), why: z.string() }))
-    .meta({ description: `The first ${MAX_REFUSALS} refused tasks, each with its reason.` }),
+    .meta({ description: 'The first 1,000 refused tasks, each with its reason.' }),
   left: z.int().meta({ description: 'The number of tasks that were not reached. Repeat the request with `until`.' }),
   schedules: z.array(z.string()).meta({ description: 'The active schedules that will submit more such tasks.' }),
 });

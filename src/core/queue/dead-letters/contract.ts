@@ -51,16 +51,21 @@ export const deadLetter = z.strictObject({
   task: taskId
     .optional()
     .meta({ description: 'Absent if the message could not be read, or belongs to no known task.' }),
+  /** The run of its task. */
   run: runId.optional(),
   root: runId.optional().meta({ description: 'The root of its tree, if a handler submitted the task.' }),
   position: treePosition.optional().meta({ description: 'Set if the task has a parent or a conversation.' }),
   tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
   capability: z.string().meta({ description: "'unknown' if the message names none." }),
+  /** The priority of its task. */
   priority: z.enum(['P0', 'P1', 'P2', 'P3']).optional(),
+  /** Why the task or message failed. */
   reason: z.enum(LETTER_REASONS),
+  /** The last error. */
   error: errorRecord,
   fingerprint: z.string().meta({ description: 'Identical for failures that differ only in ids, numbers and paths.' }),
   attempts: z.int().meta({ description: 'Number of attempts made.' }),
+  /** The failed attempts. */
   history: z.array(pastAttempt),
   death: z
     .int()
@@ -70,12 +75,17 @@ export const deadLetter = z.strictObject({
     .string()
     .optional()
     .meta({ description: 'The instance that last ran the task, or that could not read the message.' }),
+  /** The version of the agent that last ran the task. */
   agent_version: z.string().optional(),
   queue: z.string().meta({ description: 'The dead-letter queue that holds the message.' }),
+  /** When it became a dead letter. */
   died_at: z.iso.datetime(),
+  /** When its task was submitted. */
   submitted_at: z.string().optional(),
+  /** The W3C trace context of its task. */
   traceparent: z.string().optional(),
   exchange: z.string().optional().meta({ description: 'The exchange to which the message was originally published.' }),
+  /** The routing key of the original message. */
   routing_key: z.string().optional(),
   source: z
     .string()
@@ -85,7 +95,9 @@ export const deadLetter = z.strictObject({
     .string()
     .optional()
     .meta({ description: 'For an event: the durable subscription that failed on it.' }),
+  /** The AMQP id of the original message. */
   message_id: z.string().optional(),
+  /** The content type of the original message. */
   content_type: z.string().optional(),
   bytes: z.int().meta({ description: 'Size of the body in bytes.' }),
   excerpt: z.string().meta({ description: 'The beginning of the body, as text.' }),
