@@ -24,6 +24,9 @@ export async function limitSet(output: Output, words: Args, options: Options): P
   return withClient(async (client) => {
     const limit = await perform(setLimit, cliCaller(client), given);
     output.result(limit, () => `${key}: ${terms(limit)}; ${limit.in_use} in use, ${limit.waiting} waiting`);
+    // At the other levels, the client has logged it.
+    const isQuiet = ['silent', 'error'].includes(client.instance.config.MUSTER_LOG_LEVEL);
+    if (limit.warning !== undefined && isQuiet) output.note(limit.warning);
     return EXITS.ok.code;
   });
 }

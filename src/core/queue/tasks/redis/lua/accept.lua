@@ -142,6 +142,7 @@ local function accept(submission, watermark, lineage)
         tenant = tenant,
         timeout = options.timeout,
         deadline_at = deadline,
+        start_by = options.start_by,
       }
       if record then
         task.release, task.root, task.order_key = record.release, record.root, record.order_key
