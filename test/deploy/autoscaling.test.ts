@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Client, SubmitOptions, TaskHandle } from '../../src/index.js';
+import { type Client, capability, type SubmitOptions, type TaskHandle } from '../../src/index.js';
 import { environmentOf, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { describeUnless } from '../support/skip.js';
@@ -131,6 +131,9 @@ describeUnless(!hasTools && 'Next: node scripts/deploy-tools.cjs')('a scaled poo
 
   it('keeps a rollback through an upgrade with the same release', async () => {
     await client.releases.rollback('v2');
+    // Another service, whose newest release has the name of this pool's old one.
+    for (const release of ['v2', 'v1'])
+      await w.join(`mail-${release}`, [capability('mail').handle(() => release)], { release });
     await deploy('v2', 'v1');
     expect(await finish(await submit(10))).toEqual(['v1']);
   });
@@ -161,5 +164,9 @@ describeUnless(!hasTools && 'Next: node scripts/deploy-tools.cjs')('a scaled poo
     await deploy('v2');
     await untilSizes(0, 0);
     expect(await finish(await submit(1, { requires: ['gpu'] }))).toEqual(['v2']);
+  });
+
+  it('has left the releases of the other service alone', async () => {
+    expect(await client.result(await client.submit('mail', {}))).toBe('v1');
   });
 });

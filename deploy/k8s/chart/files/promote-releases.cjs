@@ -13,25 +13,29 @@ function muster(...args) {
   return JSON.parse(execFileSync('muster', ['release', ...args, '--json'], options));
 }
 
-/** Also true of a release that has left the values, as after `helm rollback`. */
-function isReplacedIn(pool, { name, capabilities }) {
-  if (pool.old.includes(name)) return true;
-  const isListed = pools.some(({ release, old }) => release === name || old.includes(name));
-  return !isListed && capabilities.some((capability) => pool.capabilities.includes(capability));
+/** Services may use the same names for their releases, so a capability identifies the service. */
+const sharedCapability = (pool, { capabilities }) => capabilities.find((name) => pool.capabilities.includes(name));
+const poolsOf = (service) => pools.filter((pool) => sharedCapability(pool, service) !== undefined);
+
+/** Also true of a release that has left the values, as after `helm rollback`, but not of a canary that has yet to come. */
+function isReplacedIn(pool, service) {
+  if (pool.old.includes(service.name)) return true;
+  const isListed = poolsOf(service).some(({ release, old }) => [release, ...old].includes(service.name));
+  return !isListed && (service.percent === 100 || service.rolled_back !== undefined);
 }
 
-/** Newest first. */
-const { items: releases } = muster('list');
+const services = muster('list').items.flatMap((release) => release.services ?? release);
 
 for (const pool of pools) {
-  if (pool.release === '') {
-    for (const { name, percent } of releases.filter((each) => isReplacedIn(pool, each)))
-      if (percent > 0 && !pools.some(({ release }) => release === name))
-        muster('rollback', name, '--reason', 'its pool no longer has a release');
-    continue;
+  const own = services.filter((service) => poolsOf(service).includes(pool));
+  const replaced = own.filter((service) => isReplacedIn(pool, service));
+  const named = (service) => [service.name, '--capability', sharedCapability(pool, service)];
+  for (const service of own.filter(({ name }) => name === pool.release)) {
+    const isOutranked = replaced.some(({ rank }) => rank > service.rank);
+    if (isOutranked || service.rolled_back?.by === ACTOR) muster('promote', ...named(service));
   }
-  const position = releases.findIndex(({ name }) => name === pool.release);
-  if (position < 0) continue;
-  const isOutranked = releases.slice(0, position).some((newer) => isReplacedIn(pool, newer));
-  if (isOutranked || releases[position].rolled_back?.by === ACTOR) muster('promote', pool.release);
+  if (pool.release !== '') continue;
+  for (const service of replaced)
+    if (service.percent > 0 && !poolsOf(service).some(({ release }) => release === service.name))
+      muster('rollback', ...named(service), '--reason', 'its pool no longer has a release');
 }

@@ -81,6 +81,7 @@ const serviceState = z.strictObject({
   }),
   can_shut_down: z.boolean().meta({ description: 'Whether no work needs its agents.' }),
   percent: z.int().meta({ description: 'As it was promoted. 0: it is held or was rolled back.' }),
+  rank: z.int().optional().meta({ description: 'Of two releases of one service, the newer has the higher rank.' }),
   agents: z.int().meta({ description: 'The number of its online agents.' }),
   pinned: z.int().meta({ description: 'The number of unfinished tasks that are pinned to it.' }),
   has_runs: z.boolean().optional().meta({ description: 'Set if runs that began on it are unfinished.' }),

@@ -57,6 +57,7 @@ export function statesOf(
       status,
       can_shut_down: status === 'retired',
       percent,
+      rank: record.rank,
       agents: online.length,
       pinned,
       ...(hasRuns && { has_runs: true }),
