@@ -139,6 +139,7 @@ describe('marked work', () => {
       tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close transaction`,
     schedules: 'get list moments',
     limits: 'get list',
+    deadLetters: 'list',
     locks: 'acquire get list',
     threads: 'open get list unread listen send read close',
     conversations: 'list get',
