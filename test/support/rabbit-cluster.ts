@@ -128,7 +128,7 @@ export class RabbitCluster {
       RABBITMQ_CONF_ENV_FILE: join(this.#directory, node.name, 'env.conf'),
     };
     const ctl = join(dirname(this.#program), 'rabbitmqctl');
-    const { stdout } = await promisify(execFile)(ctl, ['-q', '-n', node.name, ...args], { env, timeout: 30_000 });
+    const { stdout } = await promisify(execFile)(ctl, ['-q', '-n', node.name, ...args], { env, timeout: 120_000 });
     return stdout;
   }
 

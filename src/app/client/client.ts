@@ -781,6 +781,7 @@ export class Client {
       labels: true,
       tenant: true,
       assignedTo: true,
+      requires: true,
       since: true,
       until: true,
     });

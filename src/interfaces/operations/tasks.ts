@@ -228,6 +228,7 @@ export const taskFilters = {
     description: 'The agent, or the instance, that runs the task or ran it last.',
   }),
   assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
+  requires: many(z.string().min(1).max(64)).meta({ description: 'Only tasks that require this tag; may be repeated.' }),
   text: z.string().min(1).max(500).optional().meta({
     description:
       'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',

@@ -261,6 +261,7 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (states?.includes(task.status) ?? true) &&
     (capability === undefined || task.capability === capability) &&
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
+    (filter.requires?.every((tag) => task.requires?.includes(tag)) ?? true) &&
     (filter.assignedTo === undefined || task.assigned_to === filter.assignedTo) &&
     (filter.tenant === undefined || task.tenant === filter.tenant) &&
     (filter.exceptTenant === undefined || task.tenant !== filter.exceptTenant) &&

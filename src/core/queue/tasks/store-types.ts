@@ -865,6 +865,8 @@ export interface PageFilter extends TaskFilter {
   readonly agent?: string | undefined;
   /** The agent that the task is addressed to. */
   readonly assignedTo?: string | undefined;
+  /** Tags that the task requires, possibly among others. */
+  readonly requires?: readonly string[] | undefined;
   /** A case-insensitive substring of the id, capability, step name, label values or error message. */
   readonly text?: string | undefined;
   /** If true, excludes the tasks that handlers submitted. */

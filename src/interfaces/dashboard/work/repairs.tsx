@@ -15,7 +15,13 @@ const FINAL_STATES = ['completed', 'dead', 'cancelled'];
 function selectionOf(filters: readonly Filter[]): object {
   const query = apiQuery(new URLSearchParams(filters.map((filter) => [...filter])), Date.now());
   const all = (name: string) => (query.has(name) ? query.getAll(name) : undefined);
-  return { ...Object.fromEntries(query), state: all('state'), label: all('label'), tenant: currentTenant() };
+  return {
+    ...Object.fromEntries(query),
+    state: all('state'),
+    label: all('label'),
+    requires: all('requires'),
+    tenant: currentTenant(),
+  };
 }
 
 /** Each request meets the refused tasks again, so only the changes add up. */

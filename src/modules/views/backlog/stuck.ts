@@ -10,7 +10,7 @@ import { similarNames } from '../../../base/validation/closest.js';
 import { count, list } from '../../../base/wording.js';
 import { tasksIn } from '../../../core/queue/backlog/groups.js';
 import { type AgentRecord, isProcessOf } from '../../../core/queue/registry/contract.js';
-import { isReady, standingOf } from '../../../core/queue/releases/rules.js';
+import { isReady } from '../../../core/queue/releases/rules.js';
 import { readTags } from '../../../core/queue/routes/names.js';
 import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
 import type { Need } from '../overview/contract.js';
@@ -133,7 +133,7 @@ function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): 
     return { ...need, command: `muster agent list --capability ${capability}` };
   return {
     ...need,
-    note: `${need.note} Start that agent, or cancel the tasks.`,
+    note: `${need.note} Start that agent, or cancel the tasks. 'muster task move' with the same filter and '--to ${capability}' gives them to any agent.`,
     command: `muster task cancel --capability ${capability} --assigned-to ${shellQuote(agent)} --dry-run`,
   };
 }
@@ -141,15 +141,15 @@ function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): 
 function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
   const idle = waits.find((wait) => wait.kind === 'ready' && isIdleFor(STALL_MS, wait, work));
   if (idle === undefined || work.broker !== 'ready') return undefined;
-  const { capability, cause, release, version, rejectedBy } = idle;
+  const { capability, cause, release, version } = idle;
   const isFree = ({ agent_id, instance, in_flight, stuck_slots = 0, capacity, reserve_p0 }: AgentRecord): boolean => {
     // A frozen agent may have a reservation for each slot.
     const occupied = Math.min(in_flight, (work.running.held.get(instance) ?? in_flight) + stuck_slots);
     return occupied < capacity - (work.reserved.get(agent_id) ?? reserve_p0 ?? 0);
   };
-  // Such tasks may be waiting for any of the agents that are full.
-  const canary = standingOf(capability, online, work.ranks).canary;
-  const isParticular = release === undefined && (version ?? rejectedBy ?? canary) !== undefined;
+  // A canary, a run or a version may tie an unpinned task to any of the agents that are full.
+  const hasSeveralReleases = new Set(online.map((agent) => agent.release)).size > 1;
+  const isParticular = (release ?? idle.agent) === undefined && (version !== undefined || hasSeveralReleases);
   const free = cause.accepting.filter(isFree).map(({ agent_id }) => agent_id);
   if (free.length === 0 || (isParticular && !online.filter(isReady).every(isFree))) return undefined;
   return {
@@ -167,6 +167,8 @@ function hungNeed({ capability, attempts, heldUp }: Hung, work: Work): Need {
   const urgent = tasksIn(heldUp.filter(({ priority }) => priority === 0));
   const behind = heldUp.length === 0 ? '' : `, and ${waitText(tasksIn(heldUp), work)}`;
   const { id: task, since } = attempts[0]!;
+  // Leaves out the tasks that have arrived since.
+  const until = isoTime(attempts.at(-1)!.since);
   return {
     kind: 'hung',
     title: `${count(attempts.length, 'task')} of ${capability} ${attempts.length === 1 ? 'runs' : 'run'} without progress${behind}${urgent === 0 ? '' : ` (${urgent} at P0)`}`,
@@ -175,7 +177,7 @@ function hungNeed({ capability, attempts, heldUp }: Hung, work: Work): Need {
     count: attempts.length,
     capability,
     task,
-    filter: { capability: [capability], state: ['running'] },
-    command: `muster task cancel --capability ${capability} --state running --dry-run`,
+    filter: { capability: [capability], state: ['running'], until: [until] },
+    command: `muster task cancel --capability ${capability} --state running --until ${until} --dry-run`,
   };
 }

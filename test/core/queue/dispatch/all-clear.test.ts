@@ -78,6 +78,12 @@ async function check(fleet: Fleet, { begin, withinMs, kinds }: Incident): Promis
     expect(named).toMatchObject([
       { kind: expect.stringMatching(kinds.join('|')), title: expect.stringContaining('3 tasks') },
     ]);
+  for (const { filter, count } of named) {
+    const { capability, state: states, assigned_to, requires, until } = filter!;
+    const options = { capability: capability?.[0], states, assignedTo: assigned_to?.[0], requires };
+    expect(await fleet.client.tasks({ ...options, until: until && new Date(until[0]!) })).toHaveLength(count);
+    expect(await fleet.client.tasks({ ...options, requires: ['other'] })).toEqual([]);
+  }
   const { waiting, startable = 0 } = capabilities.find(({ capability }) => capability === 'job')!;
   expect([waiting, startable]).toEqual([3, fleet.given.routing === 'assigned' ? 0 : 3]);
   if (kinds.length > 0) expect((await audit(fleet.client.instance, { queues: false })).findings).toEqual([]);

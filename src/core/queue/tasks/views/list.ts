@@ -19,6 +19,8 @@ export interface TaskListOptions extends Partial<TaskFilter> {
   readonly tenant?: string;
   /** The tasks that are addressed to this agent. */
   readonly assignedTo?: string;
+  /** The tasks that require all of these tags. */
+  readonly requires?: readonly string[];
   /** Inclusive bounds on the submission time. A task that was added to a run from before `since` is not found. */
   readonly since?: Date;
   /** The latest submission time; see `since`. */
@@ -34,6 +36,7 @@ export const listOptions = z.looseObject({
   labels: labelFilter.optional(),
   tenant: limitKey.optional(),
   assignedTo: agentName.optional(),
+  requires: z.array(z.string()).optional(),
   since: z.date().optional(),
   until: z.date().optional(),
 });

@@ -16,6 +16,7 @@ const withFilters = (command: Command): Command =>
     .option('--until <age>', 'only submitted up to this time')
     .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')
     .option('--assigned-to <agent>', 'only tasks that are addressed to this agent')
+    .option('--requires <tag>', 'only tasks that require this tag; may be repeated', collect)
     .option('--search <text>', 'only with this text in the id, the capability or the error');
 
 const asRepair = (command: Command): Command =>

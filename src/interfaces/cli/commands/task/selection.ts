@@ -27,6 +27,7 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
     tenant: readTenant(text(options, 'tenant')),
     agent: text(options, 'agent'),
     assigned_to: text(options, 'assignedTo'),
+    requires: options.requires as string[] | undefined,
     text: text(options, 'search'),
   };
   return (nowMs) => {
