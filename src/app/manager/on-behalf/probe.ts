@@ -2,7 +2,8 @@
 // another process, so the probe stays reserved for as long as the agent holds the task.
 
 import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
-import { breakerOwner, isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
+import { isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
+import { breakerOwner } from '../../../core/queue/registry/breaker-owner.js';
 import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
 import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
 import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';

@@ -2,10 +2,7 @@
 // (docs/guides/breakers.md).
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
-import { agentOf } from '../../../base/instances.js';
 import type { BreakerRules } from '../../../base/process/config.js';
-import type { Registry } from '../registry/registry.js';
-import { releaseOf } from '../releases/rules.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
 import type { BreakerLimits, BreakerRecord } from './contract.js';
 import type { Fleet } from './reporter.js';
@@ -29,17 +26,6 @@ const CLOCK_ERROR_MS = 250;
 export function namesOf({ capability, agent, tenant, release }: AgentCapability): readonly string[] {
   const names = [...fleetWideBreakers(capability, tenant, release), agentBreaker(capability, agent)];
   return tenant === undefined ? names : [...names, tenantBreaker(capability, tenant, agent)];
-}
-
-/** Whose breakers count the attempts of an instance. A replica shares those of its agent, unless it is on another release. */
-export function breakerOwner(
-  registry: Pick<Registry, 'get' | 'holding'>,
-  holder: string,
-): Pick<AgentCapability, 'agent' | 'release'> {
-  const agent = agentOf(holder);
-  const own = registry.holding(holder);
-  if (own === undefined) return { agent };
-  return { agent: own.release === registry.get(agent)?.release ? agent : own.agent_id, release: releaseOf(own) };
 }
 
 /** The names of the breakers that are not closed. */

@@ -31,7 +31,8 @@ for _, service in ipairs(changed) do
   end
 end
 for i = 7, #ARGV do
-  redis.call('SADD', offers_key(name), ARGV[i] .. RELIEVED)
+  local relieved = ARGV[i]
+  redis.call('SADD', offers_key(name), relieved .. RELIEVED)
 end
 write_release(release)
 announce('{"kind":"promoted","release":"' .. name .. '"}')

@@ -9,15 +9,9 @@ import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../../base/instan
 import { toPriority } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
 import { addProcessSpan } from '../../../spans.js';
-import {
-  type AgentCapability,
-  breakerOwner,
-  breakerRulesWith,
-  count,
-  limitsOf,
-  namesOf,
-} from '../../breakers/capability.js';
+import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
+import { breakerOwner } from '../../registry/breaker-owner.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import { isCompensation } from '../rules/of-workflow.js';
