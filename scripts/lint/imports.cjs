@@ -21,7 +21,7 @@ const LAYERS = [
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   // The caller's context reads the marks of tasks, and new tasks inherit from it.
-  ['core/context', ...below('core/queue', 'tasks admission limits schedules output')],
+  ['core/context', ...below('core/queue', 'tasks admission backlog limits schedules output')],
   below('core/queue/releases', 'memory-store.ts redis-store.ts'),
   ...below('core/queue', 'formats subscriptions dead-letters'),
   ...below('core/runtime', 'artifacts workflows mismatches outages outcomes'),
@@ -42,7 +42,9 @@ const LAYERS = [
   'integrations/chat/conversations',
   ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
   ...below('modules/automation', 'triggers autonomy releases'),
-  ...below('modules/views', 'overview search approvals'),
+  // One layer: stuck work is reported as items of the overview.
+  below('modules/views', 'backlog overview'),
+  ...below('modules/views', 'search approvals'),
   'modules/automation/notifications',
   ...below('modules/views', 'executions details'),
   ...below('modules/storage', 'partitions archive configuration recovery retention'),

@@ -113,6 +113,7 @@ const capability = {
   cost_estimate: '~1',
   workflow_versions: ['2', '1'],
   route_by: 'language',
+  timeout_ms: 60_000,
   tags: ['t'],
   retry,
   breaker,

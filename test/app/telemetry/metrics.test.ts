@@ -171,6 +171,7 @@ it('accepts any event', () => {
     tell(event, {
       ...whole,
       used: { usd: 1 },
+      breaker: 'x',
       loop: 'x',
       cause: 'agent_gone',
       reason: 'stopped',

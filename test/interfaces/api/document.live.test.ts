@@ -603,7 +603,6 @@ describe('every operation', () => {
     const flood = { body: { capability: 'mill', tenant: 'flood', delay_ms: 3_600_000 } };
     const { body: delayed } = await call('submitTask', flood);
     expect((await call('setCap', { path: cap, body: { max: 1 } })).body).toEqual({ ...cap, max: 1, waiting: 1 });
-    expect((await call('submitTask', flood)).status).toBe(429);
     expect((await call('listCaps')).body.items).toMatchObject([cap]);
     expect((await call('removeCap', { path: cap })).body.existed).toBe(true);
     await fleet.client.cancel(delayed.id);
@@ -1430,7 +1429,7 @@ describe('every error', () => {
     });
   });
 
-  it('a full order key', async () => {
+  it('a full order key or backlog', async () => {
     const task = { capability: 'nobody', order_key: 'full' };
     const tasks = Array.from({ length: 500 }, () => task);
     const full = await world();
@@ -1441,6 +1440,13 @@ describe('every error', () => {
     await meets(api.url, 'submitTask', 'ORDER_KEY_FULL', { body: task });
     await meets(api.url, 'submitRun', 'ORDER_KEY_FULL', { body: { tasks: [task] } });
     await meets(api.url, 'runSchedule', 'ORDER_KEY_FULL', { path: { name: 'full' } });
+
+    const plain = { capability: 'nobody' };
+    await full.client.instance.ports.tasks.setCap('capability:nobody', 1);
+    await full.client.schedules.add({ name: 'capped', cron: '@yearly', task: plain });
+    await meets(api.url, 'submitTask', 'BACKLOG_FULL', { body: plain });
+    await meets(api.url, 'submitRun', 'BACKLOG_FULL', { body: { tasks: [plain] } });
+    await meets(api.url, 'runSchedule', 'BACKLOG_FULL', { path: { name: 'capped' } });
   });
 
   it('agents that fail, time out or do not exist', async () => {

@@ -1,6 +1,5 @@
 // The methods of TaskStore for the backlog index.
 
-import type { FormatStore } from '../formats/store.js';
 import type { NewTask } from '../tasks/store-types.js';
 import type { Cap, Capped, CapState } from './caps.js';
 import type { Backlog } from './groups.js';
@@ -29,7 +28,10 @@ export interface CountedBacklog extends Backlog {
 export const APPROXIMATE_COUNTS =
   'The counts of waiting tasks are approximate until all processes run this version of Muster, and one is a manager.';
 
-export async function readBacklog(stores: { tasks: BacklogStore; formats: FormatStore }): Promise<CountedBacklog> {
+export async function readBacklog(stores: {
+  tasks: BacklogStore;
+  formats: { hasUncountingProcess(): Promise<boolean> };
+}): Promise<CountedBacklog> {
   const [backlog, hasOlder] = await Promise.all([stores.tasks.backlog(), stores.formats.hasUncountingProcess()]);
   return { ...backlog, isApproximate: backlog.isOutdated || hasOlder };
 }

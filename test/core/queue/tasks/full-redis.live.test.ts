@@ -207,6 +207,8 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('moveRelease', {}, { release: 'one' });
   await call('rollBackRelease', { reason }, { release: 'one' });
   await call('pauseQueue', { reason });
+  await call('setCap', { max: 1 }, { name: 'tenant:flood' });
+  await call('removeCap', undefined, { name: 'tenant:flood' });
   await call('setTaskPriority', { priority: 'P1' });
   const select = { run: misspelled.id };
   expect((await call('moveTasks', { select, to: 'corrected' })).body.changed).toBe(1);

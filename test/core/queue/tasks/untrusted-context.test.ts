@@ -136,7 +136,8 @@ describe('marked work', () => {
   /** Every other method of the SDK must be refused. List a new method here only if it is no operator action. */
   const OPEN: Readonly<Record<string, string>> = {
     client: `onBehalfOf submit run result outcome stream logs streamToken streamResponse runOutcome approvals costs task
-      tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close transaction`,
+      tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close transaction
+      unjournaled`,
     schedules: 'get list moments',
     limits: 'get list',
     deadLetters: 'list',
