@@ -1,11 +1,10 @@
 // /metrics of one process: counts its events, reads gauges at each scrape, and serves its probes.
 
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
-import { brokerStateOf } from '../../core/runtime/outages/alarms.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
 import { readOutbox } from '../../modules/database/outbox/state.js';
-import { WorkReader } from '../../modules/views/backlog/read.js';
+import { backlogSources } from '../../modules/views/backlog/gauges.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
 import type { MetricsOptions } from './metrics.js';
@@ -38,7 +37,6 @@ export async function metricsOf(
 ): Promise<ProcessMetrics> {
   const { ports } = instance;
   const registry = agents.length === 0 ? await instance.agents() : undefined;
-  const reader = new WorkReader();
   const fleet =
     registry === undefined
       ? {}
@@ -55,7 +53,7 @@ export async function metricsOf(
                 .map((agent) => [agent.agent_id, (ports.clock.now() - Date.parse(agent.last_heartbeat)) / 1000]),
             ),
           counts: () => ports.tasks.counts(),
-          work: () => reader.read(ports, brokerStateOf(ports.bus.state)),
+          ...backlogSources(ports),
           workflows: async () => {
             const [runs, workflows] = await Promise.all([ports.tasks.underway(), ports.workflows.underway()]);
             const types = new Set([...runs.keys(), ...workflows.keys()]);

@@ -24,6 +24,7 @@ export interface Work extends Load {
   readonly hung: readonly Hung[];
 }
 
+/** `now`: the time of the store, if it is known. */
 export async function readWaits(stores: OverviewStores, now?: number): Promise<Load> {
   const [nowMs, backlog, managers, agents, ranks, paused, breakers, limited] = await Promise.all([
     now ?? stores.schedules.now(),
@@ -41,13 +42,12 @@ export async function readWaits(stores: OverviewStores, now?: number): Promise<L
   return { ...situation, waits: waitsOf(situation), running };
 }
 
-/** Reads the work of one fleet repeatedly. */
+/** Adds to the load of one fleet what tells whether its work is stuck. */
 export class WorkReader {
   readonly #hung = new HungAttempts();
 
-  /** `connection`: the state of this process's own connection. `now`: the time of the store, if it is known. */
-  async read(stores: OverviewStores, connection: BrokerState, now?: number): Promise<Work> {
-    const load = await readWaits(stores, now);
+  /** `connection`: the state of this process's own connection. */
+  async read(stores: OverviewStores, connection: BrokerState, load: Load): Promise<Work> {
     const idle = load.waits.filter(({ kind, idleMs }) => kind === 'ready' && idleMs >= STALL_MS);
     const capabilities = [...new Set(idle.map(({ capability }) => capability))];
     const [broker, successes, hung, reserved] = await Promise.all([

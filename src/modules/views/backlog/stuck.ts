@@ -21,8 +21,6 @@ import { isGated, type Wait } from './waits.js';
 /** Longer than a restart of an agent takes. */
 const UNAVAILABLE_MS = 60_000;
 
-export const STUCK_KINDS = ['no_agent', 'tags_missing', 'agents_unavailable', 'stalled', 'hung'] as const;
-
 /** '1 task is waiting', 'about 2,000 tasks are waiting'. */
 export const waitText = (tasks: number, { backlog }: Pick<Work, 'backlog'>): string =>
   `${backlog.isApproximate ? 'about ' : ''}${count(tasks, 'task')} ${tasks === 1 ? 'is' : 'are'} waiting`;

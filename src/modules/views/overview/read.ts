@@ -9,7 +9,7 @@ import { isWatched } from '../../automation/triggers/rules.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
 import type { OutboxState } from '../../database/outbox/contract.js';
 import { readOutbox } from '../../database/outbox/state.js';
-import { WorkReader } from '../backlog/read.js';
+import { readWaits, WorkReader } from '../backlog/read.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { withPaths } from '../tree/paths.js';
 import { Failures } from './failures.js';
@@ -67,7 +67,7 @@ export class FleetReader {
       missing,
       deferred,
     ] = await Promise.all([
-      stores.broker().then((connection) => this.#work.read(stores, connection, nowMs)),
+      Promise.all([stores.broker(), readWaits(stores, nowMs)]).then((seen) => this.#work.read(stores, ...seen)),
       this.#failures.read(stores, overviews, systemClock.monotonic()),
       tasks.approvals(MAX_NEEDS),
       overviews.countApprovals(),

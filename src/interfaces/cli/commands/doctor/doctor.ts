@@ -23,7 +23,7 @@ import { RedisKeyStore } from '../../../../core/queue/access/redis-store.js';
 import { type AgentRecord, areAllLazy } from '../../../../core/queue/registry/contract.js';
 import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
 import { type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
-import { WorkReader } from '../../../../modules/views/backlog/read.js';
+import { readWaits, WorkReader } from '../../../../modules/views/backlog/read.js';
 import { stuckNeeds } from '../../../../modules/views/backlog/stuck.js';
 import { countBy, readyTasks } from '../../../../modules/views/backlog/waits.js';
 import { postgresProblems } from '../../../../modules/views/overview/postgres.js';
@@ -326,7 +326,7 @@ async function postgresVersion({ query, where }: Postgres): Promise<Finding> {
 async function inspectFleet(config: Config, { stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
   const prefix = config.MUSTER_PREFIX;
   const [work, locks] = await Promise.all([
-    new WorkReader().read(stores, bus === undefined ? 'unreachable' : 'ready'),
+    new WorkReader().read(stores, bus === undefined ? 'unreachable' : 'ready', await readWaits(stores)),
     stores.locks.list({}, MAX_LOCKS),
   ]);
   const { nowMs, agents, paused, managers, breakers } = work;
