@@ -1,11 +1,13 @@
 // Why a repair leaves a task unchanged.
 //
 // Invariant: a move carries nothing to the target that was decided or recorded for another capability.
+
 import { InvalidInput } from '../../base/errors/errors.js';
 import { readCapabilities } from '../../base/names.js';
 import { isSpread } from '../../base/partitions.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { CONVERSATION_LABEL } from '../../core/ports/reserved-names.js';
+import { rankedAs, takesNewWork } from '../../core/queue/releases/rules.js';
 import type { Task, TaskMessage } from '../../core/queue/tasks/contract.js';
 import { isRunByManagers } from '../../core/queue/tasks/rules/of-managers.js';
 import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
@@ -41,7 +43,11 @@ const isBuiltIn = (capability: string): boolean => isRunByManagers(capability) |
 export async function moveCheck(instance: CoreInstance, to: string) {
   if (isBuiltIn(to)) throw InvalidInput('The target', `'${to}' is built in; name a capability of your agents`);
   const { ports, values, config } = instance;
-  const problemsOf = schemaChecks(await ports.agents.all());
+  const [agents, releases] = await Promise.all([ports.agents.all(), ports.releases.all()]);
+  const takers = agents.filter(
+    ({ release }) => release === undefined || takesNewWork(rankedAs(releases, release, to), to),
+  );
+  const problemsOf = schemaChecks(takers);
   const guard = await findGuard(instance, to);
   const spreads = readCapabilities(config.MUSTER_SPREAD);
   const keys = await ports.apiKeys.list();

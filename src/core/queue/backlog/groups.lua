@@ -18,7 +18,7 @@ local function group_of(task)
     '%s?%s;%s;%s;%s;%s %s %s',
     task.capability,
     task.requires or '',
-    task.release or '',
+    task.release or kind == 'ready' and chosen_release(task.listed_in) or '',
     task.version or '',
     task.rejected_by or '',
     task.assigned_to or '',

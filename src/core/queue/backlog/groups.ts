@@ -3,7 +3,7 @@
 // Invariant: each waiting task is in exactly one group, which follows from its stored record alone. Why a group waits is
 // derived when it is read, so a pause or a deployment rewrites nothing. Dispatch never reads the index.
 import type { PriorityClass } from '../../../base/priority.js';
-import { type Needs, readRoute } from '../routes/names.js';
+import { chosenRelease, type Needs, readRoute } from '../routes/names.js';
 
 /**
  * withheld: ready, but without a message because of a pause, a breaker or a suspected crash. limited: at a limit or a
@@ -23,7 +23,7 @@ export interface StoredGroup {
   readonly startedAt: number;
 }
 
-/** `release` is the pin of its tasks. */
+/** `release` is the pin of its tasks or, with `isDrawn`, the release that their run, parent or a canary has given them. */
 export interface BacklogGroup extends StoredGroup, Needs {
   readonly route: string;
   readonly priority: PriorityClass;
@@ -56,7 +56,14 @@ export function joinGroups(parts: Iterable<StoredGroup>): BacklogGroup[] {
   }
   return [...joined.keys()].sort().map((name) => {
     const [route, priority, kind] = name.split(' ') as [string, string, WaitKind];
-    return { ...joined.get(name)!, ...readRoute(route), route, priority: Number(priority) as PriorityClass, kind };
+    return {
+      ...joined.get(name)!,
+      ...readRoute(route),
+      isDrawn: chosenRelease(route) !== undefined,
+      route,
+      priority: Number(priority) as PriorityClass,
+      kind,
+    };
   });
 }
 

@@ -45,6 +45,10 @@ export function writeRoute({ capability, tags, release, isDrawn, version, reject
   return `${capability}?${[tags, `${isDrawn ? '~' : ''}${release ?? ''}`, version, rejectedBy, agent].join(';')}`;
 }
 
+/** The release that dispatch has chosen for the unpinned tasks of a pick list. */
+export const chosenRelease = (pickList: string | null | undefined): string | undefined =>
+  /^[^;]*;~([^;]*)/.exec(pickList ?? '')?.[1];
+
 export function readRoute(route: string): Needs {
   const [capability, ...parts] = route.split(/[?;]/);
   const [tags, release, version, rejectedBy, agent] = parts.map((part) => part || undefined);

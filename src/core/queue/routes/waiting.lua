@@ -37,6 +37,7 @@ local function move_to_list(id, task, name)
   end
   redis.call('ZADD', pick_list(name), digits(score_of(task)), id)
   redis.call('HSET', key_of('task', id), TASK.listed_in, name)
+  if chosen_release(name) ~= chosen_release(task.listed_in) then backlog().update(id) end
 end
 
 local is_recorded, is_announced = {}, {}

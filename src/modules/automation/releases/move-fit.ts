@@ -1,6 +1,7 @@
 // Decides where each pinned task may move, or why it stays.
 
 import { errorMessage } from '../../../base/errors/record.js';
+import { splitTaskId } from '../../../base/names.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import { isReady, releaseOf, standingOf } from '../../../core/queue/releases/rules.js';
@@ -35,6 +36,8 @@ export interface MoveContext extends Pick<Snapshot, 'records' | 'agents'> {
   readonly instance: ReleaseHost;
   readonly from: string;
   readonly to: string | undefined;
+  /** The runs that have begun on the release. Only a forced move takes them along. */
+  readonly openRuns: ReadonlySet<string>;
   readonly isForced: boolean;
   readonly checker: Checker;
   readonly signal: AbortSignal | undefined;
@@ -88,6 +91,9 @@ async function decideOne(
   if (task.status === 'running') return stays('running', 'an attempt is running. Repeat the move when it waits');
   if (ofOwner !== undefined && !('to' in ofOwner))
     return stays('follows', `it belongs to '${task.owner}', which stays`);
+  const { run } = splitTaskId(id);
+  if (!isForced && task.attempt === 0 && task.owner === undefined && context.openRuns.has(run))
+    return stays('follows', `it belongs to the run '${run}', which stays`);
   if (undoes !== undefined && task.attempt === 0) {
     if (ofOwner !== undefined) return ofOwner;
     // An earlier move may have been interrupted between the two.

@@ -42,10 +42,11 @@ export async function moveRelease(
     for (const name of [from, to ?? from]) if (!records.some((each) => each.name === name)) throw ReleaseNotFound(name);
     if (releases.some((each) => each.name === to && each.agents === 0))
       throw ReleaseNotReady(`Release '${to}' has no agent`, `start one with MUSTER_RELEASE=${to}`);
-    const context = { instance, from, to, records, agents, isForced: force !== undefined, checker, signal };
-    const runs = ids !== undefined ? [] : await instance.ports.releases.runs(from, Number.POSITIVE_INFINITY);
+    const runs = await instance.ports.releases.runs(from, Number.POSITIVE_INFINITY);
+    const openRuns = new Set(runs.map(({ id }) => id));
+    const context = { instance, from, to, records, agents, openRuns, isForced: force !== undefined, checker, signal };
     const tasks = selected(await readPinned(instance, from), from, ids);
-    return moveAll(context, runs, tasks, dry_run === true);
+    return moveAll(context, ids === undefined ? runs : [], tasks, dry_run === true);
   };
   if (dry_run) return move();
   const act = { actor, action: 'release.move', object: from, ...(force !== undefined && { reason: force }) };

@@ -10,14 +10,17 @@ import { type Load, readWaits, WorkReader } from './read.js';
 import { stuckNeeds } from './stuck.js';
 import type { Wait } from './waits.js';
 
-/** A canary's share is an estimate, because each task is drawn when it is dispatched. */
+/** Each task is drawn when it is dispatched. Until some wait for the canary, its share is estimated. */
 function startableByRelease({ capability, release, version, tags = '', startable }: Wait, load: Load): Startable[] {
   const requires = readTags(tags);
   const row = (name: string, tasks: number) => ({ capability, release: name, tags: requires.join(','), tasks });
   if (release !== undefined) return [row(release, startable)];
   const tagged = load.agents.filter((agent) => requires.every((tag) => agent.tags.includes(tag)));
   const { current = '', canary } = standingOf(capability, tagged, load.ranks);
-  if (canary === undefined || version !== undefined) return [row(current, startable)];
+  const isDrawn = load.waits.some(
+    (wait) => wait.isDrawn && wait.capability === capability && wait.release === canary?.name,
+  );
+  if (canary === undefined || version !== undefined || isDrawn) return [row(current, startable)];
   const share = (startable * canary.percent) / 100;
   return [row(current, startable - share), row(canary.name, share)];
 }

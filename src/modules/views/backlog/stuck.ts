@@ -147,7 +147,8 @@ function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need
   };
   // A canary, a run or a version may tie an unpinned task to any of the agents that are full.
   const hasSeveralReleases = new Set(online.map((agent) => agent.release)).size > 1;
-  const isParticular = (release ?? idle.agent) === undefined && (version !== undefined || hasSeveralReleases);
+  const isParticular =
+    (idle.isDrawn || (release ?? idle.agent) === undefined) && (version !== undefined || hasSeveralReleases);
   const free = cause.accepting.filter(isFree).map(({ agent_id }) => agent_id);
   if (free.length === 0 || (isParticular && !online.filter(isReady).every(isFree))) return undefined;
   return {

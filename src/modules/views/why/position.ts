@@ -31,11 +31,12 @@ interface Surroundings {
   readonly nowMs: number;
 }
 
+/** `release`: the only one that may run the task now, whether or not it is pinned. */
 export async function positionOf(
   { tasks }: CoreReader,
   task: Task,
   { agents: all, releases, paused, hasOpenBreaker, nowMs }: Surroundings,
-): Promise<Pick<WhySnapshot, 'ahead' | 'queue'>> {
+): Promise<Pick<WhySnapshot, 'ahead' | 'queue'> & { readonly release: string | undefined }> {
   const found = await tasks.readyTasks(MAX_READY);
   const own = found.find(({ id }) => id === task.id) ?? queuedOf(task);
   const { agents, competes } = rivalsOf(own, all, releases);
@@ -74,7 +75,7 @@ export async function positionOf(
     ...(typeof wait === 'number' ? { expected_wait_ms: wait } : { expected_wait_ms: null, unknown_because: wait }),
   };
   const listed = ready.includes(own) ? ready : [...ready, own];
-  return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue };
+  return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue, release: own.pinnedTo };
 }
 
 /** Leaves out the agents that do not fit the task, and the tasks that only other agents fit. */

@@ -110,13 +110,16 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
   const release = task.pinned ? task.release : standingOf(task.capability, fleet.agents, releases).current;
   const breaker = waiting ? await breakerOf(stores, task, release) : undefined;
   const surroundings = { ...fleet, releases, paused, hasOpenBreaker: breaker !== undefined };
-  const position = waiting ? await positionOf(stores, task, surroundings) : { ahead: NONE_AHEAD.ahead };
+  const { release: chosen, ...position } = waiting
+    ? await positionOf(stores, task, surroundings)
+    : { ahead: NONE_AHEAD.ahead, release: undefined };
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
   const budget = await budgetQuestionOf(stores, task, dependencies);
   const isExplained = mark !== undefined || budget.budgetAsk !== undefined;
   return {
     ...fleet,
-    ...(waiting && splitByFit(task, fleet.agents, releases)),
+    ...(waiting &&
+      splitByFit(chosen === undefined ? task : { ...task, release: chosen, pinned: true }, fleet.agents, releases)),
     id,
     task,
     path: (await tasksWithPaths(stores.tasks, [task]))[0]?.path,

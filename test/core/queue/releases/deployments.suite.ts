@@ -1,8 +1,12 @@
 // Where work runs when services deploy separately, releases stop early, and deployments go wrong.
+
 import { z } from 'zod';
+import { storeReader } from '../../../../src/app/stores.js';
 import { closeBreaker, openBreaker } from '../../../../src/core/queue/breakers/manage.js';
 import { type Client, capability, type Offer, workflow } from '../../../../src/index.js';
 import { listExposed } from '../../../../src/modules/tenancy/exposure/exposed.js';
+import { backlogSources } from '../../../../src/modules/views/backlog/gauges.js';
+import { explain } from '../../../../src/modules/views/why/read.js';
 import type { Stage } from './releases.suite.js';
 
 export function deploymentsSuite(open: () => Promise<Stage>): void {
@@ -99,11 +103,48 @@ export function deploymentsSuite(open: () => Promise<Stage>): void {
       await stop();
       await stage.until(client.approve(second));
       expect(await client.releases.get('v1')).toMatchObject({ status: 'stranded' });
+      expect((await stage.until(client.releases.move('v1'))).stayed).toEqual({ unproven: 1, follows: 1 });
       await deploy('v1');
       expect(await result(second)).toBe('v1');
       expect((await stage.until(client.releases.move('v1'))).stayed).toEqual({ unproven: 1 });
       await stage.until(client.releases.move('v1', { force: 'reviewed' }));
       expect(await approved(third)).toBe('v2');
+    });
+
+    it('counts and explains the tasks of a run under its release', async () => {
+      let end = (): void => undefined;
+      const busy = new Promise<void>((resolve) => {
+        end = resolve;
+      });
+      const slow = capability('mail').handle((input) => ((input as { waits?: true }).waits ? busy : null));
+      await stage.until(stage.join('old', [slow], { release: 'v1', concurrency: 1 }));
+      const gated = { capability: 'mail', parameters: { waits: true }, constraints: { requires_approval: true } };
+      const { tasks } = await stage.until(client.run({ tasks: [{ capability: 'mail' }, gated, gated] }));
+      const [first, second, third] = tasks as [string, string, string];
+      await result(first);
+      await deploy('v2');
+      await stage.until(client.approve(second));
+      await stage.until(async () => (await client.task(second))?.status === 'running');
+      await stage.until(client.approve(third));
+      const { ports } = client.instance;
+      await stage.until(async () => (await ports.tasks.backlog()).groups[0]?.release === 'v1');
+      expect((await backlogSources(ports).backlog!()).startable).toMatchObject([{ release: 'v1', tasks: 1 }]);
+      expect(await explain(storeReader(client.instance), third)).toMatchObject({ reason: 'agents_full' });
+      end();
+      await result(third);
+      expect(await ports.tasks.backlog()).toMatchObject({ groups: [], isOutdated: false });
+    });
+
+    it('moves a task that a release has rejected to a capability of that release', async () => {
+      const stop = await deploy('v1');
+      const id = await submit('mail', { delayMs: 3_600_000 });
+      const strict = capability('mail', { input: z.object({ to: z.string() }) }).handle(() => 'strict');
+      await deploy('v2', [strict, capability('order').handle(() => 'moved')]);
+      await stop();
+      await stage.until(client.backlog.runNow({ capability: 'mail' }));
+      await stage.until(async () => (await client.instance.ports.tasks.backlog()).groups[0]?.release === 'v1');
+      await stage.until(client.backlog.move({ capability: 'mail' }, 'order'));
+      expect(await result(id)).toBe('moved');
     });
 
     it("runs the child of a running handler on that handler's release", async () => {

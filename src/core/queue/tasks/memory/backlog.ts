@@ -2,7 +2,7 @@
 
 import type { Cap, Capped, CapState } from '../../backlog/caps.js';
 import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
-import { writeRoute } from '../../routes/names.js';
+import { chosenRelease, writeRoute } from '../../routes/names.js';
 import type { AboveWatermark, NewTask, SubmitContext } from '../store-types.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
@@ -13,8 +13,11 @@ function kindOf({ state, withheldBy, task }: TaskRecord): WaitKind | undefined {
   return state === 'limited' ? state : undefined;
 }
 
-const routeOf = ({ task: { capability, requires, release, version, rejectedBy, assignedTo } }: TaskRecord): string =>
-  writeRoute({ capability, tags: requires, release, version, rejectedBy, agent: assignedTo });
+function routeOf(record: TaskRecord): string {
+  const { capability, requires: tags, release: pin, version, rejectedBy, assignedTo: agent } = record.task;
+  const release = pin ?? (kindOf(record) === 'ready' ? chosenRelease(record.listedIn) : undefined);
+  return writeRoute({ capability, tags, release, isDrawn: release !== pin, version, rejectedBy, agent });
+}
 
 /** A group of one for each waiting task. */
 function entriesOf({ tasks, timers }: TaskModel): StoredGroup[] {

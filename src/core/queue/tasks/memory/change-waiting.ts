@@ -26,7 +26,7 @@ export function move(model: TaskModel, { id, judgedBody, capability, body }: Tas
   unlist(model, record);
   leaveLimit(model, record);
 
-  record.task = { ...task, capability, body, assignedTo: undefined, release: undefined };
+  record.task = { ...task, capability, body, assignedTo: undefined, release: undefined, rejectedBy: undefined };
   record.movedFrom = [...(record.movedFrom ?? []), task.capability];
   record.deaths += 1;
   record.queuedFor = undefined;

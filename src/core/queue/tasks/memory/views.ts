@@ -3,7 +3,7 @@
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
-import { readTags } from '../../routes/names.js';
+import { chosenRelease, readTags } from '../../routes/names.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
 import {
   isNewer,
@@ -345,7 +345,7 @@ export function readyTasks(model: TaskModel, limit: number): Answer<'readyTasks'
     for (const id of inOrder(model.ready[priority]).slice(0, limit - found.length)) {
       const record = model.tasks.get(id)!;
       const dispatched = isConfirmed(model.ready[priority].get(id)!);
-      const { capability, assignedTo, requires, release: pinnedTo } = record.task;
+      const { capability, assignedTo, requires, release: pinnedTo = chosenRelease(record.listedIn) } = record.task;
       found.push({
         id,
         capability,

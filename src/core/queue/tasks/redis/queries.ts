@@ -8,7 +8,7 @@ import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
-import { readTags } from '../../routes/names.js';
+import { chosenRelease, readTags } from '../../routes/names.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
 import {
@@ -484,6 +484,7 @@ export function taskQueries(connection: TaskConnection) {
             const [capability, readyAt, attempt, assignedTo, listedIn, requires, pinnedTo] = records[i]!;
             // The task ended and was deleted between the two reads.
             if (typeof capability !== 'string') return;
+            const release = pinnedTo ?? chosenRelease(listedIn);
             found.push({
               id,
               capability,
@@ -493,7 +494,7 @@ export function taskQueries(connection: TaskConnection) {
               ...(Number(attempt) > 0 && listedIn && { isStarted: true }),
               ...(assignedTo && { assignedTo }),
               ...(requires && { requires: readTags(requires) }),
-              ...(pinnedTo && { pinnedTo }),
+              ...(release && { pinnedTo: release }),
             });
           });
         }

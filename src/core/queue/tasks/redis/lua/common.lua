@@ -291,9 +291,13 @@ local function pick_list(name) return PREFIX .. ':waiters:#pick:' .. name end
 local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
 local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
 
+-- The release that dispatch has chosen for the unpinned tasks of a route. -> '~<name>' | nil
+local function chosen_release(list) return list and string.match(list, '^[^;]*;(~[^;]*)') end
+
 local function unlist(id, task)
   redis.call('ZREM', pick_list(task.listed_in), id)
   redis.call('HDEL', key_of('task', id), TASK.listed_in)
+  if chosen_release(task.listed_in) then backlog().update(id) end
   task.listed_in = nil
 end
 

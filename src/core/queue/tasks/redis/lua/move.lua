@@ -35,7 +35,7 @@ if task.release then pins().set(id, task, nil) end
 local moved_from = (task.moved_from and task.moved_from .. ' ' or '') .. task.capability
 redis.call('HSET', key, TASK.capability, capability, TASK.moved_from, moved_from)
 redis.call('HINCRBY', key, TASK.deaths, 1)
-redis.call('HDEL', key, TASK.assigned_to, TASK.queued_for)
+redis.call('HDEL', key, TASK.assigned_to, TASK.queued_for, TASK.rejected_by)
 redis.call('SET', key_of('body', id), body)
 task = read_task(id)
 if has_releases() then pins().inherit(id, task) end
