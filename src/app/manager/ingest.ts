@@ -9,6 +9,7 @@ import { addressOf, priorityOfKey, taskQueue } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
+import { propertyOf } from '../../base/errors/record.js';
 import { isEager } from '../../base/instances.js';
 import { toClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -126,7 +127,10 @@ class Ingest implements Service {
     while (ports.clock.now() < giveUpAt) {
       if (delivery.lost || this.#stopped) return;
       try {
-        await this.#store(task, delivery.message);
+        await this.#store(task, delivery.message).catch((error) => {
+          if (propertyOf(error, 'code') !== 'BACKLOG_FULL') throw error;
+          return ports.tasks.addOverflow(task.message.capability);
+        });
         break;
       } catch (error) {
         if (!isWorthRetrying(error)) break;

@@ -183,7 +183,7 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'breaker_open':
       return (
         <>
-          <ViewLink to={at(['fleet'])} />
+          <ViewLink to={need.filter === undefined ? at(['fleet']) : urlOfTasks(need)} />
           <CloseBreaker breaker={breaker} reload={reload} />
         </>
       );
@@ -255,7 +255,7 @@ function Capabilities({ overview }: { readonly overview: Overview }) {
       {capabilities.length > 0 && (
         <Table
           label="Capabilities"
-          wide={[4, 5]}
+          wide={[4, 5, 6]}
           head={[
             'Capability',
             ['Waiting', 'right'],
@@ -263,6 +263,7 @@ function Capabilities({ overview }: { readonly overview: Overview }) {
             'Finished, last 20 min',
             ['Last min', 'right'],
             ['Typical time', 'right'],
+            ['Longest wait', 'right'],
           ]}
         >
           {capabilities.map((each) => (
@@ -295,11 +296,6 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
         {isMore && '+'}
         {state.limited !== undefined &&
           ` (${state.limited.toLocaleString('en')}${state.limited_is_more ? '+' : ''} limited)`}
-        {state.waiting_since !== undefined && (
-          <div class="soft">
-            for <Elapsed from={state.waiting_since} />
-          </div>
-        )}
       </td>
       <td>
         <Slots state={state} />
@@ -309,6 +305,7 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
       </td>
       <td class="right">{last_minute?.toLocaleString('en')}</td>
       <td class="right">{typical_ms === undefined ? <span class="soft">none yet</span> : duration(typical_ms)}</td>
+      <td class="right">{state.waiting_since !== undefined && <Elapsed from={state.waiting_since} />}</td>
     </tr>
   );
 }

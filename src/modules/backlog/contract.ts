@@ -15,6 +15,9 @@ export const repairReport = z.strictObject({
     .array(z.strictObject({ task: z.string(), code: z.string(), why: z.string() }))
     .meta({ description: 'The first 1,000 refused tasks, each with its reason.' }),
   left: z.int().meta({ description: 'The number of tasks that were not reached. Repeat the request with `until`.' }),
+  unstored: z.int().optional().meta({
+    description: 'About how many published tasks a cap has left in RabbitMQ. They may match, but cannot be selected.',
+  }),
   schedules: z.array(z.string()).meta({ description: 'The active schedules that will submit more such tasks.' }),
 });
 /** What a repair by filter has done. */

@@ -53,6 +53,11 @@ export async function repair(
   const filter = { ...given, states, until };
   const { found, sources } = await select(instance, filter, signal);
   const ordered = (await change.order?.(found)) ?? found;
+  const overflows = isScoped ? [] : [...(await ports.tasks.overflows())];
+  const unstored = overflows.reduce(
+    (sum, [name, tasks]) => sum + ((filter.capability ?? name) === name ? tasks : 0),
+    0,
+  );
   const report: RepairReport = {
     dry_run: isDryRun,
     until: new Date(until).toISOString(),
@@ -63,6 +68,7 @@ export async function repair(
     refused: 0,
     refusals: [],
     left: ordered.length,
+    ...(unstored > 0 && { unstored }),
     schedules: await refillingSchedules(instance, sources, isScoped ? {} : filter),
   };
   // These two cannot change, and `root` may name any member of the tree.

@@ -19,6 +19,10 @@ export function reportLines(report: RepairReport, done: string): string[] {
     if (alike.length > MAX_NAMED) lines.push('  Others have the same reason.');
   }
   if (left > 0) lines.push(`${count(left, 'task')} left. Repeat this for the rest.`);
+  if (report.unstored !== undefined)
+    lines.push(
+      `This does not reach about ${count(report.unstored, 'published task')} that a cap has left in RabbitMQ. See: muster status`,
+    );
   for (const name of report.schedules)
     lines.push(`The schedule '${name}' will submit more. To stop it: muster schedule pause ${name}`);
   return lines;

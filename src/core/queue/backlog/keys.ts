@@ -8,6 +8,10 @@ export const backlogKeys = {
     'zset per "<route> <class> <kind of wait>", and per ~tenant; id of a waiting task -> ms since when it waits, or when it is due; until its last task leaves',
   ),
   backlogStarts: key('waiters:#backlog-starts', 'hash; group -> ms when one of its tasks last started; with the group'),
+  backlogOverflows: key(
+    'waiters:#overflows',
+    'hash; capability -> the estimated number of its published tasks that a cap has left in RabbitMQ; until its queues are empty',
+  ),
   backlogCaps: key(
     'waiters:#caps',
     'hash; capability:<name> or tenant:<name> -> the maximum of its backlog; until an operator removes it',

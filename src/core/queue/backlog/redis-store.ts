@@ -41,6 +41,10 @@ export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogS
     }
   }
 
+  async function setField(key: string, field: string, value: number | undefined): Promise<void> {
+    await writeAll(redis, keys.prefix, [value === undefined ? ['HDEL', key, field] : ['HSET', key, field, value]]);
+  }
+
   async function caps(): Promise<Cap[]> {
     const stored = await withStoreErrors(() => redis.hgetall(keys.backlogCaps), 'caps');
     return Object.keys(stored)
@@ -71,12 +75,18 @@ export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogS
       return Array.isArray(reply) ? cappedAnswer(reply) : undefined;
     },
 
-    async setCap(name, max) {
-      const { prefix, backlogCaps } = keys;
-      await writeAll(redis, prefix, [
-        max === undefined ? ['HDEL', backlogCaps, name] : ['HSET', backlogCaps, name, max],
-      ]);
+    setCap: (name, max) => setField(keys.backlogCaps, name, max),
+
+    async overflows() {
+      const stored = await withStoreErrors(() => redis.hgetall(keys.backlogOverflows), 'caps');
+      return new Map(Object.entries(stored).map(([capability, tasks]) => [capability, Number(tasks)]));
     },
+
+    async addOverflow(capability) {
+      await writeAll(redis, keys.prefix, [['HINCRBY', keys.backlogOverflows, capability, 1]]);
+    },
+
+    setOverflow: (capability, tasks) => setField(keys.backlogOverflows, capability, tasks),
 
     async repairBacklog(signal, isForced) {
       if (!isForced && !(await read(0)).isOutdated) return;

@@ -16,6 +16,11 @@ export interface BacklogStore {
   capStates(): Promise<readonly CapState[]>;
   /** The cap that would refuse these tasks of one run now. */
   fullCap(tasks: readonly NewTask[]): Promise<Capped | undefined>;
+  /** By capability: about how many published tasks a cap has left in RabbitMQ. */
+  overflows(): Promise<ReadonlyMap<string, number>>;
+  /** Counts one more. */
+  addOverflow(capability: string): Promise<void>;
+  setOverflow(capability: string, tasks: number | undefined): Promise<void>;
   /** undefined removes the cap. */
   setCap(name: string, max: number | undefined): Promise<void>;
 }

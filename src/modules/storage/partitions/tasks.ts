@@ -256,6 +256,9 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     waitingIn: async (...args) => (await router.all((store) => store.waitingIn(...args))).flat(),
     caps: () => router.first.caps(),
     fullCap: (tasks) => router.of(tasks[0]!.id).fullCap(tasks),
+    overflows: () => router.first.overflows(),
+    addOverflow: (...args) => router.first.addOverflow(...args),
+    setOverflow: (...args) => router.first.setOverflow(...args),
     setCap: (...args) => router.first.setCap(...args),
     async capStates() {
       const all = await router.all((store) => store.capStates());

@@ -106,7 +106,7 @@ function untagged(waits: Waits, online: readonly AgentRecord[]): Need | undefine
     title: `No agent of ${capability}${release === undefined ? '' : ` in release ${release}`} has ${which}, and ${count(tasks, 'task')} ${tasks === 1 ? 'waits' : 'wait'}`,
     note: `Start an agent whose option 'tags' has ${list(requires, requires.length)}, or cancel the tasks. Other tasks are not delayed.`,
     ...ofRoute(waits),
-    command: `muster agent list --capability ${capability}`,
+    command: `muster task cancel --capability ${capability} ${requires.map((tag) => `--requires ${shellQuote(tag)}`).join(' ')} --dry-run`,
   };
 }
 

@@ -4,6 +4,7 @@ import { shellQuote } from '../../../base/shell-quote.js';
 import { count } from '../../../base/wording.js';
 import { type CapState, subjectOf } from '../../../core/queue/backlog/caps.js';
 import type { Need } from './contract.js';
+import type { ServerProblem } from './server-rules.js';
 
 export function fullBacklogNeeds(caps: readonly CapState[]): Need[] {
   return caps
@@ -15,5 +16,17 @@ export function fullBacklogNeeds(caps: readonly CapState[]): Need[] {
       count: waiting,
       ...subjectOf(name),
       command: `muster queue cap ${shellQuote(name)} N`,
+    }));
+}
+
+export function overflowProblems(overflows: ReadonlyMap<string, number>): ServerProblem[] {
+  return [...overflows]
+    .filter(([, tasks]) => tasks > 0)
+    .map(([capability, tasks]) => ({
+      check: 'backlog cap',
+      cause: `A cap has left published tasks of ${capability} in RabbitMQ`,
+      effect: `about ${count(tasks, 'task')} cannot be listed or cancelled before an agent takes them`,
+      next: "keep an agent running; to drop them instead, purge the capability's queues in RabbitMQ, and run 'muster audit --repair'",
+      command: 'muster queue list',
     }));
 }

@@ -11,6 +11,7 @@ import { STALL_ADVICE } from '../../../core/queue/registry/stalls.js';
 import { latestWait } from '../../../core/runtime/outages/waits.js';
 import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
+import { overflowProblems } from './full-backlogs.js';
 import { outboxProblems } from './outbox.js';
 import type { OverviewStores } from './ports.js';
 import { postgresProblems } from './postgres.js';
@@ -49,7 +50,14 @@ export async function readProblems(
   const hasPostgres = config.MUSTER_POSTGRES_URL !== undefined;
   const formats = stores.formats.readers().then((readers) => formatProblems(readers, hasPostgres));
   const problems: ServerProblem[] = (
-    await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats, stallProblems(stores)])
+    await Promise.all([
+      probed,
+      lossProblems(stores),
+      archiveProblems(stores),
+      formats,
+      stallProblems(stores),
+      stores.tasks.overflows().then(overflowProblems),
+    ])
   ).flat();
   // An unavailable server already explains why tasks wait.
   return problems.some(({ isUnavailable }) => isUnavailable)

@@ -10,6 +10,7 @@ import type { StoredBudget } from '../../../core/queue/budgets/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { type AgentRecord, busySlots } from '../../../core/queue/registry/contract.js';
 import type { Pause } from '../../../core/queue/registry/store.js';
+import { rankedAs } from '../../../core/queue/releases/rules.js';
 import type { SubscriptionState } from '../../../core/queue/subscriptions/contract.js';
 import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
 import type { DataTerms } from '../../../core/queue/tasks/approvals/contract.js';
@@ -23,7 +24,7 @@ import type { WatchedTrigger } from '../../automation/triggers/rules.js';
 import type { PendingAction } from '../../collaboration/sessions/pending.js';
 import type { Work } from '../backlog/read.js';
 import { stuckNeeds, waitText } from '../backlog/stuck.js';
-import { countBy, limitedTasks, readyTasks } from '../backlog/waits.js';
+import { countBy, limitedTasks, readyTasks, type Wait } from '../backlog/waits.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import { blockedLimitNeeds } from './blocked-limits.js';
@@ -302,8 +303,13 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
   };
 }
 
-const readyOf = (capability: string, { waits }: Fleet): number =>
+const readyOf = (capability: string, { waits }: Pick<Fleet, 'waits'>): number =>
   tasksIn(waits.filter((wait) => wait.capability === capability && isReady(wait)));
+
+function behindBreaker(capability: string, release: string | undefined, fleet: Fleet): number {
+  const isStopped = ({ kind, reason }: Wait): boolean => kind === 'withheld' || reason === 'breaker_open';
+  return readyOf(capability, { waits: release === undefined ? fleet.waits : fleet.waits.filter(isStopped) });
+}
 
 const andWait = (tasks: number, fleet: Fleet): string => (tasks === 0 ? '' : `, ${waitText(tasks, fleet)}`);
 
@@ -318,7 +324,15 @@ function breakerNeeds(fleet: Fleet): Need[] {
     const tasks = ofTenant === undefined ? scope : `${scope} for tenant ${ofTenant.tenant}`;
     // An agent's breaker holds up no tasks, since other agents can run them. A tenant's tasks are deferred.
     const waits =
-      capability === undefined || agent !== undefined || ofTenant !== undefined ? 0 : readyOf(capability, fleet);
+      capability === undefined || agent !== undefined || ofTenant !== undefined
+        ? 0
+        : behindBreaker(capability, release, fleet);
+    const isRolledBack = release !== undefined && rankedAs(fleet.ranks, release, capability!).percent === 0;
+    if (isRolledBack && waits === 0) return [];
+    const rollback =
+      release === undefined || isRolledBack
+        ? ''
+        : ` If the release is at fault, run 'muster release rollback ${release} --capability ${capability}'.`;
     const title =
       capability === undefined
         ? `Calls to ${name} are blocked`
@@ -334,11 +348,12 @@ function breakerNeeds(fleet: Fleet): Need[] {
         note:
           state.tryAt === undefined && state.state === 'open'
             ? `${keyLabels.get(state.by) ?? state.by} opened it. It stays open until an operator closes it.`
-            : 'It closes automatically when a probe succeeds.',
+            : `It closes automatically when a probe succeeds.${rollback}`,
         since: iso(state.openedAt ?? state.since),
         count: waits,
         ...(capability === undefined ? {} : { capability }),
         ...(agent === undefined ? {} : { agent }),
+        ...(waits > 0 && { filter: { capability: [capability!], state: ['ready', 'dispatched'] } }),
         breaker: name,
         command: `muster breaker close ${name} --reason TEXT`,
       },

@@ -299,6 +299,7 @@ export interface TaskModel {
   readonly tasks: Map<string, TaskRecord>;
   readonly runs: Map<string, RunRecord>;
   readonly caps: Map<string, number>;
+  readonly overflows: Map<string, number>;
   /**
    * By task: the dependents to release when it ends. By run, while it is being submitted: its tasks without
    * dependencies.
@@ -417,6 +418,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     tasks: new Map(),
     runs: new Map(),
     caps: new Map(),
+    overflows: new Map(),
     dependents: new Map(),
     fallen: new Map(),
     reviving: new Map(),

@@ -391,6 +391,17 @@ class MemoryTaskStore implements TaskStore {
 
   fullCap: TaskStore['fullCap'] = async (tasks) => fullCap(this.#model, tasks);
 
+  overflows: TaskStore['overflows'] = async () => new Map(this.#model.overflows);
+
+  async addOverflow(capability: string): Promise<void> {
+    await this.setOverflow(capability, (this.#model.overflows.get(capability) ?? 0) + 1);
+  }
+
+  async setOverflow(capability: string, tasks: number | undefined): Promise<void> {
+    if (tasks === undefined) this.#model.overflows.delete(capability);
+    else this.#model.overflows.set(capability, tasks);
+  }
+
   async setCap(name: string, max: number | undefined): Promise<void> {
     if (max === undefined) this.#model.caps.delete(name);
     else this.#model.caps.set(name, max);
