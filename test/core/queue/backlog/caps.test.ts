@@ -28,7 +28,9 @@ it('reports the published tasks that a cap has left in RabbitMQ, until they have
     'ann',
     capability('job').handle(() => ++ran),
   );
-  await world.until((await ann.start(client)).stop());
+  const running = await ann.start(client);
+  await ports.agents.setDraining('ann', true);
+  await world.advance(1000);
   await ports.tasks.setCap('capability:job', 2);
   const body = Buffer.from(JSON.stringify({ capability: 'job' }));
   for (let n = 0; n < 10; n++)
@@ -44,7 +46,7 @@ it('reports the published tasks that a cap has left in RabbitMQ, until they have
   await world.advance(120_000);
   expect(await needs()).toMatchObject([{ title: 'A cap has left published tasks of job in RabbitMQ' }]);
 
-  const running = await ann.start(client);
+  await ports.agents.setDraining('ann', false);
   await world.advance(60_000);
   expect([ran, await needs()]).toEqual([8, []]);
   await world.until(running.stop());
