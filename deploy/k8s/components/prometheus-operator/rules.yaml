@@ -180,20 +180,23 @@ spec:
     - name: muster-work
       rules:
         - alert: MusterNothingStarts
-          expr: sum(fleet:muster_queue_ready:max) > 0 and on () (sum(rate(muster_tasks_started_total[10m])) or on () vector(0)) == 0
-          for: 10m
-          labels:
-            severity: critical
-          annotations:
-            summary: "{{ $value }} tasks are waiting, and none has started for ten minutes."
-            runbook: docs/runbooks.md#musternothingstarts
-        - alert: MusterUrgentWorkWaits
-          expr: priority:muster_task_wait_seconds:p95_5m{priority="P0"} > 30
+          expr: max by (capability, kind) (muster_tasks_stuck{kind!="no_agent"}) > 0
           for: 5m
           labels:
             severity: critical
           annotations:
-            summary: Urgent tasks (P0) wait {{ $value | humanizeDuration }} before they start.
+            summary: "{{ $value }} tasks of {{ $labels.capability }} make no progress: {{ $labels.kind }}."
+            runbook: docs/runbooks.md#musternothingstarts
+        - alert: MusterUrgentWorkWaits
+          expr: |-
+            max by (capability, priority) (
+              muster_backlog_oldest_seconds{priority="P0", reason!~"blocked|limited|capability_paused"}
+            ) > 30
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: An urgent task (P0) of {{ $labels.capability }} has waited for {{ $value | humanizeDuration }}.
             runbook: docs/runbooks.md#musterurgentworkwaits
         - alert: MusterBacklogGrows
           expr: sum(fleet:muster_queue_ready:max) > 1000 and deriv(sum(fleet:muster_queue_ready:max)[30m:1m]) > 0
@@ -258,16 +261,12 @@ spec:
             summary: A publisher is sending malformed messages.
             runbook: docs/runbooks.md#mustermessagesunreadable
         - alert: MusterNobodyOffers
-          expr: |-
-            sum(
-              (muster_messages_parked_total unless present_over_time(muster_messages_parked_total[15m] offset 15m))
-              or increase(muster_messages_parked_total[15m])
-            ) > 0
+          expr: max by (capability) (muster_tasks_stuck{kind="no_agent"}) > 0
           for: 5m
           labels:
             severity: warning
           annotations:
-            summary: Tasks are parked because no agent offers their capability.
+            summary: "{{ $value }} tasks are waiting, and no online agent offers {{ $labels.capability }}."
             runbook: docs/runbooks.md#musternobodyoffers
         - alert: MusterSchedulesMissed
           expr: |-
