@@ -70,6 +70,7 @@ it("lets an event's agent override the agent in the base fields", () => {
 
 // Every field that an event may have, so that each message in the table can be formatted.
 const everything = {
+  warning: 'the limit has no effect',
   subscription: 'billing',
   topic: 'order.paid',
   kind: 'event',
@@ -255,6 +256,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'budget.asked',
       'callback.failed',
       'cost.unit_mismatched',
+      'limit.without_tenant',
       'lock.freed',
       'lock.lost',
       'message.dropped',
@@ -327,6 +329,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'session.started',
       'store.state',
       'task.approved',
+      'task.moved',
       'task.priority_changed',
       'task.put_off',
       'task.redriven',

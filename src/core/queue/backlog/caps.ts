@@ -3,7 +3,7 @@
 // Invariant: while that backlog has reached its cap, no new root is stored. The script that would store it decides, after
 // it has ruled out a duplicate. Children, retries, replays and recovered tasks are counted, but never refused. Nor is a
 // published task with an order key or a debounce: waiting in RabbitMQ, it would lose its position.
-import { defineError } from '../../../base/errors/muster-error.js';
+import { BacklogFull } from '../tasks/errors.js';
 
 export interface Cap {
   /** 'capability:<name>' or 'tenant:<name>'. */
@@ -21,13 +21,6 @@ export interface Capped {
 }
 
 const RETRY_AFTER_SECONDS = 5;
-
-export const BacklogFull = defineError(
-  'BACKLOG_FULL',
-  { status: 429, retryable: true },
-  (name: string, max: number) =>
-    `The backlog of ${name} has reached its cap of ${max} waiting tasks. Nothing was stored. Retry when some have started, or raise the cap with 'muster queue cap'.`,
-);
 
 export const backlogFull = ({ cap: { name, max } }: Capped): Error =>
   BacklogFull(name, max, { details: { cap: name, max, retry_after_seconds: RETRY_AFTER_SECONDS } });

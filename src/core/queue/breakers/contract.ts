@@ -43,10 +43,10 @@ export type BreakerRecord = Readonly<z.infer<typeof breakerRecord>>;
 const part = '[a-z0-9][a-z0-9_-]{0,62}';
 const ofAgent = `${part}@${AGENT_PATTERN.source.slice(1, -1)}`;
 const ofTenant = `tenant:${part}(\\.${part})?:${LIMIT_PATTERN.source.slice(1, -1)}`;
-const ofRelease = '(/[A-Za-z0-9][\\w.+-]{0,63})?';
+const ofRelease = `(capability:${part}|${ofTenant})/[A-Za-z0-9][\\w.+-]{0,63}`;
 export const breakerName = z
   .string()
-  .regex(new RegExp(`^(${part}|capability:${part}${ofRelease}|${ofAgent}|${ofTenant}${ofRelease})$`), {
+  .regex(new RegExp(`^(${part}|capability:${part}|${ofAgent}|${ofTenant}|${ofRelease})$`), {
     error: ({ input }) =>
       `${show(input)} is not a breaker's name: use '<name>', 'capability:<name>', '<capability>@<agent>' or 'tenant:<capability>:<tenant>'`,
   });

@@ -20,7 +20,7 @@ export class MemoryFleet implements Fleet {
   releases: readonly ReleaseRecord[] = [];
   /** By instance. */
   readonly traits = new Map<string, Traits>();
-  readonly #stored = new Map<string, StoredRelease>();
+  #stored = new Map<string, StoredRelease>();
   readonly #world: MemoryRegistryWorld;
 
   constructor(world: MemoryRegistryWorld) {
@@ -115,6 +115,15 @@ export class MemoryFleet implements Fleet {
     if (hasAgent || !this.#stored.delete(name)) return false;
     this.#listRecords();
     return true;
+  }
+
+  /** Returns a function that restores the current releases. */
+  rememberReleases(): () => void {
+    const past = structuredClone(this.#stored);
+    return () => {
+      this.#stored = structuredClone(past);
+      this.#listRecords();
+    };
   }
 
   #nextRank(): number {

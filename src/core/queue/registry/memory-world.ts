@@ -141,7 +141,9 @@ export class MemoryRegistryWorld {
   /** Returns a function that restores the current state, to simulate Redis losing recent writes. */
   remember(): () => void {
     const past = this.#contents().map((contents) => structuredClone(contents));
+    const restoreReleases = this.fleet.rememberReleases();
     return () => {
+      restoreReleases();
       this.#contents().forEach((contents, i) => {
         contents.clear();
         if (contents instanceof Map) for (const [key, value] of past[i] as typeof contents) contents.set(key, value);
@@ -152,7 +154,6 @@ export class MemoryRegistryWorld {
 
   #contents(): Contents[] {
     const { entries, leases, owners, beats, queues, draining, health, paused, reserved, lent } = this;
-    const { releases, traits } = this.fleet;
     return [
       entries,
       leases,
@@ -165,8 +166,7 @@ export class MemoryRegistryWorld {
       paused,
       reserved,
       lent,
-      releases,
-      traits,
+      this.fleet.traits,
     ] as Contents[];
   }
 

@@ -44,6 +44,13 @@ export const SubmissionInProgress = defineError(
   (run: string) => `Run '${run}' is being submitted by another process right now. Retry in a second.`,
 );
 
+export const BacklogFull = defineError(
+  'BACKLOG_FULL',
+  { status: 429, retryable: true },
+  (name: string, max: number) =>
+    `The backlog of ${name} has reached its cap of ${max} waiting tasks. Nothing was stored. Retry when some have started, or raise the cap with 'muster queue cap'.`,
+);
+
 export const OrderKeyFull = defineError(
   'ORDER_KEY_FULL',
   { status: 429, retryable: true },
