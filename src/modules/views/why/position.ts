@@ -31,17 +31,25 @@ interface Surroundings {
   readonly nowMs: number;
 }
 
-/** `release`: the only one that may run the task now, whether or not it is pinned. */
+/** The ready tasks, and one among them. */
+interface Place {
+  readonly found: readonly QueuedTask[];
+  readonly own: QueuedTask;
+}
+
+export async function readQueue({ tasks }: CoreReader, task: Task): Promise<Place> {
+  const found = await tasks.readyTasks(MAX_READY);
+  return { found, own: found.find(({ id }) => id === task.id) ?? queuedOf(task) };
+}
+
 export async function positionOf(
   { tasks }: CoreReader,
-  task: Task,
+  { found, own }: Place,
   { agents: all, releases, paused, hasOpenBreaker, nowMs }: Surroundings,
-): Promise<Pick<WhySnapshot, 'ahead' | 'queue'> & { readonly release: string | undefined }> {
-  const found = await tasks.readyTasks(MAX_READY);
-  const own = found.find(({ id }) => id === task.id) ?? queuedOf(task);
+): Promise<Pick<WhySnapshot, 'ahead' | 'queue'>> {
   const { agents, competes } = rivalsOf(own, all, releases);
   const ready = found.filter(
-    (other) => (other.capability === task.capability || !paused.has(other.capability)) && competes(other),
+    (other) => (other.capability === own.capability || !paused.has(other.capability)) && competes(other),
   );
   // The classes are read in order, so those up to the task's own are complete if a later one was reached.
   const isLowerBound = found.length >= MAX_READY && found.at(-1)!.priority <= own.priority;
@@ -75,7 +83,7 @@ export async function positionOf(
     ...(typeof wait === 'number' ? { expected_wait_ms: wait } : { expected_wait_ms: null, unknown_because: wait }),
   };
   const listed = ready.includes(own) ? ready : [...ready, own];
-  return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue, release: own.pinnedTo };
+  return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue };
 }
 
 /** Leaves out the agents that do not fit the task, and the tasks that only other agents fit. */

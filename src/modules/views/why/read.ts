@@ -24,7 +24,7 @@ import { pendingTasksOf } from '../../database/outbox/state.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import { tasksWithPaths } from '../tree/paths.js';
 import { approvalBelow } from './approval-below.js';
-import { positionOf } from './position.js';
+import { positionOf, readQueue } from './position.js';
 import { budgetWaitOf } from './rules/budget.js';
 import type { Relative, Why, WhySnapshot } from './rules/snapshot.js';
 import { splitByFit } from './rules/unfit.js';
@@ -107,12 +107,13 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     questionOf(stores, task),
   ]);
   const releases = waiting && fleet.agents.some(({ release }) => release) ? await stores.releases.all() : [];
-  const release = task.pinned ? task.release : standingOf(task.capability, fleet.agents, releases).current;
+  const place = waiting ? await readQueue(stores, task) : undefined;
+  // Its run, its parent or a canary may have tied an unpinned task to a release.
+  const chosen = place?.own.pinnedTo;
+  const release = chosen ?? standingOf(task.capability, fleet.agents, releases).current;
   const breaker = waiting ? await breakerOf(stores, task, release) : undefined;
   const surroundings = { ...fleet, releases, paused, hasOpenBreaker: breaker !== undefined };
-  const { release: chosen, ...position } = waiting
-    ? await positionOf(stores, task, surroundings)
-    : { ahead: NONE_AHEAD.ahead, release: undefined };
+  const position = place ? await positionOf(stores, place, surroundings) : { ahead: NONE_AHEAD.ahead };
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
   const budget = await budgetQuestionOf(stores, task, dependencies);
   const isExplained = mark !== undefined || budget.budgetAsk !== undefined;

@@ -135,6 +135,16 @@ export function deploymentsSuite(open: () => Promise<Stage>): void {
       expect(await ports.tasks.backlog()).toMatchObject({ groups: [], isOutdated: false });
     });
 
+    it('names the breaker of the release that a run stays on', async () => {
+      await deploy('v1');
+      const [second] = await beginRun({});
+      await deploy('v2');
+      await stage.until(openBreaker(client.instance, 'capability:mail/v1', { by: 'ann', reason: 'outage' }));
+      await stage.until(client.approve(second));
+      const { facts } = await explain(storeReader(client.instance), second);
+      expect(facts).toMatchObject({ breaker: 'capability:mail/v1' });
+    });
+
     it('moves a task that a release has rejected to a capability of that release', async () => {
       const stop = await deploy('v1');
       const id = await submit('mail', { delayMs: 3_600_000 });

@@ -2,6 +2,7 @@
 
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
+import { releaseOfBreaker } from '../../breakers/rules.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { chosenRelease, readTags } from '../../routes/names.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
@@ -345,7 +346,8 @@ export function readyTasks(model: TaskModel, limit: number): Answer<'readyTasks'
     for (const id of inOrder(model.ready[priority]).slice(0, limit - found.length)) {
       const record = model.tasks.get(id)!;
       const dispatched = isConfirmed(model.ready[priority].get(id)!);
-      const { capability, assignedTo, requires, release: pinnedTo = chosenRelease(record.listedIn) } = record.task;
+      const { capability, assignedTo, requires, release } = record.task;
+      const pinnedTo = release ?? chosenRelease(record.listedIn) ?? releaseOfBreaker(record.withheldBy ?? '');
       found.push({
         id,
         capability,

@@ -7,6 +7,7 @@ import { readHash } from '../../../../base/redis/fields.js';
 import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import { releaseOfBreaker } from '../../breakers/rules.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { chosenRelease, readTags } from '../../routes/names.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
@@ -477,14 +478,15 @@ export function taskQueries(connection: TaskConnection) {
             TASK.listed_in,
             TASK.requires,
             TASK.release,
+            TASK.withheld_by,
           ].map(({ stored }) => stored);
           for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
           const records = (await replies(pipeline)) as (string | null)[][];
           ids.forEach((id, i) => {
-            const [capability, readyAt, attempt, assignedTo, listedIn, requires, pinnedTo] = records[i]!;
+            const [capability, readyAt, attempt, assignedTo, listedIn, requires, pinnedTo, gate] = records[i]!;
             // The task ended and was deleted between the two reads.
             if (typeof capability !== 'string') return;
-            const release = pinnedTo ?? chosenRelease(listedIn);
+            const release = pinnedTo ?? chosenRelease(listedIn) ?? releaseOfBreaker(gate ?? '');
             found.push({
               id,
               capability,
