@@ -12,7 +12,7 @@ import { world } from '../support/world.js';
 import { FRAMEWORK_TESTS, killPythons, PACKAGE, PYTEST, ROOT, runPython, spawnPython } from './support.js';
 
 // One test is a whole run of mypy or pytest, which takes minutes on a share of a slow core.
-jest.setTimeout(600_000);
+jest.setTimeout(1_200_000);
 
 const HELLO = join(ROOT, 'examples/python/hello.py');
 const OFFLINE = ['--no-index', '--no-build-isolation', '--no-deps', '--disable-pip-version-check'];
