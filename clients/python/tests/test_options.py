@@ -99,12 +99,13 @@ def test_the_options_of_a_capability(muster_world: World, document: Any, decorat
         route_by="language",
         expose={"protocols": ["mcp"], "budget": {"usd": 1}, "reveal": ["tools"]},
         untrusted="ask",
+        **({"timeout": 5} if decorator == "capability" else {}),
     )(echo)
     muster_world.start(agent)
     [found] = httpx.get(f"{muster_world.url}/agents", trust_env=False).json()["items"]
     known = declared(body_of(document, "/register")["properties"]["capabilities"]["items"], document)
-    of_workflows = set() if decorator == "workflow" else {"workflow_versions"}
-    assert known - sent(found["capabilities"][0]) == OMITTED_FOR_CAPABILITIES.keys() | of_workflows
+    of_the_other = {"timeout_ms"} if decorator == "workflow" else {"workflow_versions"}
+    assert known - sent(found["capabilities"][0]) == OMITTED_FOR_CAPABILITIES.keys() | of_the_other
 
 
 def test_the_options_of_a_schedule_and_a_conversation(muster_world: World, document: Any) -> None:
