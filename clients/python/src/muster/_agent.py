@@ -82,8 +82,15 @@ def _setting(name: str) -> str:
     return os.environ.get(name, "").strip().strip("\"'")
 
 
+class _Default(int):
+    """A default that a setting may replace, unlike the same number passed as an argument."""
+
+
+_DRAIN_SECONDS = _Default(25)
+
+
 def _default_drain() -> float:
-    ms = _setting("MUSTER_DRAIN_MS") or "25000"
+    ms = _setting("MUSTER_DRAIN_MS") or _DRAIN_SECONDS * 1000
     try:
         return float(ms) / 1000
     except ValueError:
@@ -108,7 +115,7 @@ class Agent(Listeners):
         id: str,
         *,
         concurrency: int = 10,
-        drain_timeout: Duration | None = None,
+        drain_timeout: Duration = _DRAIN_SECONDS,
         lease: Duration | None = None,
         version: str | None = None,
         release: str | None = None,
@@ -123,7 +130,7 @@ class Agent(Listeners):
         super().__init__()
         self.id = id
         self._concurrency = concurrency
-        self._drain_timeout = _default_drain() if drain_timeout is None else seconds(drain_timeout)
+        self._drain_timeout = _default_drain() if drain_timeout is _DRAIN_SECONDS else seconds(drain_timeout)
         self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
         self._card.update(present(release=release or _setting("MUSTER_RELEASE") or None))
         self._card["request_delivery"] = "claim"
