@@ -26,7 +26,8 @@ const BUDGETS = {
   'code step': { calls: 1, commands: 6 },
   'task step': { calls: 7, commands: 62 },
   'turn of a tool loop': { calls: 14, commands: 105 },
-  '16 limited tasks': { calls: 3, commands: 460 },
+  // About ten commands for each task keep it in the backlog index while it is limited, and then ready.
+  '16 limited tasks': { calls: 3, commands: 630 },
   'check of timers': { calls: 1, commands: 6 },
   'poll for work': { calls: 1, commands: 1 },
 };

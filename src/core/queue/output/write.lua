@@ -14,6 +14,8 @@
 
 local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
 local HEADER, CHANGE = 7, 5
+-- How often a stream renews TASK.active_at.
+local ACTIVITY_MS = 10000
 -- As in rules.ts.
 local ANSWER = '"type":"start-step"'
 local POSITION = PREFIX .. ':once:#position'
@@ -48,7 +50,7 @@ local function measure(key, from, to, is_new)
 end
 
 local function write(from, to, channel, id, token, batch, follows, max)
-  local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root)
+  local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root, TASK.active_at)
   -- NOTICE_BATCH in store.ts.
   local is_notice = batch == '-1'
   if not task.state or not is_notice and task.token ~= token then return 'stale' end
@@ -75,7 +77,8 @@ local function write(from, to, channel, id, token, batch, follows, max)
     redis.call('HSET', key, OUTPUT.born, task.submitted_at, OUTPUT.root, root)
     redis.call('ZADD', DUE, NOW, channel .. ' ' .. id)
   end
-  if is_chunks then redis.call('HSET', task_key(id), TASK.emitted, 1, TASK.active_at, NOW) end
+  local is_due = is_new or NOW - (task.active_at or 0) >= ACTIVITY_MS
+  if is_chunks and is_due then redis.call('HSET', task_key(id), TASK.emitted, 1, TASK.active_at, NOW) end
   position = math.max(position, task.submitted_at * 1000)
   if is_chunks and follows > last_batch then
     position = position + 1

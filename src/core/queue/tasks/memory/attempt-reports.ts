@@ -67,7 +67,7 @@ export function once(model: TaskModel, id: string, token: number, key: string, r
   if (result === undefined) return { outcome: 'none' };
   if (isCall) effects.set(CALL, String(calls + 1));
   record.effects = effects.set(key, result);
-  record.activeAt = model.now;
+  if (!isCall) record.activeAt = model.now;
   return { outcome: 'recorded' };
 }
 

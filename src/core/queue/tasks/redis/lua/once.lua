@@ -37,6 +37,6 @@ return each_call(function(given)
   if result == '' then return { 'none' } end
   if is_call then redis.call('HINCRBY', results, CALL, 1) end
   redis.call('HSET', results, step, result)
-  redis.call('HSET', key_of('task', id), TASK.active_at, NOW)
+  if not is_call then redis.call('HSET', key_of('task', id), TASK.active_at, NOW) end
   return { 'recorded' }
 end)
