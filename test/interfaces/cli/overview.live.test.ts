@@ -140,11 +140,12 @@ it('status and doctor report a task that waits despite an idle agent', async () 
       (await json(['status'], environmentOf(own))).document.needs.filter(({ kind }: Need) => kind === 'stalled');
     expect(await stalled()).toEqual([]);
     await own.redis.hincrby(keysFor(own.keyPrefix).task(task.id), TASK.ready_at.stored, -60_000);
+    await own.client.instance.ports.tasks.repairBacklog(new AbortController().signal, true);
     expect(await stalled()).toMatchObject([{ capability: name, count: 1 }]);
     expect((await json(['doctor'], environmentOf(own))).document.findings).toContainEqual(
       expect.objectContaining({
         level: 'warning',
-        cause: expect.stringContaining('despite free slots on idle; 0 consumers'),
+        cause: expect.stringMatching(/^idle has free slots for .*, but 1 task is waiting, .*; 0 consumers/),
       }),
     );
   } finally {
@@ -167,6 +168,7 @@ it('a slot that is reserved for P0 is not free for other tasks', async () => {
     );
     const second = await own.client.submit('slow');
     await own.redis.hincrby(keysFor(own.keyPrefix).task(second.id), TASK.ready_at.stored, -60_000);
+    await own.client.instance.ports.tasks.repairBacklog(new AbortController().signal, true);
     const { needs } = (await json(['status'], environmentOf(own))).document;
     expect(needs.filter(({ kind }: Need) => kind === 'stalled')).toEqual([]);
     expect((await json(['doctor'], environmentOf(own))).document.findings).toContainEqual(
