@@ -79,5 +79,5 @@ it('runs a canary, and records each change', async () => {
   await w.client.submit('work', {}, { requires: ['gpu'] });
   const { title, command } = await needOf('tags_missing');
   expect(title).toBe('No agent of work has the tag gpu, and 1 task waits');
-  expect((await run(command)).out).toContain('old');
+  expect((await run(command)).out).toContain('1 task would be cancelled');
 }, 90_000);
