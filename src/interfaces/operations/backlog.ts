@@ -1,7 +1,7 @@
 // Operations that cancel, move or start all tasks that match a filter.
 import { z } from 'zod';
 import { name } from '../../base/names.js';
-import { gives, takes } from '../../base/validation/named-schemas.js';
+import { gives } from '../../base/validation/named-schemas.js';
 import { requireAccess } from '../../core/queue/permissions/permissions.js';
 import { readLabels } from '../../core/queue/tasks/labels.js';
 import { cancelling, moving, runningNow } from '../../modules/backlog/changes.js';
@@ -12,26 +12,20 @@ import { type Caller, operation } from './operation.js';
 import { type Scoping, workOf } from './scoping.js';
 import { listQuery, taskFilters } from './tasks.js';
 
-const selection = takes(
-  'TaskSelection',
-  z
-    .strictObject({
-      state: listQuery.state,
-      capability: listQuery.capability,
-      ...taskFilters,
-      all: z
-        .literal(true)
-        .optional()
-        .meta({ description: 'Selects every task. Required if there is no other filter.' }),
-    })
-    .refine(
-      (given) =>
-        Object.values(given)
-          .flat()
-          .some((value) => value !== undefined),
-      { error: "it is empty; specify a filter, or 'all' for every task" },
-    ),
-);
+const selection = z
+  .strictObject({
+    state: listQuery.state,
+    capability: listQuery.capability,
+    ...taskFilters,
+    all: z.literal(true).optional().meta({ description: 'Selects every task. Required if there is no other filter.' }),
+  })
+  .refine(
+    (given) =>
+      Object.values(given)
+        .flat()
+        .some((value) => value !== undefined),
+    { error: "it is empty; specify a filter, or 'all' for every task" },
+  );
 export type TaskSelection = z.output<typeof selection>;
 
 const request = z.strictObject({
