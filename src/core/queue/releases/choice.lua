@@ -1,4 +1,4 @@
--- Decides which release runs a task. docs/reference/releases.md states the rules, and tasks/memory/choice.ts is the
+-- Decides which release runs a task. docs/guides/releases.md states the rules, and tasks/memory/choice.ts is the
 -- model. Part of pins().
 
 -- @include core/queue/tasks/redis/lua/common

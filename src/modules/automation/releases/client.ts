@@ -39,7 +39,7 @@ export interface MoveOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The releases of the fleet's code, as `client.releases`. See docs/guides/operating-releases.md. */
+/** The releases of the fleet's code, as `client.releases`. See docs/guides/releases.md. */
 export class Releases {
   readonly #instance: ReleaseHost;
   readonly #client: Requester & { readonly identity: string };

@@ -1,4 +1,4 @@
-// A generated month of deployments, judged by the rules in docs/reference/releases.md. Two services count their versions
+// A generated month of deployments, judged by the rules in docs/guides/releases.md. Two services count their versions
 // separately, so they share release names by accident. An operator stops whatever the list says can be shut down.
 import fc from 'fast-check';
 import { capability, type Offer, workflow } from '../../../../src/index.js';
