@@ -4,7 +4,7 @@ import type { Bus } from '../../base/bus/port.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskListing } from '../../core/queue/tasks/store.js';
 import type { Probes } from './prometheus.js';
 
 /** A required server that is unavailable. */
@@ -19,7 +19,7 @@ const STORE_MS = 800;
 /** Pings Redis and checks the connection to the broker. Empty if both are available. Never rejects. */
 export async function missingServers(ports: {
   readonly bus: Bus;
-  readonly tasks: TaskStore;
+  readonly tasks: TaskListing;
   readonly clock: Clock;
 }): Promise<readonly Missing[]> {
   const { bus, tasks, clock } = ports;
@@ -31,7 +31,7 @@ export async function missingServers(ports: {
   return found;
 }
 
-function refusal(tasks: TaskStore, clock: Clock): Promise<string | undefined> {
+function refusal(tasks: TaskListing, clock: Clock): Promise<string | undefined> {
   return new Promise((resolve) => {
     const cancel = clock.after(STORE_MS, () => resolve(TimedOut('The Redis health check', STORE_MS).message));
     const done = (why?: string): void => {

@@ -4,7 +4,7 @@
 import { BASE_LEVEL, type Defaults, type DefaultsLevel, defaultsAt } from '../../base/defaults.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import type { Carried, Origin } from '../queue/tasks/origin.js';
-import type { TaskStore } from '../queue/tasks/store.js';
+import type { TaskLookup } from '../queue/tasks/store.js';
 import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
 import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
 import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';
@@ -20,12 +20,12 @@ interface Stated extends Owned {
 const MAX_STARTED = 100_000;
 
 export class CallerContext {
-  readonly #store: TaskStore;
+  readonly #store: TaskLookup;
   readonly #origin: Partial<Origin> | undefined;
   readonly #defaultLevel: DefaultsLevel;
 
   /** `level` applies outside handlers. */
-  constructor(store: TaskStore, origin?: Partial<Origin>, level: DefaultsLevel = BASE_LEVEL) {
+  constructor(store: TaskLookup, origin?: Partial<Origin>, level: DefaultsLevel = BASE_LEVEL) {
     this.#defaultLevel = level;
     this.#store = store;
     this.#origin = origin;

@@ -10,12 +10,14 @@ import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
 import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
 import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
 import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
 import type { Scoping, Work } from '../operations/scoping.js';
 import type { Call, Route, RouteResponse } from './route.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 type Fields = Readonly<Record<string, unknown>>;
 type Filters = Readonly<Record<string, string | undefined>>;
@@ -98,7 +100,7 @@ async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): 
   return letter !== undefined && letter.source !== 'outbox' && covers(scope, letter.tenant, letter.capability);
 }
 
-async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {
+async function requireWork(tasks: Tasks, scope: Scope, work: Work, what: string): Promise<void> {
   const { reach = 'self', kind = 'task' } = work;
   const named = kind === 'letter' ? work.id.split(':', 1)[0]! : work.id;
   if (!(await isInScope(tasks, scope, named))) throw NOT_FOUND[kind](work.id);
@@ -136,7 +138,7 @@ interface Page {
 }
 
 /** No index knows the ancestors of a task, so a page is filtered after it has been read, and may be short. */
-async function pageInScope(tasks: TaskStore, scope: Scope, page: Page, field: string): Promise<Page> {
+async function pageInScope(tasks: Tasks, scope: Scope, page: Page, field: string): Promise<Page> {
   const answers = await Promise.all(
     page.items.map(({ [field]: id }) => typeof id === 'string' && isInScope(tasks, scope, id)),
   );

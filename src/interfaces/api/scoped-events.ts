@@ -5,7 +5,7 @@ import type { Scope } from '../../core/queue/access/contract.js';
 import { GAP } from '../../core/queue/events/rules.js';
 import type { FeedEntry } from '../../core/queue/events/store.js';
 import { isInScope } from '../../core/queue/tasks/scope.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 
 /** The events that are about one task, run or workflow and name no other work, except its ancestors. */
 const OF_ONE_SUBJECT = /^(task|run|workflow|tree|budget|cost|model|approval|person)\./;
@@ -15,7 +15,10 @@ const SUBJECT_FIELDS = ['task', 'workflow', 'run', 'top', 'root'] as const;
 const KNOWN = { maxBytes: 262_144, maxAgeMs: 10_000 };
 
 /** The result keeps the order of the entries. It rejects with STORE_UNAVAILABLE. */
-export function eventsInScope({ tasks, clock }: { readonly tasks: TaskStore; readonly clock: Clock }, scope: Scope) {
+export function eventsInScope(
+  { tasks, clock }: { readonly tasks: TaskListing & TaskLookup; readonly clock: Clock },
+  scope: Scope,
+) {
   const known = new Cache<{ readonly isVisible: boolean }>(clock, KNOWN);
   const isVisible = async (id: string): Promise<boolean> => {
     const cached = known.get(id);

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/time/clock.js';
 import type { Task, TaskMessage } from '../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
 import { undoneBy } from '../../core/queue/tasks/rules/of-workflow.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskLookup } from '../../core/queue/tasks/store.js';
 
 const LIMITS = { maxBytes: 16 * 1024 * 1024, maxAgeMs: 600_000 };
 
@@ -17,10 +17,10 @@ export interface AttemptTask {
 }
 
 export class AttemptTasks {
-  readonly #tasks: TaskStore;
+  readonly #tasks: TaskLookup;
   readonly #bodies: Cache<{ readonly body: string; readonly attempt: string }>;
 
-  constructor({ tasks, clock }: { readonly tasks: TaskStore; readonly clock: Clock }) {
+  constructor({ tasks, clock }: { readonly tasks: TaskLookup; readonly clock: Clock }) {
     this.#tasks = tasks;
     this.#bodies = new Cache(clock, LIMITS);
   }

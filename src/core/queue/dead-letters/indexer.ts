@@ -15,7 +15,7 @@ import { deadLetterMalformed } from '../tasks/attempts/dead-letter.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { messageFingerprint } from '../tasks/dispatch/envelope.js';
-import type { TaskStore } from '../tasks/store.js';
+import type { TaskControlStore } from '../tasks/store.js';
 import type { DeadLetter } from './contract.js';
 import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
 import type { DeadLetterStore } from './store.js';
@@ -29,7 +29,7 @@ export interface LetterIndexerDeps {
   readonly bus: Bus;
   readonly agents: AgentStore;
   readonly letters: DeadLetterStore;
-  readonly tasks: TaskStore;
+  readonly tasks: TaskControlStore;
   readonly taskCommands: TaskCommands;
   readonly clock: Clock;
   readonly names: Names;

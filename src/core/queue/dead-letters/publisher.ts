@@ -17,7 +17,7 @@ import type { CoreInstance } from '../../instance.js';
 import { whenPending } from '../pending-work/indexes.js';
 import { type DeadTask, deadLetterIdOf, deadLetterMessage } from '../tasks/attempts/dead-letter.js';
 import type { Task } from '../tasks/contract.js';
-import type { TaskStore } from '../tasks/store.js';
+import type { DeadTaskStore, TaskLookup } from '../tasks/store.js';
 import type { TaskDeath } from '../tasks/store-types.js';
 import type { DeadLetter } from './contract.js';
 import { readLetter } from './letter.js';
@@ -25,7 +25,7 @@ import type { DeadLetterStore } from './store.js';
 
 export interface DeadLetterPublisherDeps {
   readonly bus: Bus;
-  readonly tasks: TaskStore;
+  readonly tasks: DeadTaskStore & TaskLookup;
   readonly letters: DeadLetterStore;
   readonly clock: Clock;
   readonly prefix: string;

@@ -15,8 +15,10 @@ import type { TaskOutcome } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import { orSurvivor } from './merged.js';
 import type { TaskBackup } from './recovery/backup.js';
-import type { TaskStore } from './store.js';
+import type { TaskLookup, TaskWaitStore } from './store.js';
 import type { RunOutcome, StoreNotice } from './store-types.js';
+
+type Tasks = TaskLookup & TaskWaitStore;
 
 const POLL_MS = 2000;
 /** For outcomes that arrive before wait() is called. Others are read from the store. */
@@ -34,7 +36,7 @@ interface Waiter<Ended> {
 type Waiters<Ended> = InFlightMap<string, Waiter<Ended>[]>;
 
 export interface OutcomesDeps {
-  readonly tasks: TaskStore;
+  readonly tasks: Tasks;
   readonly clock: Clock;
   readonly instance: string;
   readonly emitter: Emitter;
@@ -45,7 +47,7 @@ export interface OutcomesDeps {
 }
 
 export class Outcomes {
-  readonly #tasks: TaskStore;
+  readonly #tasks: Tasks;
   readonly #clock: Clock;
   readonly #instance: string;
   readonly #emitter: Emitter;

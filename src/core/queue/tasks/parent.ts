@@ -14,14 +14,14 @@ import { findOrSurvivor } from './merged.js';
 import type { Origin } from './origin.js';
 import { rootOfTask } from './records.js';
 import { levelOfTask } from './rules/level.js';
-import type { TaskStore } from './store.js';
+import type { TaskLookup } from './store.js';
 import { markOfResult } from './untrusted/contract.js';
 
 /**
  * The origin that the handler of `parent` would have, with the identity of `caller`. The parent may have finished,
  * because a repeated submission can arrive late. Rejects with TASK_NOT_FOUND or INVALID_INPUT.
  */
-export async function originOfParent(tasks: TaskStore, parent: string, caller: Origin | undefined): Promise<Origin> {
+export async function originOfParent(tasks: TaskLookup, parent: string, caller: Origin | undefined): Promise<Origin> {
   if (caller?.parent === parent) return caller;
   validate(taskId, parent, 'The parent');
   const [task, body] = await Promise.all([tasks.find(parent), tasks.body(parent)]);
@@ -49,7 +49,7 @@ export const mayJoinPayer = ({ payer, parent, defaults = BASE_LEVEL }: Origin, s
   payer !== undefined && parent === undefined && spec.budget === undefined && defaultsAt(defaults).refusesBudgetEscapes;
 
 /** If the task for which the request was sent has a budget, the work becomes its child. Requires mayJoinPayer(). */
-export async function originBelowPayer(tasks: TaskStore, caller: Origin): Promise<Origin> {
+export async function originBelowPayer(tasks: TaskLookup, caller: Origin): Promise<Origin> {
   const task = await tasks.find(caller.payer!);
   if (task?.budgeted !== true || (caller.tenant ?? task.tenant) !== task.tenant) return caller;
   const { traceparent, defaults } = caller;
@@ -58,7 +58,7 @@ export async function originBelowPayer(tasks: TaskStore, caller: Origin): Promis
 
 /** A child draws on the budget of its parent, so an agent may name only a task that it runs or ran last. */
 export async function ownersOfParent(
-  { tasks }: { readonly tasks: TaskStore },
+  { tasks }: { readonly tasks: TaskLookup },
   { parent }: { readonly parent?: string | undefined },
 ): Promise<Owners | undefined> {
   const task = parent === undefined ? undefined : await findOrSurvivor(tasks, parent);

@@ -14,7 +14,9 @@ import type { Scope } from '../access/contract.js';
 import { OutboxSearch, type SearchDeps } from '../relays/search.js';
 import { TaskNotFound } from './errors.js';
 import { covers, isInScope } from './scope.js';
-import type { TaskStore } from './store.js';
+import type { TaskListing, TaskLookup } from './store.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 /** How long a call that does not wait for a task's end waits for its relay. */
 const RELAY_WAIT_MS = 5000;
@@ -41,13 +43,13 @@ export const isNotFound = (error: unknown): boolean =>
   ['TASK_NOT_FOUND', 'WORKFLOW_NOT_FOUND'].includes(propertyOf(error, 'code') as string);
 
 export interface PendingDeps extends SearchDeps {
-  readonly tasks: TaskStore;
+  readonly tasks: Tasks;
   /** Aborts when the process closes. */
   readonly ending?: AbortSignal;
 }
 
 export class PendingTasks {
-  readonly #tasks: TaskStore;
+  readonly #tasks: Tasks;
   readonly #clock: Clock;
   readonly #ending: AbortSignal | undefined;
   readonly #search: OutboxSearch;

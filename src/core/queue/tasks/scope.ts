@@ -3,10 +3,12 @@
 // Invariant: a task is in a scope if the scope lists its tenant, and its capability or that of an ancestor. A list that
 // the scope lacks allows everything.
 import type { Scope } from '../access/contract.js';
-import type { TaskStore } from './store.js';
+import type { TaskListing, TaskLookup } from './store.js';
 import type { TreeCursor, TreeTask } from './store-types.js';
 
-type Store = Pick<TaskStore, 'findTreeTasks'>;
+type Tasks = TaskListing & TaskLookup;
+
+type Store = Pick<Tasks, 'findTreeTasks'>;
 
 /** How many tasks are read at a time. */
 const BATCH = 5000;
@@ -28,7 +30,7 @@ export async function findInScope(store: Store, scope: Scope, ids: readonly stri
 }
 
 /** Whether the id names a task in the scope, a submission merged into one, or a run whose tasks are all in it. */
-export async function isInScope(store: TaskStore, scope: Scope, id: string): Promise<boolean> {
+export async function isInScope(store: Tasks, scope: Scope, id: string): Promise<boolean> {
   const [own] = await store.findTreeTasks([id]);
   if (own !== undefined) return (await idsInScope(store, scope, [own])).size === 1;
   const ids = id.includes('.') ? [] : await store.runTasks(id);
@@ -48,7 +50,7 @@ export async function areInScope(store: Store, scope: Scope, ids: readonly strin
 
 /** Whether the scope has every member of a tree that `isWanted` selects. */
 export async function isTreeInScope(
-  store: TaskStore,
+  store: Tasks,
   scope: Scope,
   root: string,
   isWanted: (member: TreeTask) => boolean,

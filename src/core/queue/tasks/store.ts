@@ -1,4 +1,4 @@
-// The interface of the task store, with its guarantees.
+// The task store, with its guarantees. Each role is an interface, so that a consumer can name the roles that it needs.
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
@@ -86,13 +86,63 @@ import type { Untrusted } from './untrusted/contract.js';
  *
  * `token` identifies an attempt. Calls with a token are rejected as 'stale' once a newer attempt has started.
  */
-export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
+export interface TaskStore
+  extends NewTaskStore,
+    DispatchStore,
+    AttemptStore,
+    EffectStore,
+    TaskWaitStore,
+    TaskControlStore,
+    DeadTaskStore,
+    TaskUpkeepStore,
+    TaskLookup,
+    TaskListing,
+    BacklogStore,
+    CancellationStore,
+    TaskRepair {}
+
+/** Accepts new tasks and runs. */
+export interface NewTaskStore {
   /**
    * Stores a standalone task. `digest` identifies a repeated submission. With `assigns`, the task may be assigned to an
    * agent with a free slot.
    */
   submit(task: NewTask, context: SubmitContext, digest: string, assigns?: boolean): Promise<SubmitAnswer>;
   submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer>;
+  /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
+  uniqueHolder(id: string, digest: string): Promise<string | undefined>;
+  /** Whether an unfinished task has this order key, so that the task `id` would wait for its turn. */
+  hasOrderKey(id: string, key: string): Promise<boolean>;
+}
+
+/** Makes tasks ready, and tracks their way to the agents. */
+export interface DispatchStore {
+  /**
+   * Records that RabbitMQ confirmed these messages, so that due() returns the tasks again only after `recheckMs`.
+   * Ignores outdated messages.
+   */
+  dispatched(messages: readonly ConfirmedMessage[], recheckMs: number): Promise<void>;
+  /**
+   * Ready tasks that are due for dispatch, or for a recheck because no agent claimed them, P0 first. Each is reserved
+   * for the caller for 2 s.
+   */
+  due(limit: number): Promise<readonly DueTask[]>;
+  /**
+   * Makes due scheduled and retrying tasks ready, and continues releasing the dependents of finished tasks. A retry
+   * that waits in RabbitMQ is considered lost, and made ready here, 2 s after it was due. With `assigns`, the tasks may
+   * be assigned to agents with free slots.
+   */
+  release(limit: number, assigns?: boolean): Promise<ReleaseAnswer>;
+  /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
+  setOpenings(openings: Openings): Promise<boolean>;
+  /** Replaces the pauses and breakers that this store enforces. For partitions that do not store them themselves. */
+  setGates(gates: ClosedGates): Promise<void>;
+  /** Takes the order key from a compensation task, and from no other. Returns the next task, if it is ready now. */
+  giveUpOrder(id: string): Promise<readonly ReadyTask[]>;
+}
+
+/** Grants tasks to agents, and updates and ends their attempts. */
+export interface AttemptStore {
   claim(request: ClaimRequest): Promise<ClaimAnswer>;
   /** Counts the listed tasks that are due. The counts may include tasks that pick() finds unable to start. */
   countPicks(scope: PickScope): Promise<PickCounts>;
@@ -125,47 +175,6 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
    */
   extend(id: string, token: number, ms: number): Promise<boolean>;
   /**
-   * Returns the recorded result of an effect, from any attempt. With `result` (JSON text), records it if there is none
-   * yet.
-   */
-  once(id: string, token: number, key: string, result?: string): Promise<OnceAnswer>;
-  /** Deletes the handler's stored values under these keys, such as '#event:paid'. */
-  forget(id: string, keys: readonly string[]): Promise<void>;
-  /** Resumes the tasks suspended on a finished target other than a task, such as `#vote:<id>`. */
-  resumeFor(target: string): Promise<readonly ReadyTask[]>;
-  /**
-   * Notifies a task's handler of a new history entry. A task suspended on `target` (default: any target) resumes. A
-   * running attempt receives a notice, and cannot be suspended until it has called observe() again.
-   */
-  wake(id: string, target?: string): Promise<readonly ReadyTask[]>;
-  /** Atomically reads the store's time and the answers to a task's handler. */
-  observe(observation: Observation): Promise<Observed>;
-  /**
-   * The submission and finish times of tasks; undefined for unknown tasks. With `reader`, these tasks are retained as
-   * long as the reader, even if they are submitted later, and the reader's instance is notified when one finishes.
-   */
-  taskTimes(ids: readonly string[], reader?: TaskReader): Promise<readonly (TaskTimes | undefined)[]>;
-  /** Reads the ends of these tasks, and of those from the reader's earlier calls that have ended since its cursor. */
-  follow(request: FollowRequest): Promise<FollowedEnds>;
-  /**
-   * Hands off a running task, or records a handoff request. The attempt must then end with the verdict 'suspend' for
-   * `#handoff:<number>`.
-   */
-  handOff(request: HandoffRequest): Promise<HandoffRecorded>;
-  /** Accepts or declines a handoff. The task resumes either way. */
-  answerHandoff(answer: HandoffAnswer): Promise<HandoffAnswered>;
-  /** The handoffs of a task, oldest first. */
-  handoffs(id: string): Promise<readonly StoredHandoff[]>;
-  cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
-  /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
-  setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
-  /** Moves a task that has never started to a capability, for any agent. Its earlier messages become obsolete. */
-  move(request: TaskMove): Promise<BacklogAnswer>;
-  /** Ends the delay of a scheduled or retrying task. */
-  runNow(id: string): Promise<BacklogAnswer>;
-  /** Moves a task that is not running to another release. A dead task is then replayed there. */
-  repin(request: Repin): Promise<RepinAnswer>;
-  /**
    * Records that the release of the attempt's agent does not accept the input. Resolves to true if another release may,
    * or one that was deployed when the task was accepted. The agent must then decline the task.
    */
@@ -175,30 +184,127 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
    * is stale.
    */
   requireVersion(id: string, token: number, version: string): Promise<boolean>;
-  approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;
+  /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */
+  runningAttempt(id: string): Promise<RunningAttempt | undefined>;
+  /** The ids of the tasks that `holder` is running. */
+  held(holder: string): Promise<readonly string[]>;
   /**
-   * Records that RabbitMQ confirmed these messages, so that due() returns the tasks again only after `recheckMs`.
-   * Ignores outdated messages.
+   * The token of the attempt that `holder` is running or with which the task has ended, or undefined if the task is in another state.
+   * Used to settle on behalf of an agent. With `begun`, also undefined if a bus-only agent started from the message of
+   * a different attempt.
    */
-  dispatched(messages: readonly ConfirmedMessage[], recheckMs: number): Promise<void>;
+  token(
+    id: string,
+    holder: string,
+    state?: 'running' | 'completed' | 'dead' | 'cancelled',
+    begun?: number,
+  ): Promise<number | undefined>;
+}
 
+/** Keeps what a handler needs across attempts: recorded results, answers and handoffs. */
+export interface EffectStore {
   /**
-   * Ready tasks that are due for dispatch, or for a recheck because no agent claimed them, P0 first. Each is reserved
-   * for the caller for 2 s.
+   * Returns the recorded result of an effect, from any attempt. With `result` (JSON text), records it if there is none
+   * yet.
    */
-  due(limit: number): Promise<readonly DueTask[]>;
+  once(id: string, token: number, key: string, result?: string): Promise<OnceAnswer>;
+  /** Deletes the handler's stored values under these keys, such as '#event:paid'. */
+  forget(id: string, keys: readonly string[]): Promise<void>;
+  /** Atomically reads the store's time and the answers to a task's handler. */
+  observe(observation: Observation): Promise<Observed>;
+  /** All that once() and the answers to its handler have stored with a task: JSON by key. Not atomic. */
+  effects(id: string): Promise<ReadonlyMap<string, string>>;
   /**
-   * Makes due scheduled and retrying tasks ready, and continues releasing the dependents of finished tasks. A retry
-   * that waits in RabbitMQ is considered lost, and made ready here, 2 s after it was due. With `assigns`, the tasks may
-   * be assigned to agents with free slots.
+   * The effect keys of the answers to a task's handler, sorted, for observe(). Some may be missing if the task has
+   * thousands of effects.
    */
-  release(limit: number, assigns?: boolean): Promise<ReleaseAnswer>;
-  /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
-  setOpenings(openings: Openings): Promise<boolean>;
-  /** Replaces the pauses and breakers that this store enforces. For partitions that do not store them themselves. */
-  setGates(gates: ClosedGates): Promise<void>;
-  /** Which of these tasks are not stored. */
-  missing(ids: readonly string[]): Promise<readonly string[]>;
+  answerKeys(id: string): Promise<readonly string[]>;
+  /** The handler's question for this approval. */
+  question(id: string, approval: string): Promise<string | undefined>;
+  /**
+   * Hands off a running task, or records a handoff request. The attempt must then end with the verdict 'suspend' for
+   * `#handoff:<number>`.
+   */
+  handOff(request: HandoffRequest): Promise<HandoffRecorded>;
+  /** Accepts or declines a handoff. The task resumes either way. */
+  answerHandoff(answer: HandoffAnswer): Promise<HandoffAnswered>;
+  /** The handoffs of a task, oldest first. */
+  handoffs(id: string): Promise<readonly StoredHandoff[]>;
+}
+
+/** Lets handlers and clients wait for tasks, and wakes them. */
+export interface TaskWaitStore {
+  /** Resumes the tasks suspended on a finished target other than a task, such as `#vote:<id>`. */
+  resumeFor(target: string): Promise<readonly ReadyTask[]>;
+  /**
+   * Notifies a task's handler of a new history entry. A task suspended on `target` (default: any target) resumes. A
+   * running attempt receives a notice, and cannot be suspended until it has called observe() again.
+   */
+  wake(id: string, target?: string): Promise<readonly ReadyTask[]>;
+  /**
+   * The submission and finish times of tasks; undefined for unknown tasks. With `reader`, these tasks are retained as
+   * long as the reader, even if they are submitted later, and the reader's instance is notified when one finishes.
+   */
+  taskTimes(ids: readonly string[], reader?: TaskReader): Promise<readonly (TaskTimes | undefined)[]>;
+  /** Reads the ends of these tasks, and of those from the reader's earlier calls that have ended since its cursor. */
+  follow(request: FollowRequest): Promise<FollowedEnds>;
+  /**
+   * Returns undefined if the task is neither blocked nor suspended, its wait has a timeout, or it has more than
+   * `maxTargets` targets.
+   */
+  waitOf(id: string, maxTargets: number): Promise<TaskWait | undefined>;
+  /**
+   * The outcome of a finished task or run. If it is unfinished, the instance `watcher` is notified when it finishes.
+   */
+  watch(id: string, watcher: string): Promise<TaskOutcome | RunOutcome | 'pending' | 'unknown'>;
+  /** The readers for which taskTimes() retains a run or a standalone task. */
+  readers(run: string): Promise<readonly string[]>;
+  /** Calls the listener with each notice for the instance. Notices may be lost, so callers must also poll. */
+  onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel>;
+}
+
+/** Changes an unfinished task from outside its handler. */
+export interface TaskControlStore {
+  cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
+  /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
+  setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
+  /** Moves a task that has never started to a capability, for any agent. Its earlier messages become obsolete. */
+  move(request: TaskMove): Promise<BacklogAnswer>;
+  /** Ends the delay of a scheduled or retrying task. */
+  runNow(id: string): Promise<BacklogAnswer>;
+  /** Moves a task that is not running to another release. A dead task is then replayed there. */
+  repin(request: Repin): Promise<RepinAnswer>;
+  approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;
+}
+
+/** Replays or retires dead tasks, and tracks the publication of their dead letters. */
+export interface DeadTaskStore {
+  /**
+   * Makes a dead task ready again under the same id. Resets its failed attempts and removes an expired deadline.
+   * Dependents that ended because of it are blocked on it again. Each death can be redriven only once across all
+   * processes.
+   */
+  redrive(redrive: Redrive): Promise<RedriveAnswer>;
+  /**
+   * Prevents a dead task from being redriven and invalidates its dead letter, because `workflow` is retrying its step.
+   * In a race with a redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
+   */
+  retire(id: string, workflow: string): Promise<RetireAnswer>;
+  /** Deletes a standalone task that is retired under its own id: a rejected row of the outbox. Resolves to whether it did. */
+  deleteRejected(id: string): Promise<boolean>;
+  /**
+   * Dead tasks whose dead letter is not yet published, oldest first, each reserved for the caller for 2 s. `inHand`
+   * lists tasks that the caller is still publishing; their reservations are extended by 2 s.
+   */
+  reserveDeadLetters(limit: number, inHand?: readonly string[]): Promise<readonly TaskDeath[]>;
+  /** The ids of the dead tasks whose dead letter is not yet published, optionally restricted to `among`. */
+  unpublishedDeadLetters(among?: readonly string[]): Promise<readonly string[]>;
+  /** Records that RabbitMQ confirmed the dead letters of these deaths. */
+  markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void>;
+}
+
+/** Serves the managers' periodic work: timeouts, lost agents, finished runs and retention. */
+export interface TaskUpkeepStore {
   /**
    * Tasks past their deadline, and running tasks that timed out more than `graceMs` ago without being ended by their
    * agents. A task past its `startBy` is returned until it is cancelled with `onlyExpiring`.
@@ -223,30 +329,6 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
     readonly suspects?: readonly Pick<ReadyTask, 'id' | 'capability'>[];
   }>;
   /**
-   * Makes a dead task ready again under the same id. Resets its failed attempts and removes an expired deadline.
-   * Dependents that ended because of it are blocked on it again. Each death can be redriven only once across all
-   * processes.
-   */
-  redrive(redrive: Redrive): Promise<RedriveAnswer>;
-  /**
-   * Prevents a dead task from being redriven and invalidates its dead letter, because `workflow` is retrying its step.
-   * In a race with a redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
-   */
-  retire(id: string, workflow: string): Promise<RetireAnswer>;
-  /** Deletes a standalone task that is retired under its own id: a rejected row of the outbox. Resolves to whether it did. */
-  deleteRejected(id: string): Promise<boolean>;
-  /**
-   * Dead tasks whose dead letter is not yet published, oldest first, each reserved for the caller for 2 s. `inHand`
-   * lists tasks that the caller is still publishing; their reservations are extended by 2 s.
-   */
-  reserveDeadLetters(limit: number, inHand?: readonly string[]): Promise<readonly TaskDeath[]>;
-  /** The ids of the dead tasks whose dead letter is not yet published, optionally restricted to `among`. */
-  unpublishedDeadLetters(among?: readonly string[]): Promise<readonly string[]>;
-  /** Records that RabbitMQ confirmed the dead letters of these deaths. */
-  markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void>;
-  /** The last 20 failed or lost attempts, oldest first. */
-  history(id: string): Promise<readonly PastAttempt[]>;
-  /**
    * Removes and returns finished runs, oldest first. The caller must emit run.finished for each. Delivery is at most
    * once: a run is not returned again if the response is lost.
    */
@@ -262,56 +344,32 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
    * theirs may still be queued.
    */
   review(purge?: Purge): AsyncIterable<Reviewed>;
+}
 
+/** Reads tasks and runs by their ids. */
+export interface TaskLookup {
   find(id: string): Promise<Task | undefined>;
   /** Like find(), for a caller that has the message body. A store may use that one instead of reading its own. */
   findWithBody(id: string, body: string): Promise<Task | undefined>;
+  findRun(id: string): Promise<Run | undefined>;
+  /** Those of these tasks that are stored, in any order and of any tree. */
+  findTreeTasks(ids: readonly string[]): Promise<readonly TreeTask[]>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */
   survivorOf(id: string): Promise<string | undefined>;
-  /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
-  uniqueHolder(id: string, digest: string): Promise<string | undefined>;
-  /** Whether an unfinished task has this order key, so that the task `id` would wait for its turn. */
-  hasOrderKey(id: string, key: string): Promise<boolean>;
+  /** Which of these tasks are not stored. */
+  missing(ids: readonly string[]): Promise<readonly string[]>;
   /** The message body as stored. */
   body(id: string): Promise<string | undefined>;
-  /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */
-  runningAttempt(id: string): Promise<RunningAttempt | undefined>;
-  /** All that once() and the answers to its handler have stored with a task: JSON by key. Not atomic. */
-  effects(id: string): Promise<ReadonlyMap<string, string>>;
-  /**
-   * The effect keys of the answers to a task's handler, sorted, for observe(). Some may be missing if the task has
-   * thousands of effects.
-   */
-  answerKeys(id: string): Promise<readonly string[]>;
-  /** The handler's question for this approval. */
-  question(id: string, approval: string): Promise<string | undefined>;
-  /** The ids of the tasks that `holder` is running. */
-  held(holder: string): Promise<readonly string[]>;
-  /**
-   * The token of the attempt that `holder` is running or with which the task has ended, or undefined if the task is in another state.
-   * Used to settle on behalf of an agent. With `begun`, also undefined if a bus-only agent started from the message of
-   * a different attempt.
-   */
-  token(
-    id: string,
-    holder: string,
-    state?: 'running' | 'completed' | 'dead' | 'cancelled',
-    begun?: number,
-  ): Promise<number | undefined>;
-  /**
-   * Returns undefined if the task is neither blocked nor suspended, its wait has a timeout, or it has more than
-   * `maxTargets` targets.
-   */
-  waitOf(id: string, maxTargets: number): Promise<TaskWait | undefined>;
+  /** The last 20 failed or lost attempts, oldest first. */
+  history(id: string): Promise<readonly PastAttempt[]>;
+  /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
+  dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
   /** Returns undefined if the task is not an unfinished task of this order key. */
   placeInOrder(id: string, orderKey: string): Promise<OrderPlace | undefined>;
-  /** Takes the order key from a compensation task, and from no other. Returns the next task, if it is ready now. */
-  giveUpOrder(id: string): Promise<readonly ReadyTask[]>;
-  findRun(id: string): Promise<Run | undefined>;
-  /**
-   * The outcome of a finished task or run. If it is unfinished, the instance `watcher` is notified when it finishes.
-   */
-  watch(id: string, watcher: string): Promise<TaskOutcome | RunOutcome | 'pending' | 'unknown'>;
+}
+
+/** Lists and counts tasks and runs. */
+export interface TaskListing {
   list(filter: TaskFilter): Promise<readonly Task[]>;
   /** Like list(), but without parameters, results, errors and schedules, which may be large. */
   outlines(filter: TaskFilter): Promise<readonly Task[]>;
@@ -325,8 +383,6 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
    * throughout exactly once, in no particular order. The cost depends only on the size of the tree.
    */
   treeTasks(root: string, page: TreeQuery): Promise<TreePage>;
-  /** Those of these tasks that are stored, in any order and of any tree. */
-  findTreeTasks(ids: readonly string[]): Promise<readonly TreeTask[]>;
   /** Those of these runs, except the root run, that contain a stored descendant of the root. One read per call. */
   runsInTree(root: string, runs: readonly string[]): Promise<readonly string[]>;
   /**
@@ -345,12 +401,8 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
   /** Counts the tasks of a run, in small batches. */
   countTasks(run: string): Promise<readonly TaskCount[]>;
   runTasks(run: string): Promise<readonly string[]>;
-  /** The readers for which taskTimes() retains a run or a standalone task. */
-  readers(run: string): Promise<readonly string[]>;
   /** Ready tasks, P0 first. Within a priority, the longest waiting task comes first. */
   readyTasks(limit: number): Promise<readonly QueuedTask[]>;
-  /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
-  dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
   counts(): Promise<{
     readonly ready: readonly [number, number, number, number];
     readonly timers: number;
@@ -358,6 +410,4 @@ export interface TaskStore extends BacklogStore, CancellationStore, TaskRepair {
   }>;
   /** The number of unfinished runs per `workflow_type` label; '' for runs without one. */
   underway(): Promise<ReadonlyMap<string, number>>;
-  /** Calls the listener with each notice for the instance. Notices may be lost, so callers must also poll. */
-  onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel>;
 }

@@ -5,9 +5,11 @@ import type { SingleTaskSpec } from './contract.js';
 import { pathOf } from './lineage.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
-import type { TaskStore } from './store.js';
+import type { NewTaskStore, TaskListing, TaskLookup } from './store.js';
 import { type Namer, type Owned, storedName } from './tenant-names.js';
 import { digestOfKey } from './unique.js';
+
+type Tasks = NewTaskStore & TaskListing & TaskLookup;
 
 const namerOf = ({ tenant }: Owned, { defaults = BASE_LEVEL }: Origin): Namer => ({
   tenant,
@@ -15,7 +17,7 @@ const namerOf = ({ tenant }: Owned, { defaults = BASE_LEVEL }: Origin): Namer =>
 });
 
 /** The task with this id, the task into which it was merged, or the first task of the run. */
-export async function findOwner(tasks: TaskStore, id: string): Promise<Owned | undefined> {
+export async function findOwner(tasks: Tasks, id: string): Promise<Owned | undefined> {
   const [[task], survivor, members] = await Promise.all([
     tasks.findTreeTasks([id]),
     tasks.survivorOf(id),
@@ -32,7 +34,7 @@ export const mayCollide = (key: string | undefined, { tenant }: Owned, origin: O
   origin.scope?.tenants?.length !== 1 &&
   !pathOf(origin).includes(key.split('/', 1)[0]!);
 
-export const storedIdempotencyKey = (tasks: TaskStore, key: string, owner: Owned, origin: Origin): Promise<string> =>
+export const storedIdempotencyKey = (tasks: Tasks, key: string, owner: Owned, origin: Origin): Promise<string> =>
   storedName('idempotency key', key, namerOf(owner, origin), (stored) =>
     findOwner(tasks, runIdOfKey(stored, origin.caller)),
   );
@@ -44,7 +46,7 @@ export const hasTenantKeys = ({ tenant, unique, order_key }: Keyed): boolean =>
 
 /** The tasks of the new run `id`, with their keys as they are stored. */
 export function withStoredKeys<Spec extends Keyed>(
-  tasks: TaskStore,
+  tasks: Tasks,
   id: string,
   specs: readonly Spec[],
   origin: Origin,
@@ -75,7 +77,7 @@ export function withStoredKeys<Spec extends Keyed>(
 
 /** The same for a standalone task. A repeat is not refused because another tenant has taken its unique key since. */
 export function withStoredKeysOfOne<Spec extends Keyed>(
-  tasks: TaskStore,
+  tasks: Tasks,
   id: string,
   spec: Spec,
   origin: Origin,

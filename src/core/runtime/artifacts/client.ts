@@ -5,7 +5,7 @@ import { validate } from '../../../base/validation/validate.js';
 import type { Blobs } from '../../queue/blobs/blobs.js';
 import type { BlobRef } from '../../queue/blobs/contract.js';
 import type { PendingTasks } from '../../queue/tasks/pending.js';
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { EffectStore } from '../../queue/tasks/store.js';
 import type { OnRead } from '../../queue/tasks/untrusted/marked.js';
 import type { Artifact } from './contract.js';
 import { ArtifactNotFound } from './errors.js';
@@ -16,19 +16,19 @@ type TaskRef = string | { readonly id: string };
 const idOf = (task: TaskRef): string => validate(taskId, typeof task === 'string' ? task : task?.id, 'The task id');
 
 /** The latest artifact of each name, in the order in which the names were first stored. Rejects with TASK_NOT_FOUND. */
-export async function listArtifacts(tasks: TaskStore, task: TaskRef): Promise<Artifact[]> {
+export async function listArtifacts(tasks: EffectStore, task: TaskRef): Promise<Artifact[]> {
   const records = await readRecords(tasks, idOf(task));
   return [...new Map(records.map((artifact) => [artifact.name, artifact])).values()];
 }
 
 /** The files that tasks have stored, as `client.artifacts`. See docs/guides/artifacts.md. */
 export class Artifacts {
-  readonly #tasks: TaskStore;
+  readonly #tasks: EffectStore;
   readonly #blobs: Blobs;
   readonly #onRead: OnRead | undefined;
   readonly #pending: PendingTasks | undefined;
 
-  constructor(tasks: TaskStore, blobs: Blobs, onRead?: OnRead, pending?: PendingTasks) {
+  constructor(tasks: EffectStore, blobs: Blobs, onRead?: OnRead, pending?: PendingTasks) {
     this.#pending = pending;
     this.#tasks = tasks;
     this.#blobs = blobs;

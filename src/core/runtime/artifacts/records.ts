@@ -3,13 +3,13 @@
 import { NotSupported } from '../../../base/errors/errors.js';
 import { LeaseLost, TaskNotFound } from '../../queue/tasks/errors.js';
 import { ARTIFACT, MAX_EFFECTS } from '../../queue/tasks/rules/reserved-keys.js';
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { EffectStore } from '../../queue/tasks/store.js';
 import type { Artifact } from './contract.js';
 
 const PAGE = 100;
 
 /** Oldest first, including replaced artifacts. Rejects with TASK_NOT_FOUND. */
-export async function readRecords(tasks: TaskStore, id: string): Promise<Artifact[]> {
+export async function readRecords(tasks: EffectStore, id: string): Promise<Artifact[]> {
   const records: Artifact[] = [];
   for (;;) {
     const keys = Array.from({ length: PAGE }, (_, i) => ARTIFACT + (records.length + i + 1));
@@ -23,12 +23,17 @@ export async function readRecords(tasks: TaskStore, id: string): Promise<Artifac
 }
 
 /** Rejects with LEASE_LOST or NOT_SUPPORTED unless the attempt may add a record after the first `count`. */
-export async function checkRoom(tasks: TaskStore, id: string, token: number, count: number): Promise<void> {
+export async function checkRoom(tasks: EffectStore, id: string, token: number, count: number): Promise<void> {
   await atNumber(tasks, id, token, count + 1);
 }
 
 /** Adds a record after the first `count`, and after any that were added concurrently. Safe to repeat. */
-export async function appendRecord(tasks: TaskStore, token: number, count: number, artifact: Artifact): Promise<void> {
+export async function appendRecord(
+  tasks: EffectStore,
+  token: number,
+  count: number,
+  artifact: Artifact,
+): Promise<void> {
   const text = JSON.stringify(artifact);
   for (let number = count + 1; ; number++) {
     const before = await atNumber(tasks, artifact.task, token, number, text);
@@ -37,7 +42,7 @@ export async function appendRecord(tasks: TaskStore, token: number, count: numbe
 }
 
 /** The record that already has this number, if any. Otherwise stores `text`. */
-async function atNumber(tasks: TaskStore, id: string, token: number, number: number, text?: string) {
+async function atNumber(tasks: EffectStore, id: string, token: number, number: number, text?: string) {
   const answer = await tasks.once(id, token, ARTIFACT + number, text);
   if (answer.outcome === 'stale') throw LeaseLost(id);
   if (answer.outcome === 'full')

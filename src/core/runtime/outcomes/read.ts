@@ -5,7 +5,7 @@
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Task } from '../../queue/tasks/contract.js';
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
 import type { PageFilter, TaskCursor } from '../../queue/tasks/store-types.js';
 import { markOfResult, type Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import { DEFAULT_OUTCOMES, type OutcomeOptions, outcomeOptions, type RecentOutcome } from './contract.js';
@@ -19,6 +19,8 @@ import {
   PRIVATE_LABELS,
   type Reader,
 } from './rules.js';
+
+type Tasks = EffectStore & TaskListing & TaskLookup;
 
 /** Per capability, a call examines this many of the latest tasks, and as many of the latest that did not complete. */
 const WINDOW = 100;
@@ -44,7 +46,7 @@ export function checkedOptions(options: OutcomeOptions = {}): OutcomeOptions {
 
 /** Newest first. `onUntrusted` must mark the reader, and is awaited before a marked outcome is returned. */
 export async function readOutcomes(
-  tasks: TaskStore,
+  tasks: Tasks,
   reader: Reader,
   { capabilities = [reader.capability], limit = DEFAULT_OUTCOMES, untrusted }: OutcomeOptions,
   onUntrusted: (mark: Untrusted) => Promise<void>,
@@ -85,7 +87,7 @@ function filterFor({ tenant, labels = {} }: Reader, capability: string): PageFil
   return { capability, tenant, labels: Object.fromEntries(own), limit: WINDOW, outline: true, hidesCursor: true };
 }
 
-async function latestTasks(tasks: TaskStore, filter: PageFilter, isVisible: (task: Task) => boolean): Promise<Task[]> {
+async function latestTasks(tasks: Tasks, filter: PageFilter, isVisible: (task: Task) => boolean): Promise<Task[]> {
   const latest = await scan(tasks, filter, isVisible);
   if (latest.next === undefined) return latest.found;
   // Otherwise a few successes would hide every earlier failure.
@@ -94,7 +96,7 @@ async function latestTasks(tasks: TaskStore, filter: PageFilter, isVisible: (tas
 }
 
 /** `next` is set if the last page was full. A short page with a cursor has reached the store's limit for one search. */
-async function scan(tasks: TaskStore, filter: PageFilter, isVisible: (task: Task) => boolean, from?: TaskCursor) {
+async function scan(tasks: Tasks, filter: PageFilter, isVisible: (task: Task) => boolean, from?: TaskCursor) {
   const found: Task[] = [];
   let next = from;
   for (let pages = 0; pages < MAX_PAGES && found.length < WINDOW; pages++) {
@@ -107,7 +109,7 @@ async function scan(tasks: TaskStore, filter: PageFilter, isVisible: (task: Task
   return { found, next };
 }
 
-async function candidatesOf(tasks: TaskStore, task: Task): Promise<Candidate[]> {
+async function candidatesOf(tasks: Tasks, task: Task): Promise<Candidate[]> {
   const candidates: Candidate[] = hasEndedBadly(task) ? [{ task, at: Date.parse(task.finished_at!) }] : [];
   const keys = (await tasks.answerKeys(task.id)).filter(isAskedByHandler).slice(-MAX_ANSWERS);
   if (keys.length === 0) return candidates;

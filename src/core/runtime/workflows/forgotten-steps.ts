@@ -1,11 +1,11 @@
 // Finds the steps that could run twice if a dead letter is replayed after its task has expired.
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { TaskLookup } from '../../queue/tasks/store.js';
 import { readProgress } from './read-progress.js';
 import type { WorkflowStore } from './store.js';
 
 /** The steps of an expired task that may have taken effect since its death, and whose tasks have expired too. */
 export async function forgottenSteps(
-  { workflows, tasks }: { readonly workflows: WorkflowStore; readonly tasks: TaskStore },
+  { workflows, tasks }: { readonly workflows: WorkflowStore; readonly tasks: TaskLookup },
   id: string,
 ): Promise<string[]> {
   const history = await workflows.find(id);

@@ -1,13 +1,13 @@
 // Which agents may change a workflow over HTTP.
 import type { Owners } from '../../queue/access/contract.js';
 import type { TaskMessage } from '../../queue/tasks/contract.js';
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { TaskLookup } from '../../queue/tasks/store.js';
 import type { WorkflowStore } from './store.js';
 import { findWorkflow } from './view.js';
 
 /** A workflow that has not started yet has only its task. undefined: there is neither. */
 export async function ownersOfWorkflow(
-  { workflows, tasks }: { readonly workflows: WorkflowStore; readonly tasks: TaskStore },
+  { workflows, tasks }: { readonly workflows: WorkflowStore; readonly tasks: TaskLookup },
   { workflow_id: id }: { readonly workflow_id: string },
 ): Promise<Owners | undefined> {
   const stored = await findWorkflow(workflows, id);

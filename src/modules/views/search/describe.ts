@@ -4,12 +4,14 @@ import type { Run, Task } from '../../../core/queue/tasks/contract.js';
 import { isOfRoot } from '../../../core/queue/tasks/records.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
 import { patternNameOf, RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import type { ListedExecution } from './contract.js';
 import { summaryOf } from './summary.js';
 
+type Tasks = TaskListing & TaskLookup;
+
 export interface SearchStores {
-  readonly tasks: TaskStore;
+  readonly tasks: Tasks;
   readonly budgets: Pick<BudgetStore, 'find'>;
 }
 
@@ -58,7 +60,7 @@ function nameOf(own: readonly Task[]): string {
   return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
 }
 
-async function endingOf(tasks: TaskStore, { id, status }: Run): Promise<Pick<ListedExecution, 'state' | 'error'>> {
+async function endingOf(tasks: Tasks, { id, status }: Run): Promise<Pick<ListedExecution, 'state' | 'error'>> {
   if (status !== 'failed') return { state: status === 'completed' ? 'completed' : 'running' };
   const { tasks: found, next } = await tasks.page({ run: id, states: ['dead'], limit: 1 });
   const [dead] = found;

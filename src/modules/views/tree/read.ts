@@ -2,13 +2,15 @@
 
 import type { Amounts } from '../../../core/queue/budgets/contract.js';
 import { addAmounts } from '../../../core/queue/costs/rules.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import type { TreeCursor, TreeTask } from '../../../core/queue/tasks/store-types.js';
 import { findRoot } from '../../../core/queue/tasks/views/list.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { assemble } from './assemble.js';
 import type { TaskTree, TreeNode } from './contract.js';
 import { folding, isFailure } from './fold.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 const MAX_TASKS = 100_000;
 const PAGE = 5000;
@@ -37,7 +39,7 @@ export async function readTaskTree(
 
 /** At most 100,000 tasks. */
 export async function readMembers(
-  store: TaskStore,
+  store: Tasks,
   root: string,
   { withDetails = false } = {},
 ): Promise<{ tasks: TreeTask[]; isTruncated: boolean }> {
@@ -51,7 +53,7 @@ export async function readMembers(
   return { tasks: tasks.slice(0, MAX_TASKS), isTruncated: tasks.length > MAX_TASKS };
 }
 
-async function withErrors(store: TaskStore, nodes: readonly TreeNode[]): Promise<TreeNode[]> {
+async function withErrors(store: Tasks, nodes: readonly TreeNode[]): Promise<TreeNode[]> {
   const failed = nodes.filter(isFailure).slice(0, MAX_ERRORS);
   const errors = new Map(await Promise.all(failed.map(async ({ id }) => [id, (await store.find(id))?.error] as const)));
   return nodes.map((node) => {

@@ -4,7 +4,7 @@ import { handlerQuestions } from '../../../core/queue/tasks/approvals/questions.
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import { rootOfTask } from '../../../core/queue/tasks/records.js';
 import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { EffectStore, TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import { readPaths } from '../tree/paths.js';
 import type { OpenApproval } from './rules/approval.js';
 
@@ -15,7 +15,11 @@ const MAX_PAGES = 10;
  * The approval that has waited longest. Searches the tenant's 1,000 oldest approvals instead of the tree, which may be
  * far larger. Descendants that findTreeTasks() hides from the caller are skipped.
  */
-export async function approvalBelow(tasks: TaskStore, task: Task, now: number): Promise<OpenApproval | undefined> {
+export async function approvalBelow(
+  tasks: EffectStore & TaskListing & TaskLookup,
+  task: Task,
+  now: number,
+): Promise<OpenApproval | undefined> {
   const tree = await tasks.treeTasks(rootOfTask(task), { limit: 2 });
   if (tree.tasks.length < 2 && tree.next === undefined) return undefined;
   let from: string | undefined;

@@ -7,12 +7,14 @@ import type { Ranked } from '../../../core/queue/releases/rules.js';
 import { fittingAgents, requirementsOf } from '../../../core/queue/routes/fitting.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import { countAhead, type QueuedTask } from '../../../core/queue/tasks/rules/ahead.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { AttemptStore, TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import type { TaskCursor } from '../../../core/queue/tasks/store-types.js';
 import type { CoreReader } from '../../../core/stores.js';
 import type { QueuePosition } from '../tasks/contract.js';
 import { canRun, expectedWaitMs, MIN_SAMPLES, type Pool, tasksAhead, totalOf } from './rules/position.js';
 import type { WhySnapshot } from './rules/snapshot.js';
+
+type Tasks = AttemptStore & TaskListing & TaskLookup;
 
 /** How many ready tasks to read. Beyond this, a position is a lower bound. */
 const MAX_READY = 20_000;
@@ -116,7 +118,7 @@ const queuedOf = (task: Task): QueuedTask => ({
 });
 
 async function poolOf(
-  tasks: TaskStore,
+  tasks: Tasks,
   able: readonly AgentRecord[],
   own: QueuedTask,
   nowMs: number,
@@ -143,7 +145,7 @@ async function poolOf(
 }
 
 /** The latest completed tasks that were submitted until then, which skips a long backlog. */
-export async function recentlyCompleted(tasks: TaskStore, capability: string, until?: number): Promise<Task[]> {
+export async function recentlyCompleted(tasks: Tasks, capability: string, until?: number): Promise<Task[]> {
   const completed: Task[] = [];
   let from: TaskCursor | undefined;
   for (let pages = 0; pages < MAX_PAGES && completed.length < MAX_DURATIONS; pages++) {
@@ -161,7 +163,7 @@ export const attemptMs = ({ started_at, finished_at }: Task): number =>
   Date.parse(finished_at!) - Date.parse(started_at!);
 
 /** A record shows only the last attempt, so the mean is unknown if most tasks needed several. */
-async function meanDuration(tasks: TaskStore, capability: string, until?: number): Promise<number | undefined> {
+async function meanDuration(tasks: Tasks, capability: string, until?: number): Promise<number | undefined> {
   const completed = await recentlyCompleted(tasks, capability, until);
   const durations = completed.filter(({ attempt }) => attempt === 1).map(attemptMs);
   if (durations.length < Math.max(MIN_SAMPLES, completed.length / 2)) return undefined;

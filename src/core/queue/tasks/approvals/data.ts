@@ -4,7 +4,7 @@ import { InvalidInput, PayloadTooLarge } from '../../../../base/errors/errors.js
 import { checkJson, stringify } from '../../../../base/json/encode.js';
 import { compileSchema } from '../../../../base/json/schema.js';
 import { REQUESTED, SCHEMA } from '../rules/approvals.js';
-import type { TaskStore } from '../store.js';
+import type { EffectStore, TaskLookup } from '../store.js';
 import type { ApprovalAnswer } from '../store-types.js';
 
 const WHAT = 'The data of the approval';
@@ -14,7 +14,7 @@ const WHAT = 'The data of the approval';
  * the meantime.
  */
 export async function checkApprovalData(
-  tasks: TaskStore,
+  tasks: EffectStore & TaskLookup,
   id: string,
   { key, data }: Pick<ApprovalAnswer, 'key' | 'data'>,
   maxBytes: number,

@@ -1,6 +1,6 @@
 // Resumes and drops the tasks whose code an agent has kept in memory through a suspension. Used for SDK and HTTP agents.
 
-import type { TaskStore } from '../store.js';
+import type { AttemptStore, EffectStore, TaskLookup } from '../store.js';
 import type { CachedTask, Grant } from '../store-types.js';
 import { handBack } from './settle.js';
 
@@ -18,7 +18,10 @@ export async function resumeCached(deps: Parameters<typeof handBack>[0], task: C
 }
 
 /** The instance that has cached a task which cannot resume yet. */
-export async function cachedBy(tasks: TaskStore, id: string): Promise<string | undefined> {
+export async function cachedBy(
+  tasks: AttemptStore & EffectStore & TaskLookup,
+  id: string,
+): Promise<string | undefined> {
   const seen = await tasks.observe({ id });
   return seen.outcome === 'seen' ? seen.cachedBy : undefined;
 }

@@ -25,9 +25,11 @@ import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import type { Stated } from '../prepare.js';
-import type { TaskStore } from '../store.js';
+import type { AttemptStore, TaskLookup } from '../store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, SettleAnswer } from '../store-types.js';
 import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
+
+type Tasks = AttemptStore & TaskLookup;
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -61,7 +63,7 @@ export interface ClaimDeps {
   /** The instance id, recorded in the dead letters of malformed messages. */
   readonly id: string;
   readonly ports: {
-    readonly tasks: TaskStore;
+    readonly tasks: Tasks;
     readonly agents: AgentStore;
     readonly bus: Bus;
     readonly clock: Clock;
@@ -302,7 +304,7 @@ export async function claimReported(
 
 /** Reads the attempt that `holder` is running. Returns undefined if `holder` no longer holds the task. */
 export async function heldTask(
-  tasks: TaskStore,
+  tasks: Tasks,
   id: string,
   holder: string,
 ): Promise<Omit<ClaimedTask, 'hops'> | undefined> {

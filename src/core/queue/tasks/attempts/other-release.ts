@@ -2,11 +2,11 @@
 
 import { withInputLoaded } from '../large-input.js';
 import { undoneBy } from '../rules/of-workflow.js';
-import type { TaskStore } from '../store.js';
+import type { AttemptStore } from '../store.js';
 import type { ClaimedTask } from './claim.js';
 
 export interface InputDeps {
-  readonly ports: { readonly tasks: TaskStore };
+  readonly ports: { readonly tasks: AttemptStore };
   readonly values: Parameters<typeof withInputLoaded>[0];
 }
 

@@ -16,7 +16,7 @@ import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import { isCompensation } from '../rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../rules/verdict.js';
-import type { TaskStore } from '../store.js';
+import type { AttemptStore, TaskLookup } from '../store.js';
 import type { Grant, RunningAttempt } from '../store-types.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from './settle.js';
 
@@ -47,7 +47,7 @@ export interface SettleForDeps extends SettleDeps {
 
 /** Reads the attempt that `holder` is running. `task` may have been read before the attempt began. */
 export async function heldAttempt(
-  tasks: TaskStore,
+  tasks: AttemptStore & TaskLookup,
   task: Task,
   holder: string,
   { attempt, token }: Pick<Grant, 'attempt' | 'token'>,

@@ -7,7 +7,7 @@ import { budgetTarget } from '../../budgets/rules.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { ChargeStore } from '../../costs/store.js';
 import type { StoredAnswer } from '../rules/approvals.js';
-import type { TaskStore } from '../store.js';
+import type { TaskWaitStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 
 export interface BudgetAnswer {
@@ -20,7 +20,7 @@ export interface BudgetAnswer {
 interface AnswerDeps {
   readonly budgets: BudgetStore;
   readonly charges?: ChargeStore | undefined;
-  readonly tasks: TaskStore;
+  readonly tasks: TaskWaitStore;
   readonly emitter: Emitter;
 }
 

@@ -2,13 +2,13 @@
 import { isFinal } from '../contract.js';
 import { rootOfTask } from '../records.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
-import type { TaskStore } from '../store.js';
+import type { TaskListing, TaskLookup } from '../store.js';
 import type { TreeCursor, TreeTask } from '../store-types.js';
-import type { CancelMark } from './store.js';
+import type { CancellationStore, CancelMark } from './store.js';
 
 const PAGE = 5000;
 
-export async function membersOf(tasks: TaskStore, root: string): Promise<TreeTask[]> {
+export async function membersOf(tasks: TaskListing, root: string): Promise<TreeTask[]> {
   const pages: (readonly TreeTask[])[] = [];
   let from: TreeCursor | undefined;
   do {
@@ -20,7 +20,7 @@ export async function membersOf(tasks: TaskStore, root: string): Promise<TreeTas
 }
 
 /** The number of unfinished descendants of a task, without compensation. */
-export async function countContinuing(tasks: TaskStore, id: string): Promise<number> {
+export async function countContinuing(tasks: TaskListing & TaskLookup, id: string): Promise<number> {
   const task = await tasks.find(id);
   // Most cancelled tasks have never started. Reading the tree for each of them would take quadratic time.
   if (task === undefined || task.attempt === 0) return 0;
@@ -33,7 +33,7 @@ export async function countContinuing(tasks: TaskStore, id: string): Promise<num
 
 /** The mark that covers a task, if any. */
 export async function markOver(
-  tasks: Pick<TaskStore, 'covered'>,
+  tasks: Pick<CancellationStore, 'covered'>,
   task: Parameters<typeof rootOfTask>[0],
 ): Promise<CancelMark | undefined> {
   return (await tasks.covered(rootOfTask(task), [task.id]))[0]?.mark;

@@ -5,7 +5,7 @@ import { partyText } from '../../locks/rules.js';
 import type { HoldingTicket, LockStore, WaitingTicket } from '../../locks/store.js';
 import type { Task } from '../contract.js';
 import { LOCK_TARGET } from '../rules/reserved-keys.js';
-import type { TaskStore } from '../store.js';
+import type { TaskListing, TaskLookup, TaskWaitStore } from '../store.js';
 import type { WaitNode } from './rules.js';
 
 /** Nodes beyond this limit are assumed able to proceed. A task has two nodes. */
@@ -15,7 +15,7 @@ const RUN_TARGET = '#run:';
 
 export interface GraphStores {
   readonly locks: LockStore;
-  readonly tasks: TaskStore;
+  readonly tasks: TaskListing & TaskLookup & TaskWaitStore;
 }
 
 /** A wait for a lock. Aborting it breaks every cycle that contains it. */

@@ -6,9 +6,11 @@ import type { BudgetTerms } from '../../budgets/contract.js';
 import type { Task, TaskMessage, TaskSpec } from '../contract.js';
 import { IdempotencyConflict, SubmissionDiffers } from '../errors.js';
 import { asSubmitted, differingFields } from '../prepare.js';
-import type { TaskStore } from '../store.js';
+import type { EffectStore, TaskListing, TaskLookup } from '../store.js';
 import type { NewTask } from '../store-types.js';
 import { RELATIVE_TIMES } from './relative-times.js';
+
+type Tasks = EffectStore & TaskListing & TaskLookup;
 
 const MAX_COMPARED_TASKS = 1000;
 const BATCH_SIZE = 50;
@@ -25,7 +27,7 @@ export interface Difference {
 }
 
 /** How the stored task differs from `again`, the record of `spec`. */
-export async function taskDifferences(tasks: TaskStore, again: NewTask, spec: TaskSpec): Promise<Difference[]> {
+export async function taskDifferences(tasks: Tasks, again: NewTask, spec: TaskSpec): Promise<Difference[]> {
   const { id } = again;
   const [known, body, handoffs] = await Promise.all([tasks.find(id), tasks.body(id), tasks.handoffs(id)]);
   if (known === undefined || body === undefined) return [];
@@ -56,7 +58,7 @@ const dependenciesOf = ({ after }: Task): string =>
 
 /** How the stored run differs from `again`, the records of `specs`. */
 export async function runDifferences(
-  tasks: TaskStore,
+  tasks: Tasks,
   run: string,
   again: readonly NewTask[],
   specs: readonly TaskSpec[],

@@ -12,7 +12,7 @@ import type { Origin } from '../origin.js';
 import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from '../prepare.js';
 import { RESTORED_DIGEST } from '../recovery/backup.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
-import type { TaskStore } from '../store.js';
+import type { NewTaskStore, TaskListing, TaskLookup } from '../store.js';
 import type { NewTask, ReadyTask, SubmitAnswer } from '../store-types.js';
 import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
 import { isForeign } from '../tenant-names.js';
@@ -139,7 +139,11 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
 }
 
 /** The task that is stored under this id, unless it is another one. */
-export async function findSame(tasks: TaskStore, task: NewTask, stated: Stated): Promise<Task | undefined> {
+export async function findSame(
+  tasks: NewTaskStore & TaskListing & TaskLookup,
+  task: NewTask,
+  stated: Stated,
+): Promise<Task | undefined> {
   const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
   if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
   // The body of a redriven, moved or debounced task may differ from its original message.

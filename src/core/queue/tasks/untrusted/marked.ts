@@ -1,7 +1,7 @@
 // There is one rule for all data that passes between tasks: a record stores the mark of its writer in the field
 // `untrusted`, and a reader is marked before it gets the record.
 
-import type { TaskStore } from '../store.js';
+import type { TaskLookup } from '../store.js';
 import { markOfResult, type Untrusted } from './contract.js';
 
 /** A record that may have been written by untrusted work. */
@@ -16,7 +16,7 @@ export const marked = (untrusted: Untrusted | undefined): Marked => (untrusted =
 export type OnRead = (tasks: readonly string[]) => Promise<void>;
 
 /** The first mark among these tasks, as their reader gets it. */
-export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Promise<Untrusted | undefined> {
+export async function markOfTasks(store: TaskLookup, ids: Iterable<string>): Promise<Untrusted | undefined> {
   const tasks = await Promise.all([...new Set(ids)].map((id) => store.find(id)));
   return tasks.map((task) => task && markOfResult(task)).find(Boolean);
 }

@@ -2,10 +2,12 @@
 // decide with the functions of this file.
 import { Forbidden } from '../../../../base/errors/http-errors.js';
 import type { CallerContext } from '../../../context/caller-context.js';
-import type { TaskStore } from '../store.js';
+import type { TaskListing, TaskLookup } from '../store.js';
 import { eachTask } from '../views/list.js';
 import type { Untrusted } from './contract.js';
 import { chainText } from './rules.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 const PAGE = 1000;
 
@@ -20,7 +22,7 @@ export function requireTrusted(mark: Untrusted | undefined, action: string): voi
 
 /** The exception: rejects with FORBIDDEN if a marked caller cancels anything but its own task and what it has started. */
 export async function requireOwnWork(
-  store: TaskStore,
+  store: Tasks,
   caller: CallerContext,
   target: { readonly task: string } | { readonly run: string },
 ): Promise<void> {
@@ -36,7 +38,7 @@ export async function requireOwnWork(
   );
 }
 
-async function ownsAll(store: TaskStore, caller: CallerContext, ids: readonly string[]): Promise<boolean> {
+async function ownsAll(store: Tasks, caller: CallerContext, ids: readonly string[]): Promise<boolean> {
   const others = ids.filter((id) => !caller.owns(id));
   for (let i = 0; i < others.length; i += PAGE) {
     const page = others.slice(i, i + PAGE);

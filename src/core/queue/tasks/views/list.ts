@@ -4,8 +4,10 @@ import { agentName, limitKey, splitTaskId, taskId } from '../../../../base/names
 import { validate } from '../../../../base/validation/validate.js';
 import type { Task } from '../contract.js';
 import { rootOfTask } from '../records.js';
-import type { TaskStore } from '../store.js';
+import type { TaskListing, TaskLookup } from '../store.js';
 import type { PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 /** The filter of `client.tasks()`. A task must match all fields. */
 export interface TaskListOptions extends Partial<TaskFilter> {
@@ -48,7 +50,7 @@ export function toPageFilter({ since, until, limit = 100, ...filter }: TaskListO
 }
 
 /** Up to `filter.limit` tasks. A filter by state alone reads the index of that state, in the order of that index. */
-export async function findTasks(tasks: TaskStore, filter: PageFilter): Promise<readonly Task[]> {
+export async function findTasks(tasks: Tasks, filter: PageFilter): Promise<readonly Task[]> {
   const { states: _, capability: __, run: ___, limit, labels = {}, ...rest } = filter;
   if (Object.keys(labels).length === 0 && Object.values(rest).every((value) => value === undefined))
     return tasks.list(filter);
@@ -58,7 +60,7 @@ export async function findTasks(tasks: TaskStore, filter: PageFilter): Promise<r
 }
 
 /** All tasks that match, newest run first. `filter.limit` only bounds the size of each read. */
-export async function* eachTask(tasks: TaskStore, filter: PageFilter): AsyncGenerator<Task> {
+export async function* eachTask(tasks: Tasks, filter: PageFilter): AsyncGenerator<Task> {
   const indexed = { ...(await withRoot(tasks, filter)), limit: Math.min(1000, filter.limit) };
   let from: TaskCursor | undefined;
   do {
@@ -70,7 +72,7 @@ export async function* eachTask(tasks: TaskStore, filter: PageFilter): AsyncGene
 
 /** Whether no stored task of this tree or run has another tenant, or none. */
 export async function isOfTenant(
-  tasks: TaskStore,
+  tasks: Tasks,
   part: Pick<PageFilter, 'root' | 'run'>,
   tenant: string,
 ): Promise<boolean> {
@@ -79,7 +81,7 @@ export async function isOfTenant(
 
 /** Sets `root` to the root of the given member or parent, so that the store reads only that tree. */
 export async function withRoot<Filter extends Pick<PageFilter, 'root' | 'parent'>>(
-  tasks: TaskStore,
+  tasks: Tasks,
   filter: Filter,
 ): Promise<Filter> {
   const { root, parent } = filter;
@@ -92,11 +94,11 @@ export async function withRoot<Filter extends Pick<PageFilter, 'root' | 'parent'
  * The root of the tree that contains this task or run. An id that is not stored is taken as a root, since a root may
  * expire before its descendants, or be submitted later.
  */
-export const findRoot = async (tasks: Pick<TaskStore, 'find' | 'page'>, id: string): Promise<string> =>
+export const findRoot = async (tasks: Pick<Tasks, 'find' | 'page'>, id: string): Promise<string> =>
   (await rootOfMember(tasks, id)) ?? splitTaskId(id).run;
 
 /** The root of a task or run, or undefined if it is not stored. */
-export async function rootOfMember(tasks: Pick<TaskStore, 'find' | 'page'>, id: string): Promise<string | undefined> {
+export async function rootOfMember(tasks: Pick<Tasks, 'find' | 'page'>, id: string): Promise<string | undefined> {
   const task = (await tasks.find(id)) ?? (await tasks.page({ run: id, limit: 1, outline: true })).tasks[0];
   return task && rootOfTask(task);
 }

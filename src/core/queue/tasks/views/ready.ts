@@ -3,8 +3,10 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { PRIORITIES, type Priority } from '../../../../base/priority.js';
 import { validate } from '../../../../base/validation/validate.js';
-import type { TaskStore } from '../store.js';
+import type { TaskListing, TaskLookup } from '../store.js';
 import { eachTask, type LabelFilter, labelFilter } from './list.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 export interface ReadyForWork {
   /** The id of the task. */
@@ -21,7 +23,7 @@ export const MAX_READY = 10_000;
 
 /** The ready tasks, most urgent first. Rejects with INVALID_INPUT unless `limit` is between 1 and 10,000. */
 export async function readyForWork(
-  { ports }: { readonly ports: { readonly tasks: TaskStore } },
+  { ports }: { readonly ports: { readonly tasks: Tasks } },
   limit: number,
   labels: LabelFilter = {},
 ): Promise<readonly ReadyForWork[]> {
@@ -39,7 +41,7 @@ export async function readyForWork(
 }
 
 /** Reads the index of a label, so the cost does not depend on the other ready tasks. */
-async function readyWithLabels(tasks: TaskStore, limit: number, labels: LabelFilter): Promise<ReadyForWork[]> {
+async function readyWithLabels(tasks: Tasks, limit: number, labels: LabelFilter): Promise<ReadyForWork[]> {
   const found: (readonly [order: string, task: ReadyForWork])[] = [];
   const filter = { labels, states: ['ready', 'dispatched'], outline: true, limit: MAX_READY };
   for await (const { id, capability, priority, status, ready_at } of eachTask(tasks, filter))

@@ -2,16 +2,18 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { TaskMessage, TaskOutcome } from '../../../queue/tasks/contract.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
+import type { TaskLookup, TaskWaitStore } from '../../../queue/tasks/store.js';
 import { markOfResult, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
 import type { Values } from '../../../queue/values/values.js';
+
+type Tasks = TaskLookup & TaskWaitStore;
 
 /**
  * The results of the completed tasks that a task depends on, by key. With `signal`, waits for an unavailable blob store
  * until the signal aborts. `onUntrusted`: called before an untrusted result is returned.
  */
 export async function dependenciesOf(
-  { tasks, values, instance }: { readonly tasks: TaskStore; readonly values: Values; readonly instance: string },
+  { tasks, values, instance }: { readonly tasks: Tasks; readonly values: Values; readonly instance: string },
   id: string,
   signal?: AbortSignal,
   onUntrusted?: (mark: Untrusted) => Promise<void>,
@@ -30,7 +32,7 @@ export async function dependenciesOf(
 }
 
 /** Rejects unless all have completed, since a handler may take the absence of a failed check for success. */
-async function namedInMessage(tasks: TaskStore, id: string, instance: string): Promise<[string, TaskOutcome][]> {
+async function namedInMessage(tasks: Tasks, id: string, instance: string): Promise<[string, TaskOutcome][]> {
   const { results_of = [] } = JSON.parse((await tasks.body(id)) ?? '{}') as Partial<TaskMessage>;
   return Promise.all(
     results_of.map(async ({ key, task }) => {

@@ -10,7 +10,7 @@ import type { Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { MAX_EFFECTS } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
+import type { EffectStore } from '../../../queue/tasks/store.js';
 import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
 import type { Values } from '../../../queue/values/values.js';
 import type { SavedFiles } from '../../workflows/saved-files.js';
@@ -26,7 +26,7 @@ export interface EffectsDeps {
   readonly id: string;
   readonly token: number;
   readonly root: string;
-  readonly tasks: TaskStore;
+  readonly tasks: EffectStore;
   readonly values: Values;
   readonly clock: Clock;
   readonly emitter: Emitter;

@@ -3,13 +3,15 @@
 
 import type { TaskCommands } from '../../../queue/tasks/commands.js';
 import { WaitCycle } from '../../../queue/tasks/errors.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
+import type { DispatchStore, TaskListing, TaskLookup } from '../../../queue/tasks/store.js';
+
+type Tasks = DispatchStore & TaskListing & TaskLookup;
 
 /** The maximum number of tasks of an awaited run that are checked. */
 const MAX_CHECKED = 1000;
 
 /** Rejects with WAIT_CIRCLE if `target`, a task or a run, cannot finish before task `id` with `orderKey` has. */
-export async function refuseWaitBehind(tasks: TaskStore, id: string, orderKey: string, target: string): Promise<void> {
+export async function refuseWaitBehind(tasks: Tasks, id: string, orderKey: string, target: string): Promise<void> {
   const behind = await findBehind(tasks, id, orderKey, target);
   if (behind !== undefined)
     throw WaitCycle(
@@ -20,7 +22,7 @@ export async function refuseWaitBehind(tasks: TaskStore, id: string, orderKey: s
 
 /** In the same case, the compensation task `id` gives up the key that it has inherited from its workflow. */
 export async function makeWayFor(
-  { tasks, taskCommands }: { readonly tasks: TaskStore; readonly taskCommands: TaskCommands },
+  { tasks, taskCommands }: { readonly tasks: Tasks; readonly taskCommands: TaskCommands },
   id: string,
   target: string,
 ): Promise<void> {
@@ -29,7 +31,7 @@ export async function makeWayFor(
     taskCommands.release(await tasks.giveUpOrder(id));
 }
 
-async function findBehind(tasks: TaskStore, id: string, orderKey: string, target: string): Promise<string | undefined> {
+async function findBehind(tasks: Tasks, id: string, orderKey: string, target: string): Promise<string | undefined> {
   const isTask = (await tasks.missing([target])).length === 0;
   const awaited = isTask ? [target] : (await tasks.runTasks(target)).slice(0, MAX_CHECKED);
   const places = await Promise.all(awaited.map((other) => tasks.placeInOrder(other, orderKey)));

@@ -18,7 +18,7 @@ import { MAX_STEP } from '../../../queue/tasks/contract.js';
 import { CallNotRepeatable, LeaseLost } from '../../../queue/tasks/errors.js';
 import { CALL, MAX_CALL_RECORDS } from '../../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
+import type { EffectStore, TaskLookup } from '../../../queue/tasks/store.js';
 import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
 
 /** How many attempts may begin with a new awaited call. A handler that resumes from outside state needs a few. */
@@ -27,7 +27,7 @@ const MAX_FRESH_STARTS = 20;
 export interface RecordedCallsDeps {
   readonly id: string;
   readonly token: number;
-  readonly tasks: TaskStore;
+  readonly tasks: EffectStore & TaskLookup;
   readonly clock: Clock;
   readonly emitter: Emitter;
   /** Whether the attempt was aborted. */

@@ -8,7 +8,7 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/queue/tasks/replay/advice.js';
-import type { TaskStore } from '../../../../core/queue/tasks/store.js';
+import type { TaskLookup } from '../../../../core/queue/tasks/store.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
 import { capabilitiesOf } from '../../../../modules/dead-letters/rules/groups.js';
@@ -232,7 +232,7 @@ async function withLetters(
     deadLetters: DeadLetters,
     filter: ReturnType<typeof filterOf>,
     now: number,
-    tasks: TaskStore,
+    tasks: TaskLookup,
   ) => Promise<number>,
 ): Promise<number> {
   return withClient(async ({ instance }) => {

@@ -4,9 +4,11 @@ import { TASK_ID_PATTERN } from '../../../../base/names.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { tenantOf } from '../../../../core/queue/breakers/contract.js';
 import type { JournalEntry } from '../../../../core/queue/journal/store.js';
-import type { TaskStore } from '../../../../core/queue/tasks/store.js';
+import type { TaskListing, TaskLookup } from '../../../../core/queue/tasks/store.js';
 import { type NotifiedItem, sealedNotification } from '../../../automation/notifications/contract.js';
 import type { Conversation, Fields, TenantData } from './store.js';
+
+type Tasks = TaskListing & TaskLookup;
 
 /** Events about one task come close together, so a small cache saves most reads. */
 const MAX_CACHED = 10_000;
@@ -14,13 +16,13 @@ const PAGE = 500;
 
 export class Ownership {
   readonly tenant: string;
-  readonly #tasks: TaskStore;
+  readonly #tasks: Tasks;
   readonly #data: TenantData;
   readonly #cache = new Map<string, Promise<boolean>>();
   /** The tasks that the feed shows to be the tenant's. Events can outlast their task. */
   readonly #announced = new Set<unknown>();
 
-  constructor(tenant: string, tasks: TaskStore, data: TenantData) {
+  constructor(tenant: string, tasks: Tasks, data: TenantData) {
     this.tenant = tenant;
     this.#tasks = tasks;
     this.#data = data;
