@@ -78,9 +78,8 @@ export type { ReadyForWork } from './core/queue/tasks/views/ready.js';
 export type { AgentOptions } from './core/runtime/agent/agent-options.js';
 export type { Context, Log } from './core/runtime/agent/attempt/context.js';
 export { type Capability, capability, type Handler, type Offer } from './core/runtime/agent/capability.js';
-export type { AskCallerOptions } from './core/runtime/agent/durable/ask-caller.js';
+export type { AskCallerOptions, Decision, DecisionOptions } from './core/runtime/agent/durable/step-options.js';
 export type { Stored } from './core/runtime/agent/durable/values.js';
-export type { Decision, DecisionOptions } from './core/runtime/agent/durable/waits.js';
 export type {
   CodeStepOptions,
   FanOutOptions,

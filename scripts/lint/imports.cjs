@@ -51,8 +51,14 @@ const LAYERS = [
   'modules/tenancy/tenants',
 
   'app',
-  ...below('app', 'telemetry manager client agent'),
+  ...below('app', 'telemetry manager'),
+  // The operations that the client offers as methods. All others may call the client.
+  'interfaces/http-agents/short-leases.ts',
+  ...below('interfaces/operations', 'journaled.ts scoping.ts definition.ts task-filters.ts'),
+  ...below('interfaces/operations', 'backlog.ts caps.ts queues.ts dead-letters.ts dead-letter-changes.ts sdk.ts'),
+  'app/client',
   ...below('integrations', 'ai chat changes a2a repositories coding'),
+  'app/agent',
   ...below('samples', 'planner reference'),
   ...below('interfaces', 'client http-agents operations api dashboard mcp local testing cli'),
   'index.ts',
@@ -62,8 +68,6 @@ const LAYERS = [
 
 /** Imports against that order, each with its reason. */
 const EXCEPTIONS = {
-  'app/client/client.ts -> interfaces/operations/sdk.ts': "an operator's methods are the operations of the API",
-  'app/agent/check-offer.ts -> integrations/changes/verdicts.ts': 'only an agent has the code of its release',
   'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
   'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
   'core/queue/tasks/replay/ancestry.ts -> core/runtime/workflows/history-summary.ts':
@@ -134,6 +138,16 @@ function breaksOrder({ file, target, isType }) {
   return !leavesCore({ file, target }) && rank(target) > rank(file);
 }
 
+const topFolder = (file) => file.split('/')[0];
+
+/** Whether an import from a later layer of another top-level folder leads back to the importing file. */
+function closesCycle({ file, target }, targetsByFile) {
+  if (topFolder(file) === topFolder(target) || rank(target) <= rank(file)) return false;
+  const reached = new Set([target]);
+  for (const each of reached) for (const next of targetsByFile.get(each) ?? []) reached.add(next);
+  return reached.has(file);
+}
+
 module.exports = function lintImports(tree) {
   const files = tree.files('src', /\.tsx?$/).map((file) => posix.relative('src', file));
   const known = new Set(files);
@@ -143,6 +157,8 @@ module.exports = function lintImports(tree) {
       return { file, target: known.has(`${base}.tsx`) ? `${base}.tsx` : `${base}.ts`, isType: Boolean(type ?? typeOf) };
     }),
   );
+  const targetsByFile = new Map(files.map((file) => [file, []]));
+  for (const { file, target } of imports) targetsByFile.get(file).push(target);
   const importsWhere = (matches) => imports.filter(matches).map(({ file, target }) => `${file} -> ${target}`);
 
   return {
@@ -161,6 +177,9 @@ module.exports = function lintImports(tree) {
     'A file may not import from a later layer, unless EXCEPTIONS lists the import': differences(
       Object.keys(EXCEPTIONS),
       importsWhere(breaksOrder),
+    ),
+    'Even a listed exception may not close a cycle between top-level folders': importsWhere((each) =>
+      closesCycle(each, targetsByFile),
     ),
     'An integration may import from the runtime only the entries of core/runtime/adapter/':
       importsWhere(bypassesAdapter),

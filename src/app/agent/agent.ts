@@ -13,6 +13,7 @@ import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
+import { outsideWork } from '../../core/context/running-work.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
 import { KeptBroadcasts } from '../../core/queue/requests/kept-broadcasts.js';
@@ -34,7 +35,7 @@ import { NOT_RENEWED } from '../../core/runtime/agent/lease/renewal.js';
 import { Responder } from '../../core/runtime/agent/responder.js';
 import { Client } from '../client/client.js';
 import { endOnSignal } from '../client/signals.js';
-import type { Instance } from '../instance.js';
+import { Instance } from '../instance.js';
 import { checkOffer } from './check-offer.js';
 
 const MAX_WAITING = 10_000;
@@ -153,7 +154,7 @@ export class RunningAgent {
       emitter,
       losses: instance.losses,
       offers: this.#offers,
-      check: checkOffer(instance, offers),
+      check: checkOffer(startTrialAgent, instance, offers),
       maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
       // A stated limit is never exceeded.
       reserveP0: options.requests === undefined ? (options.reserveP0 ?? 0) : 0,
@@ -460,4 +461,18 @@ export class RunningAgent {
     this.#offSignals();
     this.#end(this.#ending);
   }
+}
+
+/** Starts the agent of a check or rehearsal, on the client of its sandbox. */
+export function startTrialAgent(client: Client, offers: readonly Offer[], concurrency: number): Promise<RunningAgent> {
+  return outsideWork(async () => {
+    const { ports, config } = client.instance;
+    const instance = await Instance.open(ports, config, 'trial');
+    try {
+      return await RunningAgent.start('trial', offers, { concurrency }, instance, async () => undefined);
+    } catch (error) {
+      await instance.close();
+      throw error;
+    }
+  });
 }

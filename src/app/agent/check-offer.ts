@@ -2,10 +2,11 @@
 import { NotSupported } from '../../base/errors/errors.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import { CHECK_ACTION } from '../../core/runtime/workflows/rules.js';
+import type { StartAgent } from '../../integrations/changes/code.js';
 import type { Instance } from '../instance.js';
 
 /** Only the responder has it. It is not in the agent's card. */
-export const checkOffer = (instance: Instance, offers: readonly Offer[]): Offer => ({
+export const checkOffer = (startAgent: StartAgent, instance: Instance, offers: readonly Offer[]): Offer => ({
   name: CHECK_ACTION,
   record: { name: CHECK_ACTION, description: '', parameters: {}, tags: [] },
   timeoutMs: undefined,
@@ -15,6 +16,6 @@ export const checkOffer = (instance: Instance, offers: readonly Offer[]): Offer 
       throw NotSupported("A tenant's work and untrusted work cannot check workflows", 'Move them as an operator');
     const { checkOwnCode } =
       require('../../integrations/changes/verdicts.js') as typeof import('../../integrations/changes/verdicts.js');
-    return checkOwnCode(instance, offers, input, signal);
+    return checkOwnCode(startAgent, instance, offers, input, signal);
   },
 });

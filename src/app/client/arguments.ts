@@ -6,7 +6,6 @@
 import { types } from 'node:util';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
-import type { Client } from './client.js';
 
 type Method = (...args: never[]) => unknown;
 type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T];
@@ -14,12 +13,16 @@ type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Las
   ? Required<First | Last>['length']
   : never;
 type Arities<T> = { readonly [Name in MethodName<T>]: Arity<T[Name]> };
-type Feature = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'identity' | 'instance'>;
+type Feature<Client> = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'identity' | 'instance'>;
+interface Tables<Client> {
+  readonly client: Arities<Client>;
+  readonly features: { readonly [Name in Feature<Client>]: Arities<Client[Name]> };
+}
 
 /** These take a `transaction` in their last parameter. */
 const JOINING = ['client.submit', 'client.publish', 'workflows.send', 'workflows.post'];
 
-const CLIENT: Arities<Client> = {
+const CLIENT = {
   onBehalfOf: 4,
   unjournaled: 0,
   submit: 3,
@@ -53,9 +56,9 @@ const CLIENT: Arities<Client> = {
   subscribe: 3,
   breaker: 3,
   close: 0,
-};
+} as const;
 
-const FEATURES: { readonly [Name in Feature]: Arities<Client[Name]> } = {
+const FEATURES = {
   schedules: { add: 2, get: 1, moments: 2, list: 1, pause: 1, resume: 1, run: 2, remove: 1 },
   limits: { set: 2, get: 1, list: 0, clear: 1, pause: 2, resume: 1 },
   backlog: { cancel: 2, move: 3, runNow: 2 },
@@ -91,14 +94,17 @@ const FEATURES: { readonly [Name in Feature]: Arities<Client[Name]> } = {
   handoffs: { list: 1, accept: 1, decline: 2, closeExpired: 1, give: 2, ask: 2 },
   votes: { open: 2, cast: 2, get: 1, answer: 1, result: 2, list: 1, waiting: 1 },
   sessions: { start: 2, join: 2, get: 1, list: 1, at: 1 },
-};
+} as const;
+
+export const ARITIES = { client: CLIENT, features: FEATURES };
 
 const checked = new WeakSet<object>();
 
-export const checkClientArguments = (prototype: Client): void => addChecks('client', prototype, CLIENT);
+export const checkClientArguments = <Client extends object>(prototype: Client, tables: NoInfer<Tables<Client>>): void =>
+  addChecks('client', prototype, tables.client);
 
 /** Returns the same object. */
-export function withCheckedArguments<T extends object>(name: Feature, feature: T): T {
+export function withCheckedArguments<T extends object>(name: keyof typeof FEATURES, feature: T): T {
   if (!checked.has(feature)) addChecks(name, feature, FEATURES[name]);
   checked.add(feature);
   return feature;

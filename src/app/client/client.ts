@@ -87,7 +87,7 @@ import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
-import { checkClientArguments, withCheckedArguments } from './arguments.js';
+import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments.js';
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
@@ -1087,4 +1087,4 @@ export class Client {
   }
 }
 
-checkClientArguments(Client.prototype);
+checkClientArguments(Client.prototype, ARITIES);

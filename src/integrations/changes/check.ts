@@ -14,7 +14,7 @@ import {
 import { batchesOf } from './batches.js';
 import { type Items, Summary, withExample } from './check-summary.js';
 import { CheckTrial } from './check-trial.js';
-import { codeOf, typesOf } from './code.js';
+import { codeOf, type StartAgent, typesOf } from './code.js';
 import type { CheckedWorkflow, CheckOptions, CheckReport, FindingKind } from './contract.js';
 import type { Judgement } from './input-trial.js';
 import { judgeOtherWork, judgeSurveyed } from './other-work.js';
@@ -34,10 +34,11 @@ export interface CheckRecordsOptions extends CheckOptions, Pick<Code, 'isPartial
 }
 
 export const checkRecords = (
+  startAgent: StartAgent,
   offers: readonly Offer[],
   source: RecordSource,
   options?: CheckRecordsOptions,
-): Promise<CheckReport> => checkCode({ ...codeOf(offers), isPartial: options?.isPartial }, source, options);
+): Promise<CheckReport> => checkCode({ ...codeOf(startAgent, offers), isPartial: options?.isPartial }, source, options);
 
 export async function checkCode(
   code: Code,

@@ -1,12 +1,15 @@
 // Prepares the workflows among an agent's offers for a sandbox.
 
-import { agent } from '../../app/agent/define.js';
+import type { Client } from '../../app/client/client.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { flowOf, type Offer } from '../../core/runtime/adapter/index.js';
 import { type RecordQuery, WORKFLOW_TAG } from '../../core/runtime/adapter/trials.js';
 import type { Code, Sandbox } from './sandbox.js';
 
-export function codeOf(offers: readonly Offer[], { needsWorkflow = true } = {}): Code {
+/** Starts an agent in a sandbox. The caller supplies it, because agents themselves check code. */
+export type StartAgent = (client: Client, offers: readonly Offer[], concurrency: number) => ReturnType<Code['start']>;
+
+export function codeOf(startAgent: StartAgent, offers: readonly Offer[], { needsWorkflow = true } = {}): Code {
   const workflows = new Map<string, Offer>();
   for (const offer of offers.filter(({ record }) => record.tags.includes(WORKFLOW_TAG))) {
     // A plain handler with that tag, or the engine of an earlier release, would run its steps.
@@ -26,11 +29,11 @@ export function codeOf(offers: readonly Offer[], { needsWorkflow = true } = {}):
     handlers: offers.flatMap(({ name }) => (workflows.has(name) ? [] : name)),
     accepts: new Map(offers.map(({ name, accepts }) => [name, accepts])),
     start: (sandbox, concurrency) =>
-      agent(
-        'trial',
+      startAgent(
+        sandbox.client,
         [...workflows.values()].map((offer) => inSandbox(offer, sandbox)),
-        { concurrency },
-      ).start(sandbox.client),
+        concurrency,
+      ),
   };
 }
 

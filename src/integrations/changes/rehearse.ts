@@ -11,7 +11,7 @@ import type { Offer } from '../../core/runtime/adapter/index.js';
 import type { ExportedWorkflow, RecordQuery, RecordSource, WorkflowRecord } from '../../core/runtime/adapter/trials.js';
 import { FORK_LABEL } from '../../core/runtime/adapter/trials.js';
 import { batchesOf } from './batches.js';
-import { codeOf, typesOf } from './code.js';
+import { codeOf, type StartAgent, typesOf } from './code.js';
 import {
   GROUPS,
   type Group,
@@ -45,13 +45,14 @@ export interface RehearseRecordsOptions extends RehearsalOptions<readonly Offer[
 }
 
 export async function rehearseRecords(
+  startAgent: StartAgent,
   offers: readonly Offer[],
   source: RecordSource,
   options: RehearseRecordsOptions,
 ): Promise<RehearsalReport> {
   const { query = {}, onCase, signal } = options;
   const beganAt = systemClock.monotonic();
-  const [code, baseline] = [codeOf(offers), options.baseline && codeOf(options.baseline)];
+  const [code, baseline] = [codeOf(startAgent, offers), options.baseline && codeOf(startAgent, options.baseline)];
   const types = typesOf(code, query);
   if (baseline !== undefined) typesOf(baseline, { types }, 'The baseline');
   const rehearsal = new Rehearsal(options);

@@ -6,7 +6,7 @@ import type { Offer } from '../../core/runtime/adapter/index.js';
 import { type RecordSource, storedRecords } from '../../core/runtime/adapter/trials.js';
 import { checkRequest, type Verdicts } from '../../modules/automation/releases/contract.js';
 import { type CheckRecordsOptions, checkCode } from './check.js';
-import { codeOf } from './code.js';
+import { codeOf, type StartAgent } from './code.js';
 import { shortened } from './entries.js';
 import type { Judgement } from './input-trial.js';
 
@@ -56,6 +56,7 @@ export async function verdictsOf(
 
 /** Serves CHECK_ACTION in an agent. */
 export function checkOwnCode(
+  startAgent: StartAgent,
   instance: Instance,
   offers: readonly Offer[],
   request: unknown,
@@ -63,6 +64,6 @@ export function checkOwnCode(
 ): Promise<Verdicts> {
   const { ids } = validate(checkRequest, request, 'The request');
   return verdictsOf(instance, ids, (source, options) =>
-    checkCode(codeOf(offers, { needsWorkflow: false }), source, { ...options, signal }),
+    checkCode(codeOf(startAgent, offers, { needsWorkflow: false }), source, { ...options, signal }),
   );
 }

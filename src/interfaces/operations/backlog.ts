@@ -7,10 +7,10 @@ import { readLabels } from '../../core/queue/tasks/labels.js';
 import { cancelling, moving, runningNow } from '../../modules/backlog/changes.js';
 import { type RepairReport, repairReport } from '../../modules/backlog/contract.js';
 import { type RepairFilter, repair, type TaskChange } from '../../modules/backlog/repair.js';
+import { type BaseCaller, sdkOperation } from './definition.js';
 import { journaled } from './journaled.js';
-import { type Caller, operation } from './operation.js';
 import { type Scoping, workOf } from './scoping.js';
-import { listQuery, taskFilters } from './tasks.js';
+import { listQuery, taskFilters } from './task-filters.js';
 
 const selection = z
   .strictObject({
@@ -52,7 +52,7 @@ const shared = {
   errors: [],
 } as const;
 
-export const cancelTasks = operation({
+export const cancelTasks = sdkOperation({
   ...shared,
   id: 'cancelTasks',
   path: 'POST /api/v1/backlog/cancel',
@@ -65,7 +65,7 @@ export const cancelTasks = operation({
     ),
 });
 
-export const moveTasks = operation({
+export const moveTasks = sdkOperation({
   ...shared,
   id: 'moveTasks',
   path: 'POST /api/v1/backlog/move',
@@ -77,7 +77,7 @@ export const moveTasks = operation({
     run('backlog.move', caller, given, (filter) => moving(caller.client.instance, filter, caller.actor, given.to)),
 });
 
-export const runTasksNow = operation({
+export const runTasksNow = sdkOperation({
   ...shared,
   id: 'runTasksNow',
   path: 'POST /api/v1/backlog/run-now',
@@ -102,7 +102,7 @@ export function filterOf({ all: _, state, label, assigned_to, since, until, ...r
 
 async function run(
   action: string,
-  { client: { instance }, actor, label, origin, signal, onProgress }: Caller,
+  { client: { instance }, actor, label, origin, signal, onProgress }: BaseCaller,
   { select, dry_run: isDryRun = false, limit, reason, to }: Request,
   changeOf: (filter: RepairFilter) => TaskChange | Promise<TaskChange>,
 ): Promise<RepairReport> {

@@ -5,8 +5,8 @@ import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { subjectOf } from '../../core/queue/backlog/caps.js';
+import { sdkOperation } from './definition.js';
 import type { Change } from './journaled.js';
-import { operation } from './operation.js';
 
 function isCapName(text: string): boolean {
   const subject = subjectOf(text);
@@ -36,7 +36,7 @@ const changed = (action: string, object: string): Change => ({
   state: async ({ tasks }) => ({ max: (await tasks.caps()).find((one) => one.name === object)?.max ?? null }),
 });
 
-export const listCaps = operation({
+export const listCaps = sdkOperation({
   id: 'listCaps',
   path: 'GET /api/v1/caps',
   command: 'queue caps',
@@ -50,7 +50,7 @@ export const listCaps = operation({
     pageByKey('caps', await client.instance.ports.tasks.capStates(), (one) => one.name, at),
 });
 
-export const setCap = operation({
+export const setCap = sdkOperation({
   id: 'setCap',
   path: 'PUT /api/v1/caps/{name}',
   command: 'queue cap',
@@ -69,7 +69,7 @@ export const setCap = operation({
   },
 });
 
-export const removeCap = operation({
+export const removeCap = sdkOperation({
   id: 'removeCap',
   path: 'DELETE /api/v1/caps/{name}',
   command: 'queue uncap',

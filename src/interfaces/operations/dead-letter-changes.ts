@@ -11,7 +11,7 @@ import { applyPatch, plannedJson, type ReplayOptions } from '../../modules/dead-
 import { beginReplay } from '../../modules/dead-letters/replays/begin.js';
 import { letterParams, selected, selection } from '../../modules/dead-letters/selection.js';
 import { deadLettersOf } from './dead-letters.js';
-import { operation } from './operation.js';
+import { sdkOperation } from './definition.js';
 import type { Scoping } from './scoping.js';
 
 const MAX_COUNT = 10_000_000;
@@ -186,7 +186,7 @@ const rebuilt = gives(
 
 const OF_REPLAY: Scoping<z.output<typeof replay>> = { filters: { in: 'select' }, calls: ({ to }) => [to?.capability] };
 
-const editDeadLetter = operation({
+const editDeadLetter = sdkOperation({
   id: 'editDeadLetter',
   path: 'PATCH /api/v1/dead-letters/{letter_id}',
   carriesValues: true,
@@ -207,7 +207,7 @@ const editDeadLetter = operation({
   },
 });
 
-export const planReplay = operation({
+export const planReplay = sdkOperation({
   id: 'planReplay',
   path: 'POST /api/v1/dead-letters/plan',
   command: 'dlq replay',
@@ -224,7 +224,7 @@ export const planReplay = operation({
   },
 });
 
-export const replayDeadLetters = operation({
+export const replayDeadLetters = sdkOperation({
   id: 'replayDeadLetters',
   path: 'POST /api/v1/dead-letters/replay',
   command: 'dlq replay',
@@ -254,7 +254,7 @@ export const replayDeadLetters = operation({
     (await deadLettersOf(caller)).replay({ ...toOptions(given), signal: caller.signal }),
 });
 
-export const discardDeadLetters = operation({
+export const discardDeadLetters = sdkOperation({
   id: 'discardDeadLetters',
   path: 'POST /api/v1/dead-letters/discard',
   command: 'dlq discard',
@@ -269,7 +269,7 @@ export const discardDeadLetters = operation({
     (await deadLettersOf(caller)).discard(selected(select), reason, max),
 });
 
-const rebuildIndex = operation({
+const rebuildIndex = sdkOperation({
   id: 'rebuildIndex',
   path: 'POST /api/v1/dead-letters/rebuild',
   command: 'dlq rebuild',

@@ -16,7 +16,7 @@ import { taskPath } from '../../core/queue/tasks/contract.js';
 import { DeadLetters } from '../../modules/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../../modules/dead-letters/selection.js';
 import { withPaths } from '../../modules/views/tree/paths.js';
-import { type Caller, operation } from './operation.js';
+import { type BaseCaller, sdkOperation } from './definition.js';
 
 const letter = gives('DeadLetter', deadLetter.extend({ path: taskPath, superseded: superseded.optional() }));
 const openLetter = gives(
@@ -45,10 +45,10 @@ const stats = gives(
   }),
 );
 
-export const deadLettersOf = ({ client, actor }: Caller): Promise<DeadLetters> =>
+export const deadLettersOf = ({ client, actor }: BaseCaller): Promise<DeadLetters> =>
   DeadLetters.of(client.instance, actor);
 
-export const listDeadLetters = operation({
+export const listDeadLetters = sdkOperation({
   id: 'listDeadLetters',
   path: 'GET /api/v1/dead-letters',
   command: 'dlq list',
@@ -79,7 +79,7 @@ export const listDeadLetters = operation({
   },
 });
 
-const groupDeadLetters = operation({
+const groupDeadLetters = sdkOperation({
   id: 'groupDeadLetters',
   path: 'GET /api/v1/dead-letters/groups',
   command: 'dlq groups',
@@ -96,7 +96,7 @@ const groupDeadLetters = operation({
   },
 });
 
-const countDeadLetters = operation({
+const countDeadLetters = sdkOperation({
   id: 'countDeadLetters',
   path: 'GET /api/v1/dead-letters/stats',
   command: 'dlq stats',
@@ -110,7 +110,7 @@ const countDeadLetters = operation({
   run: async (caller, given) => (await deadLettersOf(caller)).stats(toFilter(given)),
 });
 
-export const showDeadLetter = operation({
+export const showDeadLetter = sdkOperation({
   id: 'showDeadLetter',
   path: 'GET /api/v1/dead-letters/{letter_id}',
   command: 'dlq show',

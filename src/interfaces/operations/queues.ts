@@ -7,8 +7,8 @@ import { gives, page } from '../../base/validation/named-schemas.js';
 import { pauseRecord } from '../../core/queue/registry/contract.js';
 import { queues, setPaused } from '../../core/queue/tasks/views/queues.js';
 import { listCaps, removeCap, setCap } from './caps.js';
+import { sdkOperation } from './definition.js';
 import type { Change } from './journaled.js';
-import { operation } from './operation.js';
 
 const queue = gives(
   'Queue',
@@ -62,7 +62,7 @@ const changed = (action: string, capability: string, reason?: string): Change =>
   state: async ({ agents }) => ({ paused: (await agents.paused()).includes(capability) }),
 });
 
-export const listQueues = operation({
+export const listQueues = sdkOperation({
   id: 'listQueues',
   path: 'GET /api/v1/queues',
   command: 'queue list',
@@ -75,7 +75,7 @@ export const listQueues = operation({
   run: async ({ client }, at) => pageByKey('queues', await queues(client.instance), ({ capability }) => capability, at),
 });
 
-export const pauseQueue = operation({
+export const pauseQueue = sdkOperation({
   id: 'pauseQueue',
   path: 'POST /api/v1/queues/{capability}/pause',
   command: 'queue pause',
@@ -99,7 +99,7 @@ export const pauseQueue = operation({
   }),
 });
 
-export const resumeQueue = operation({
+export const resumeQueue = sdkOperation({
   id: 'resumeQueue',
   path: 'POST /api/v1/queues/{capability}/resume',
   command: 'queue resume',

@@ -16,7 +16,8 @@ import { listRuns, summarize } from '../../modules/views/tasks/runs.js';
 import { MAX_ROWS, readWaterfall } from '../../modules/views/tasks/waterfall.js';
 import { operation, storeQuery } from './operation.js';
 import { listOf, OF_PARENT, ofRun } from './scoping.js';
-import { listQuery, pageOfTasks, placeInRun, placeOfRun, taskPage } from './tasks.js';
+import { listQuery } from './task-filters.js';
+import { pageOfTasks, placeInRun, placeOfRun, taskPage } from './tasks.js';
 
 const submission = takes('RunSubmission', runSpec);
 const submitted = gives('SubmittedRun', z.strictObject({ id: runId, tasks: z.array(taskId) }));

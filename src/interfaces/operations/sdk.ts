@@ -1,10 +1,10 @@
 // client.backlog, client.deadLetters and client.queues. They perform the operations behind the CLI and the HTTP API, and so
 // share their validation and their journal entries.
 import type { z } from 'zod';
-import type { Client } from '../../app/client/client.js';
 import type { Page } from '../../base/paging.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import type { CallerContext } from '../../core/context/caller-context.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { listOptions, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
 import type { RepairReport } from '../../modules/backlog/contract.js';
@@ -12,8 +12,10 @@ import type { selection } from '../../modules/dead-letters/selection.js';
 import { cancelTasks, moveTasks, runTasksNow } from './backlog.js';
 import { discardDeadLetters, replayDeadLetters, type replayed } from './dead-letter-changes.js';
 import { listDeadLetters } from './dead-letters.js';
-import { type Caller, checked, type Operation, perform } from './operation.js';
+import { type BaseCaller, checked, type OperationFor, perform } from './definition.js';
 import { pauseQueue, resumeQueue } from './queues.js';
+
+type CallingClient = BaseCaller['client'] & { readonly callerContext: CallerContext };
 
 /** The tasks of a repair. A task must match all fields. */
 export interface BacklogFilter extends Omit<TaskListOptions, 'limit'> {
@@ -61,20 +63,20 @@ export interface DeadLetterReplayOptions {
 }
 
 function call<In, Out>(
-  client: Client,
-  operation: Operation<In, Out>,
+  client: CallingClient,
+  operation: OperationFor<BaseCaller, In, Out>,
   given: object,
-  more?: Partial<Caller>,
+  more?: Partial<BaseCaller>,
 ): Promise<Out> {
   return perform(operation, { client, actor: client.identity, ...more }, checked(operation, { ...given }, 'The call'));
 }
 
 /** Repairs of all tasks that match a filter, as `client.backlog`. See docs/operations/repairs.md. */
 export class Backlog {
-  readonly #client: Client;
+  readonly #client: CallingClient;
 
   /** Use client.backlog. */
-  constructor(client: Client) {
+  constructor(client: CallingClient) {
     this.#client = client;
   }
 
@@ -94,7 +96,7 @@ export class Backlog {
   }
 
   #repair<In>(
-    operation: Operation<In, RepairReport>,
+    operation: OperationFor<BaseCaller, In, RepairReport>,
     filter: BacklogFilter = {},
     options: BacklogOptions = {},
     target = {},
@@ -131,10 +133,10 @@ function toSelection(filter: BacklogFilter): object {
 
 /** Failed tasks and rejected messages, as `client.deadLetters`. See docs/guides/dead-letters.md. */
 export class DeadLetterQueue {
-  readonly #client: Client;
+  readonly #client: CallingClient;
 
   /** Use client.deadLetters. */
-  constructor(client: Client) {
+  constructor(client: CallingClient) {
     this.#client = client;
   }
 
@@ -165,10 +167,10 @@ export class DeadLetterQueue {
 
 /** The queues of capabilities, as `client.queues`. */
 export class Queues {
-  readonly #client: Client;
+  readonly #client: CallingClient;
 
   /** Use client.queues. */
-  constructor(client: Client) {
+  constructor(client: CallingClient) {
     this.#client = client;
   }
 

@@ -6,11 +6,10 @@ import { reportFailure } from '../../base/async/service.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { json } from '../../base/json/value.js';
-import { agentName, name, runId, taskId } from '../../base/names.js';
-import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
+import { name, runId, taskId } from '../../base/names.js';
+import { fromCursor, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { PRIORITIES, priorityInput, toPriority } from '../../base/priority.js';
 import { redactText } from '../../base/telemetry/redact.js';
-import { timestamp } from '../../base/time/timestamp.js';
 import { withAlternatives } from '../../base/validation/alternatives.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { HTTP_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
@@ -36,6 +35,7 @@ import { explain } from '../../modules/views/why/read.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { listOf, OF_DESCENDANTS, OF_TASK, workOf } from './scoping.js';
+import { label, listQuery, taskFilters } from './task-filters.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -122,16 +122,6 @@ const place = placeOf(/^\d{1,15}(\.\d{1,20})?$/);
 export const placeOfTask = place.extend({ run: taskId });
 export const placeInRun = placeOf(/^$/);
 
-export const listQuery = {
-  state: many(taskState).meta({ description: 'Only tasks in this state; repeat the parameter for several states.' }),
-  capability: name.optional(),
-  ...pageQuery,
-};
-
-const label = many(z.string().min(1).max(321)).meta({
-  description: 'Only tasks with this label: `name=value`, or `name` for any value. If repeated, all must match.',
-});
-
 /** An entry of the list of approvals. */
 const approvalEntry = z.string().regex(/^\d{13} [\w.-]{1,128}$/);
 
@@ -212,28 +202,6 @@ const sendTask = operation({
     return { id, deduplicated };
   },
 });
-
-/** The filters of the list and of repairs, besides `state` and `capability`. */
-export const taskFilters = {
-  tenant: tenantFilter,
-  run: runId.optional(),
-  root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
-  parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),
-  label,
-  since: timestamp.optional().meta({
-    description: 'Only tasks submitted at or after this time. Tasks added to an older run are not found.',
-  }),
-  until: timestamp.optional().meta({ description: 'Only tasks submitted at or before this time.' }),
-  agent: z.string().min(1).max(128).optional().meta({
-    description: 'The agent, or the instance, that runs the task or ran it last.',
-  }),
-  assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
-  requires: many(z.string().min(1).max(64)).meta({ description: 'Only tasks that require this tag; may be repeated.' }),
-  text: z.string().min(1).max(500).optional().meta({
-    description:
-      'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',
-  }),
-};
 
 const listTasks = storeQuery({
   id: 'listTasks',

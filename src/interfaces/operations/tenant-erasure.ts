@@ -10,7 +10,11 @@ import { type Caller, operation, storeQuery } from './operation.js';
 
 const params = z.strictObject({ tenant: tenantName });
 
-const optionsOf = ({ actor, label }: Caller, dryRun: boolean) => ({ actor, actorLabel: label, dryRun });
+const optionsOf = ({ actor, label }: Pick<Caller, 'actor' | 'label'>, dryRun: boolean) => ({
+  actor,
+  actorLabel: label,
+  dryRun,
+});
 
 /** Declares no `changes`, because an erasure writes its own journal entries. */
 const eraseTenant = operation({

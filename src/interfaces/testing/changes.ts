@@ -1,5 +1,6 @@
 // `muster workflow check` and `muster workflow rehearse` as functions, for tests.
 import { z } from 'zod';
+import { startTrialAgent } from '../../app/agent/agent.js';
 import type { AgentDefinition } from '../../app/agent/define.js';
 import type { Client } from '../../app/client/client.js';
 import { InvalidInput } from '../../base/errors/errors.js';
@@ -41,7 +42,7 @@ export async function checkWorkflows(
 ): Promise<Printable<CheckReport>> {
   checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true, release: true }, 'strict');
   const { from, types, tenant, ids, last, ...rest } = options;
-  const report = await checkRecords(offersOf(code), sourceOf(from), {
+  const report = await checkRecords(startTrialAgent, offersOf(code), sourceOf(from), {
     ...rest,
     isPartial: ![code].flat().some((each) => 'offers' in each),
     query: queryOf({ types, tenant, ids, last }),
@@ -57,7 +58,7 @@ export async function rehearseWorkflows(
   const own = { budget: true, baseline: true, score: true, ignore: true, concurrency: true, onCase: true } as const;
   checkOptions('rehearseWorkflows', options, { ...SHARED, ...own }, 'strict');
   const { from, types, tenant, ids, last = DEFAULT_LAST, baseline, ...rest } = options;
-  const report = await rehearseRecords(offersOf(code), sourceOf(from), {
+  const report = await rehearseRecords(startTrialAgent, offersOf(code), sourceOf(from), {
     ...rest,
     baseline: baseline && offersOf(baseline),
     query: queryOf({ types, tenant, ids, last }),

@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { agent, capability, type Flow, type Offer, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
+import { startTrialAgent } from '../../../src/app/agent/agent.js';
 import { exportLines } from '../../../src/core/runtime/workflows/export-lines.js';
 import { exportedRecords } from '../../../src/core/runtime/workflows/file-records.js';
 import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
@@ -40,7 +41,10 @@ it('counts each item once, and finds those that a deployment strands, also in an
   const exported = exportedRecords(() => [{ name: 'export', chunks: chunks() }]);
   const property = fc.asyncProperty(fc.subarray(optional), async (offered) => {
     const dropped = optional.filter((each) => !offered.includes(each)).map(({ name }) => name);
-    for (const report of [await check(kept!, ...offered), await checkRecords([kept!, ...offered], exported)]) {
+    for (const report of [
+      await check(kept!, ...offered),
+      await checkRecords(startTrialAgent, [kept!, ...offered], exported),
+    ]) {
       expect(report.findings.map(({ type }) => type).sort()).toEqual(dropped.sort());
       const fits = 3 - dropped.filter((name) => name !== 'mail').length;
       expect(report).toMatchObject({

@@ -4,6 +4,7 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
+import { startTrialAgent } from '../../../src/app/agent/agent.js';
 import type { RecordQuery } from '../../../src/core/runtime/workflows/record.js';
 import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
@@ -464,7 +465,9 @@ describe('the check', () => {
     async function* source() {
       yield { ...about, doing: { shipped: 2 }, entries };
     }
-    const reports = ['1', '2'].map((version) => checkRecords([order(charging('debit'), { version })], source));
+    const reports = ['1', '2'].map((version) =>
+      checkRecords(startTrialAgent, [order(charging('debit'), { version })], source),
+    );
     expect(await Promise.all(reports)).toMatchObject([{ findings: [] }, { findings: [{ kind: 'version' }] }]);
   });
 
@@ -480,7 +483,7 @@ describe('the check', () => {
             yield damaged.includes(id) ? { format, id, type, phase, unreadable } : record;
           }
         }
-        expect(await checkRecords([order(charging('debit'))], source)).toMatchObject({
+        expect(await checkRecords(startTrialAgent, [order(charging('debit'))], source)).toMatchObject({
           safe: false,
           checked: ids.length,
           unsafe: damaged.length,

@@ -1,5 +1,6 @@
 // The check finds nothing in unchanged code, at whatever moment it reads a history, and whatever has interrupted it.
 
+import { startTrialAgent } from '../../../src/app/agent/agent.js';
 import type { WorkflowRecord } from '../../../src/core/runtime/workflows/record.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
 import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
@@ -42,7 +43,7 @@ it('accepts every state of random workflows, and runs none of their steps', asyn
 
   const process = { isDead: false, isInterrupted: false, now: () => 0, sleep: async () => undefined, point() {} };
   const offers = programOffers((subject) => subjects[subject]!, process);
-  const report = await checkRecords(offers, async function* () {
+  const report = await checkRecords(startTrialAgent, offers, async function* () {
     yield* records;
   });
   expect(report.findings).toEqual([]);

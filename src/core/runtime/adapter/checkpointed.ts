@@ -11,15 +11,8 @@ import { submission } from '../agent/durable/context-steps.js';
 import type { Execution } from '../agent/durable/execution.js';
 import { failedWith } from '../agent/durable/failures.js';
 import type { Target } from '../agent/durable/step.js';
-import {
-  type Decision,
-  type DecisionOptions,
-  decisionStep,
-  type Named,
-  type SubtaskOptions,
-  taskEnd,
-  taskResult,
-} from '../agent/durable/waits.js';
+import type { Decision, DecisionOptions, SubtaskOptions } from '../agent/durable/step-options.js';
+import { decisionStep, type Named, taskEnd, taskResult } from '../agent/durable/waits.js';
 import { type Asked, type NodeEntry, type Progress, questionOf } from '../workflows/history.js';
 import { keyOfStep } from '../workflows/rules.js';
 import { attemptOf } from './attempt-of.js';

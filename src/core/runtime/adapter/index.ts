@@ -21,7 +21,8 @@ export type { LibraryRules } from '../agent/durable/library-rules.js';
 // The attempt and its failures.
 export { throughOutages } from '../agent/durable/outage.js';
 export type { AiRole, Target } from '../agent/durable/step.js';
-export { type ApprovalStepOptions, type Decision, type Named, namedBy, taskResult } from '../agent/durable/waits.js';
+export type { ApprovalStepOptions, Decision } from '../agent/durable/step-options.js';
+export { type Named, namedBy, taskResult } from '../agent/durable/waits.js';
 export type { Flow } from '../agent/workflow/flow.js';
 export { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
 export { DEFAULT_OUTCOMES, MAX_OUTCOMES, type RecentOutcome } from '../outcomes/contract.js';

@@ -1,7 +1,8 @@
 // context.once() and context.handOff() for HTTP agents. Both are recorded among the effects of the task.
 import type { Json } from '../../../base/json/value.js';
 import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
-import { type HandOffOptions, requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
+import { requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
+import type { HandOffOptions } from '../../../core/runtime/agent/durable/step-options.js';
 import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
 import type { HandOffResponse, OnceRequest, OnceResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';

@@ -17,11 +17,16 @@ import type { TaskHandle } from '../../../queue/tasks/client.js';
 import type { Untrusted } from '../../../queue/tasks/untrusted/contract.js';
 import type { Artifact, ArtifactOptions } from '../../artifacts/contract.js';
 import type { OutcomeOptions, RecentOutcome } from '../../outcomes/contract.js';
-import type { AskCallerOptions } from '../durable/ask-caller.js';
-import type { ResultOptions } from '../durable/context-steps.js';
-import type { HandOffOptions } from '../durable/hand-off.js';
+import type {
+  ApprovalStepOptions,
+  AskCallerOptions,
+  Decision,
+  DecisionOptions,
+  HandOffOptions,
+  ResultOptions,
+  SubtaskOptions,
+} from '../durable/step-options.js';
 import type { Stored } from '../durable/values.js';
-import type { ApprovalStepOptions, Decision, DecisionOptions, SubtaskOptions } from '../durable/waits.js';
 
 /**
  * The second argument of a handler. Its waits, such as subtask(), sleep() and approval(), can suspend the task, after

@@ -11,17 +11,11 @@ import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import type { StepEntry } from '../../workflows/history.js';
 import { stepReader } from '../readings/read.js';
 import type { EventStep } from './step.js';
+import type { AskCallerOptions } from './step-options.js';
 import { decodeValue } from './values.js';
 import { checkExpiry } from './waits.js';
 
 export const questionText = z.string().min(1).max(16_000);
-
-export interface AskCallerOptions<Answer = unknown> {
-  /** The type of the answer. Default: a string for a message of text, and otherwise its data. */
-  readonly schema?: z.ZodType<Answer>;
-  /** After this time the wait resolves to undefined. Default: no limit. */
-  readonly expiresMs?: number;
-}
 
 /** The error for a task whose question nobody would see, or undefined. */
 export function withoutCaller({ parent, labels }: Pick<TaskMessage, 'parent' | 'labels'>): Error | undefined {

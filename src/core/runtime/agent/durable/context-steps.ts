@@ -14,31 +14,30 @@ import { runIdOfKey } from '../../../queue/tasks/prepare.js';
 import { failureOfOutcome, outcomeOf } from '../../../queue/tasks/results/read.js';
 import type { RecentOutcome } from '../../outcomes/contract.js';
 import type { Context } from '../attempt/context.js';
-import { type AskCallerOptions, askCallerStep, withoutCaller } from './ask-caller.js';
+import { askCallerStep, withoutCaller } from './ask-caller.js';
 import { failedWith } from './failures.js';
 import { snapshotOf } from './snapshot.js';
 import { type ApprovalStep, beginExposed, type Engine, type StepEnd, type TaskStep } from './step.js';
+import type {
+  ApprovalStepOptions,
+  AskCallerOptions,
+  Decision,
+  DecisionOptions,
+  ResultOptions,
+  SubtaskOptions,
+} from './step-options.js';
 import { decodeValue, type Stored } from './values.js';
 import {
-  type ApprovalStepOptions,
   approvalStep,
   checkExpiry,
-  type Decision,
-  type DecisionOptions,
   decisionStep,
   MAX_SUBTASKS,
   type Named,
   namedBy,
-  type SubtaskOptions,
   sleepStep,
   taskEnd,
   taskResult,
 } from './waits.js';
-
-export interface ResultOptions {
-  /** After this time the step rejects with WAIT_TIMEOUT, and the awaited task keeps running. Default: no limit. */
-  readonly timeoutMs?: number;
-}
 
 export interface ContextStepsDeps {
   /** The task whose history has the steps. */

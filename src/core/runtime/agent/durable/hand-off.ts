@@ -1,6 +1,5 @@
 // Implements context.handOff(): transfers the task to another capability, or requests that and waits for the response.
 
-import type { Json } from '../../../../base/json/value.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { type Handoff, handoffTerms, readHandoffId } from '../../../ports/handoffs/contract.js';
 import { handoffKeyOf } from '../../../queue/tasks/rules/reserved-keys.js';
@@ -9,21 +8,8 @@ import { shortKey } from './context-steps.js';
 import type { Execution } from './execution.js';
 import type { Host } from './host.js';
 import type { LibraryRules } from './library-rules.js';
+import type { HandOffOptions } from './step-options.js';
 import { checkExpiry, type Named } from './waits.js';
-
-/** The options of context.handOff(). */
-export interface HandOffOptions {
-  /** The reason for the handoff, shown to the receiving agent. */
-  readonly reason: string;
-  /** The id of the receiving agent. Default: any agent that offers the capability. */
-  readonly agent?: string;
-  /** JSON context for the receiving agent. The results of once() and of steps always stay with the task. */
-  readonly context?: Json;
-  /** true: the receiver must accept the handoff. Default: the task is handed off immediately. */
-  readonly ask?: boolean;
-  /** With `ask`: how long to wait for a response. Default: 5 min. */
-  readonly expiresMs?: number;
-}
 
 type Declined = { readonly accepted: false; readonly by?: string; readonly reason?: string };
 /** What the task is suspended for after a request. */

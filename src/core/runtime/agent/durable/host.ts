@@ -1,13 +1,13 @@
 // The interface of an attempt, as the engine sees it.
 
 import type { DefaultsLevel } from '../../../../base/defaults.js';
+import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { EngineClient } from '../../../ports/client.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
 import type { Untrusted } from '../../../queue/tasks/untrusted/contract.js';
-import type { Log } from '../attempt/context.js';
 import type { Effects } from '../attempt/effects.js';
 import type { RecordedCalls } from '../attempt/recorded-calls.js';
 import type { WaitOrder } from '../attempt/wait-order.js';

@@ -5,7 +5,8 @@ import { sleep } from '../../../../base/time/clock.js';
 import type { Client } from '../../../ports/client.js';
 import type { Context } from '../attempt/context.js';
 import { checkedKey, checkInputs, submission, type WaitingSteps, withStep } from './context-steps.js';
-import { checkSleep, type Named, namedBy, type SubtaskOptions } from './waits.js';
+import type { SubtaskOptions } from './step-options.js';
+import { checkSleep, type Named, namedBy } from './waits.js';
 
 export function requestSteps(id: string, client: Client): WaitingSteps & Pick<Context, 'handOff'> {
   const { clock } = client.instance.ports;

@@ -5,8 +5,8 @@ import { ResultNotJson } from '../../../../base/errors/errors.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
 import type { Json } from '../../../../base/json/value.js';
+import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { EncodedValue, TypedPart } from '../../workflows/history.js';
-import type { Log } from '../attempt/context.js';
 
 /**
  * A value after it was stored. Maps, sets, typed arrays, BigInts, undefined, NaN and Infinity are preserved. A value

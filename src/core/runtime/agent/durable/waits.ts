@@ -1,5 +1,4 @@
 // Builds the waiting steps from the arguments of `flow` and `context`, and checks these arguments.
-import type { z } from 'zod';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { agentOf } from '../../../../base/instances.js';
@@ -13,13 +12,13 @@ import { checkOptions } from '../../../../base/validation/options.js';
 import { requireZod } from '../../../../base/validation/require-zod.js';
 import { validate } from '../../../../base/validation/validate.js';
 import type { CapabilityContract } from '../../../queue/tasks/capability-contract.js';
-import type { SubmitOptions } from '../../../queue/tasks/client.js';
-import { risk as riskSchema, type TaskOutcome, type Uniqueness } from '../../../queue/tasks/contract.js';
+import { risk as riskSchema, type TaskOutcome } from '../../../queue/tasks/contract.js';
 import { MAX_QUESTION } from '../../../queue/tasks/rules/approvals.js';
 import type { StepEntry } from '../../workflows/history.js';
 import { stepReader } from '../readings/read.js';
 import { failedWith } from './failures.js';
 import type { ApprovalStep, SleepStep, StepEnd } from './step.js';
+import type { ApprovalStepOptions, Decision, DecisionOptions } from './step-options.js';
 import { decodeValue } from './values.js';
 
 /** The maximum number of concurrent tasks in one fan-out. */
@@ -27,34 +26,6 @@ export const MAX_SUBTASKS = 1000;
 const MAX_WAIT_MS = 366 * 86_400_000;
 /** The length of Asked.question. */
 const SHORT_QUESTION = 1000;
-
-export type SubtaskOptions = Omit<
-  SubmitOptions,
-  'after' | 'budget' | 'idempotencyKey' | 'key' | 'onBudgetSpent' | 'onFailure' | 'parent' | 'unique'
-> & {
-  /** If another task holds this key, the step waits for that task instead. A step cannot be debounced. */
-  readonly unique?: Uniqueness;
-};
-
-export interface ApprovalStepOptions {
-  /** The approval expires after this time. Default: no limit. */
-  readonly expiresMs?: number;
-  /** The risk of the action, from 0 (harmless) to 1. */
-  readonly risk?: number;
-  /** The question for the approver. It is shown whole, with secrets redacted. At most 250,000 characters. */
-  readonly question?: string;
-}
-
-export interface DecisionOptions<Data = unknown> extends ApprovalStepOptions {
-  /** The data that the approver must provide. An approval with invalid data is rejected. */
-  readonly schema?: z.ZodType<Data>;
-}
-
-/** How an approval ended. `at`: an ISO 8601 time. `comment`: the note of an approval, or the reason for a refusal. */
-export type Decision<Data = unknown> = { readonly at: string; readonly by?: string; readonly comment?: string } & (
-  | { readonly approved: true; readonly outcome: 'approved'; readonly data: Data }
-  | { readonly approved: false; readonly outcome: 'refused' | 'expired'; readonly data?: undefined }
-);
 
 export type Named = { readonly name: string; readonly options?: CapabilityContract<unknown, unknown>['options'] };
 

@@ -6,8 +6,9 @@ import type { Vote, VoteOptions } from '../../../ports/votes/contract.js';
 import type { CapabilityContract } from '../../../queue/tasks/capability-contract.js';
 import type { StateData } from '../../workflows/contract.js';
 import type { Context } from '../attempt/context.js';
+import type { ApprovalStepOptions, Decision, DecisionOptions, SubtaskOptions } from '../durable/step-options.js';
 import type { Stored } from '../durable/values.js';
-import type { ApprovalStepOptions, Decision, DecisionOptions, Named, SubtaskOptions } from '../durable/waits.js';
+import type { Named } from '../durable/waits.js';
 
 /**
  * Compensates for a step. Receives the step's result and the context of the compensation task. Like a step, it runs again

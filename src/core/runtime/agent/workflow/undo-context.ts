@@ -8,7 +8,7 @@ import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
 import { checkedKey, shortKey, withStep } from '../durable/context-steps.js';
 import { snapshotOf } from '../durable/snapshot.js';
-import type { SubtaskOptions } from '../durable/waits.js';
+import type { SubtaskOptions } from '../durable/step-options.js';
 
 const KEYED: readonly unknown[] = ['once', 'subtask', 'subtasks', 'sleep'] satisfies (keyof Context)[];
 /** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */

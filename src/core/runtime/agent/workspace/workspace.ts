@@ -5,12 +5,12 @@
 // own files again, so it finds at every point what it found the first time.
 import { basename } from 'node:path';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { Emitter } from '../../../emitter.js';
 import type { CoreInstance } from '../../../instance.js';
 import { WorkspaceLost } from '../../workflows/errors.js';
 import { byPlace, type Numbered, type Progress, type StepEntry } from '../../workflows/history.js';
 import type { FileChange, SavedFiles } from '../../workflows/saved-files.js';
-import type { Log } from '../attempt/context.js';
 import type { Directory } from './directory.js';
 import { type Loaded, type Missing, Restorer } from './restorer.js';
 import { Storage } from './storage.js';

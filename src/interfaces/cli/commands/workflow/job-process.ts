@@ -1,5 +1,6 @@
 // Entry point of the child process of run-job.ts. It loads the user's files, runs one job, and exits.
 import { inspect } from 'node:util';
+import { startTrialAgent } from '../../../../app/agent/agent.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { setProgram } from '../../../../base/process/project.js';
@@ -24,7 +25,7 @@ async function check({ file, options }: CheckJob): Promise<CheckReport> {
   const query = recordQueryOf(options);
   const offers = await loadWorkflows(file);
   return withRecords(options, (source) =>
-    checkRecords(offers, source, {
+    checkRecords(startTrialAgent, offers, source, {
       query,
       release: releaseOf(options),
       onWorkflow: (progress) => send({ kind: 'progress', progress }),
@@ -41,7 +42,7 @@ async function rehearse(job: RehearseJob): Promise<RehearsalReport> {
   const score = job.score === undefined ? undefined : await loadScore(job.score);
   const onCase = (_: unknown, progress: RehearsalReport['spent']): void => send({ kind: 'progress', progress });
   return withRecords(options, (source) =>
-    rehearseRecords(offers, source, { query, budget, baseline, score, ignore, concurrency, onCase }),
+    rehearseRecords(startTrialAgent, offers, source, { query, budget, baseline, score, ignore, concurrency, onCase }),
   );
 }
 
