@@ -68,6 +68,7 @@ const LAYERS = [
 
 /** Imports against that order, each with its reason. */
 const EXCEPTIONS = {
+  'modules/storage/partitions/join-stores.ts -> app/stores.ts': 'it joins every store that has partitions',
   'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
   'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
   'core/queue/tasks/replay/ancestry.ts -> core/runtime/workflows/history-summary.ts':
@@ -92,8 +93,8 @@ const MODULE_EXCEPTIONS = {
   'modules/tenancy/server-users/redis-users.ts -> app/catalog.ts': 'the users of Redis get a rule for every key',
 };
 
-/** A feature receives the process's services and stores as an argument, so it may import these types. */
-const COMPOSITION_TYPES = /^(core|app)\/(instance|stores)\.ts$/;
+/** A feature of the core receives the process's services and stores as an argument, so it may import these types. */
+const COMPOSITION_TYPES = /^core\/(instance|stores)\.ts$/;
 /** The folders of features, each of which has a store or rules of its own. */
 const FEATURE = /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|graphs|conversations)\/)/;
 /** These files of a feature only declare names and schemas, and belong to the layer of their catalog. */
@@ -111,6 +112,12 @@ const bypassesAdapter = ({ file, target }) =>
   file.startsWith('integrations/') &&
   target.startsWith('core/runtime/') &&
   !(target in ADAPTER_ENTRIES && file.startsWith(ADAPTER_ENTRIES[target]));
+
+/** The sandbox of a check creates an instance of its own. */
+const importsInstance = ({ file, target }) =>
+  file.startsWith('integrations/') &&
+  /^(core|app)\/(instance|stores)\.ts$/.test(target) &&
+  file !== 'integrations/changes/sandbox.ts';
 
 /** Holds the source of a sample repository in strings. */
 const SAMPLE = 'samples/reference/demo-files.ts';
@@ -183,6 +190,7 @@ module.exports = function lintImports(tree) {
     ),
     'An integration may import from the runtime only the entries of core/runtime/adapter/':
       importsWhere(bypassesAdapter),
+    'An integration may not import the instance or all stores. Declare what it needs': importsWhere(importsInstance),
     'Only memory implementations and muster/testing may import the memory task store': importsWhere(
       ({ file, target }) => MEMORY_TASKS.test(target) && !MEMORY_TASKS.test(file) && !MEMORY_USER.test(file),
     ),

@@ -103,6 +103,11 @@ module.exports = function lintSource(tree) {
       sources.filter(({ file }) => file.startsWith('integrations/') && !file.endsWith('/strategies.ts')),
       /\bcallerContext\.defaults\b|\bdefaults\b[^=\n]*\} = .*callerContext|\b(defaultsAt|byLevel)\b/g,
     ),
+    'An integration may not use client.instance. Use core/runtime/adapter/ or app/integrations.ts': uses(
+      sources.filter(({ file }) => file.startsWith('integrations/')),
+      // In the record of an agent, `instance` is an id.
+      /(?<!\bagent)\.instance\b|\{[^{}]*\binstance\b[^;()=]*\}(?: = [\w.#]*(?:client|context)\b|: Client\b)/g,
+    ),
     'Use named exports': uses(sources, /export \* from|export default/g),
     'Start every file with a comment that states its purpose': [
       ...sources.filter(({ text }) => !/^(#!.*\n)?(\/\/|\/\*\*)/.test(text)).map(({ path }) => path),

@@ -25,6 +25,8 @@ const FILES = {
     "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
   'src/integrations/ai/a.ts':
     "import '../../core/runtime/agent/a.js';\nimport '../../core/runtime/adapter/trials.js';\nclient.callerContext.defaults;",
+  'src/integrations/chat/conversations/a.ts':
+    "import type { A } from '../../../app/instance.js';\nclient.instance;\nconst { instance } = context.client;",
   'src/core/ports/client.ts': "import type { A } from '../../app/client/client.js';",
   'src/app/client/client.ts': "import type { A } from '../../core/runtime/agent/b.js';",
   'src/core/runtime/agent/b.ts': "import type { A } from '../../ports/client.js';",
@@ -67,6 +69,9 @@ it.each([
   ['core may import only', ['core/queue/locks/rules.ts -> app/instance.ts']],
   ['later layer', ['core/queue/locks/rules.ts -> core/queue/tasks/a.ts']],
   ['later layer', ['integrations/changes/a.ts -> app/agent/agent.ts']],
+  ['later layer', ['conversations/a.ts -> app/instance.ts']],
+  ['import the instance', ['conversations/a.ts -> app/instance.ts']],
+  ['use client.instance', ['a.ts: .instance', 'a.ts: { instance } = context.client']],
   ['close a cycle', ['core/ports/client.ts -> app/client/client.ts']],
   ['module may not import', ['modules/database/a.ts -> app/instance.ts']],
   ['memory task store', ['unknown/a.ts']],

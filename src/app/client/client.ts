@@ -245,7 +245,8 @@ export class Client {
     if (this.#conversations === undefined) {
       const { Conversations } =
         require('../../integrations/chat/conversations/client.js') as typeof import('../../integrations/chat/conversations/client.js');
-      const conversations = new Conversations(this.#instance, this.identity, this.callerContext);
+      const { chatDepsOf } = require('../integrations.js') as typeof import('../integrations.js');
+      const conversations = new Conversations(chatDepsOf(this), this.identity, this.callerContext);
       this.#conversations = forOperators('conversations', conversations, this.callerContext, ['get', 'list']);
     }
     return withCheckedArguments('conversations', this.#conversations);

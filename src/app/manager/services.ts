@@ -48,6 +48,7 @@ import { retentionSweepers } from '../../modules/storage/retention/sweeper.js';
 import { memoryRecorder } from '../../modules/views/overview/memory-recorder.js';
 import { serverWatch } from '../../modules/views/overview/server-watch.js';
 import type { Instance } from '../instance.js';
+import { chatDepsOf } from '../integrations.js';
 import { expiredAddresses } from './expired-addresses.js';
 import { gateway } from './gateway.js';
 import { ingest } from './ingest.js';
@@ -80,7 +81,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     blobSweeper(instance),
     workflowKeeper(instance),
     versionWatch(instance),
-    ...conversationKeepers(instance),
+    ...conversationKeepers(chatDepsOf({ instance })),
     ...archiveServices(instance),
     // Before the reaper, whose first pass announces the agents that died while no manager ran.
     ...leftInboxes(instance),

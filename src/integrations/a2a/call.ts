@@ -10,16 +10,16 @@ import { exceeds } from '../../base/json/encode.js';
 import { RETRYABLE_KEY } from '../../core/ports/exposure/contract.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import type { Reservation } from '../../core/queue/budgets/reservations.js';
-import { spend } from '../../core/queue/budgets/spend.js';
 import { isUnderBudget } from '../../core/queue/tasks/lineage.js';
 import { remoteSource } from '../../core/queue/tasks/untrusted/contract.js';
 import {
   type Context,
+  meteringOf,
   outputOf,
   payerOfTask,
   type RunningTask,
+  servicesOf,
   taskOf,
-  throughOutages,
 } from '../../core/runtime/adapter/index.js';
 import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
 import { codeOf, failed, failedPermanently, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
@@ -71,7 +71,11 @@ export class RemoteCall {
     this.#peer = spec.peer;
     this.#context = context;
     this.#task = taskOf(context);
-    this.#caller = { config: context.client.instance.config, traceparent: context.traceparent, signal: context.signal };
+    this.#caller = {
+      config: servicesOf(context.client).config,
+      traceparent: context.traceparent,
+      signal: context.signal,
+    };
     this.#relay = new Relay(context.emit);
   }
 
@@ -119,7 +123,7 @@ export class RemoteCall {
       const key = this.#key('cleanup');
       if (task !== null && !(response !== undefined && this.#hasEnded(response as Task)))
         await this.#task.effects.once(key, () =>
-          throughOutages(context.client.instance, context.signal, () => submitCleanup(context, key, task)),
+          servicesOf(context.client).throughOutages(context.signal, () => submitCleanup(context, key, task)),
         );
       return { sent, response };
     } catch (error) {
@@ -138,9 +142,9 @@ export class RemoteCall {
   /** Unlike the settlement of a reservation, this counts once even if another attempt repeats it. */
   async #charge({ at }: Sent): Promise<void> {
     const { price } = this.#spec;
-    const { instance } = this.#context.client;
-    const options = { id: `remote:${this.#round}:${at}`, isOver: () => instance.closed };
-    if (price !== undefined) await spend(instance, payerOfTask(this.#context).spender(), price, options);
+    const { client } = this.#context;
+    const options = { id: `remote:${this.#round}:${at}`, isOver: servicesOf(client).isClosed };
+    if (price !== undefined) await meteringOf(client).spend(payerOfTask(this.#context).spender(), price, options);
   }
 
   async #finish(id: string, first: Task | undefined): Promise<RemoteResult> {
@@ -314,7 +318,7 @@ export class RemoteCall {
       return await call();
     } catch (error) {
       if (!mayPass(error)) throw error;
-      const { progress } = (await context.client.instance.ports.tasks.find(context.id)) ?? {};
+      const { progress } = (await servicesOf(context.client).tasks.find(context.id)) ?? {};
       const now = this.#now();
       const noted = Date.parse(OUTAGE_NOTE.exec(progress?.note ?? '')?.[1] ?? '');
       const since = !hasSucceeded && noted >= this.#sentAt ? noted : now;
@@ -380,6 +384,6 @@ export class RemoteCall {
   }
 
   #now(): number {
-    return this.#context.client.instance.ports.clock.now();
+    return servicesOf(this.#context.client).clock.now();
   }
 }

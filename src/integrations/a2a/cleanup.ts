@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { CLEANUP_STEP, CLEANUP_SUFFIX, originBelow } from '../../core/queue/tasks/lineage.js';
-import { type Context, capability, type Offer, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, capability, type Offer, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import { codeOf } from './errors.js';
 import type { Peer } from './peer.js';
 
@@ -29,7 +29,7 @@ export const cleanupOffer = (name: string, peer: Peer): Offer =>
       if (state === 'completed') return { cancelled: false };
     } while (!isGivenUp(state));
     const { client, traceparent, signal } = context;
-    return { cancelled: await peer.cancel({ config: client.instance.config, traceparent, signal }, remoteTask) };
+    return { cancelled: await peer.cancel({ config: servicesOf(client).config, traceparent, signal }, remoteTask) };
   });
 
 /** Resolves to the id of the cleanup task. Safe to repeat with the same key. */
@@ -37,7 +37,7 @@ export async function submitCleanup(context: Context, key: string, remoteTask: s
   const { id, traceparent, client } = context;
   const { message, root } = taskOf(context);
   // It costs nothing and submits nothing, so neither a spent budget nor the limit on depth may stop it.
-  const hops = Math.min(message.hops ?? 0, client.instance.config.MUSTER_MAX_HOPS - 1);
+  const hops = Math.min(message.hops ?? 0, servicesOf(client).config.MUSTER_MAX_HOPS - 1);
   const origin = { ...originBelow(id, { message, traceparent, root, hops }), budgeted: undefined };
   const options = { idempotencyKey: `${id}/${key}`, detached: true, step: CLEANUP_STEP };
   const input = { task: id, remote_task: remoteTask };
@@ -45,7 +45,7 @@ export async function submitCleanup(context: Context, key: string, remoteTask: s
 }
 
 export const stateOf = async ({ client }: Context, task: string): Promise<string | undefined> =>
-  (await client.instance.ports.tasks.find(task))?.status;
+  (await servicesOf(client).tasks.find(task))?.status;
 
 export const isGivenUp = (state: string | undefined): boolean =>
   state === undefined || state === 'dead' || state === 'cancelled';

@@ -9,7 +9,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import type { StepRun } from '../../core/queue/output/segments.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import { type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
 import { Expiry } from './expiry.js';
 import { ModelTimedOut } from './models/errors.js';
 import type { ModelRequest } from './protocol.js';
@@ -178,7 +178,7 @@ export async function afterWait(
   signal: AbortSignal | undefined,
   wait: () => Promise<void>,
 ): Promise<AbortSignal | undefined> {
-  const { clock } = context.client.instance.ports;
+  const { clock } = servicesOf(context.client);
   const beganAt = clock.monotonic();
   let abortedAt: number | undefined;
   await wait().finally(onAbort(signal, () => (abortedAt = clock.monotonic())));

@@ -1,20 +1,22 @@
 // The budget, costs and cache to which a model call has access.
 
-import type { Instance } from '../../app/instance.js';
+import { answerCacheOf } from '../../app/integrations.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { findBudgets } from '../../core/queue/budgets/reservations.js';
 import { firstSpent, isSpent, spentError, tightest } from '../../core/queue/budgets/rules.js';
-import { type SpendOptions, spend } from '../../core/queue/budgets/spend.js';
+import type { SpendOptions } from '../../core/queue/budgets/spend.js';
 import type { StoredBudget } from '../../core/queue/budgets/store.js';
 import type { Spender } from '../../core/queue/costs/rules.js';
-import { announceStop } from '../../core/queue/tasks/budget/gate.js';
 import {
   type CallReservation,
   type Context,
+  meteringOf,
   type Payer,
   payerOfRequest,
   payerOfTask,
-  throughOutages,
+  type Services,
+  servicesOf,
 } from '../../core/runtime/adapter/index.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
@@ -28,12 +30,12 @@ import type { Tokens } from './tokens.js';
 const MAX_CALIBRATIONS = 1000;
 
 /** The least recently used comes first. */
-const calibrations = new WeakMap<Instance, Map<string, Calibration>>();
+const calibrations = new WeakMap<Emitter, Map<string, Calibration>>();
 
 /** Shared by the tasks of a tree in this process: their prompts are alike, and they compete for one budget. */
-export function calibrationOf(instance: Instance, root: string, model: NamedModel): Calibration {
-  const known = calibrations.get(instance) ?? new Map<string, Calibration>();
-  calibrations.set(instance, known);
+export function calibrationOf({ emitter }: Services, root: string, model: NamedModel): Calibration {
+  const known = calibrations.get(emitter) ?? new Map<string, Calibration>();
+  calibrations.set(emitter, known);
   const key = JSON.stringify([root, identityOf(model)]);
   const found = known.get(key) ?? new Calibration();
   known.delete(key);
@@ -89,13 +91,13 @@ export class Account {
     // The budget may have been raised since.
     const budget =
       firstSpent(budgets, wanted) ?? budgets.findLast(({ limits }) => Object.keys(limits).length > 0) ?? budgets[0]!;
-    await throughOutages(client.instance, signal, () => announceStop(client.instance, budget));
+    await servicesOf(client).throughOutages(signal, () => meteringOf(client).announceStop(budget));
     return spentError(this.root, budget, wanted);
   }
 
   #budgets(): Promise<readonly StoredBudget[]> {
     const { client, signal } = this.#payer.context;
-    return throughOutages(client.instance, signal, () => findBudgets(client.instance.ports.budgets, this));
+    return servicesOf(client).throughOutages(signal, () => findBudgets(meteringOf(client).budgets, this));
   }
 
   /** Reserves the most that a call may cost, or the rest of the budget. `estimate` is charged if this process dies. */
@@ -109,13 +111,13 @@ export class Account {
     reservation?: CallReservation,
     options?: SpendOptions,
   ): Promise<void> {
-    const { instance } = this.#payer.context.client;
+    const { client } = this.#payer.context;
     const charge = () =>
-      spend(instance, this.#spenderOf(bill), bill.cost, {
+      meteringOf(client).spend(this.#spenderOf(bill), bill.cost, {
         id: reservation?.charge,
         settles: reservation?.id,
         isEstimated: bill.tokens.estimated,
-        isOver: () => instance.closed,
+        isOver: servicesOf(client).isClosed,
         ...options,
       });
     await (reservation?.settleWith(charge) ?? charge());
@@ -127,14 +129,14 @@ export class Account {
   }
 
   calibration(model: Model): Calibration {
-    return calibrationOf(this.#payer.context.client.instance, this.root, model);
+    return calibrationOf(servicesOf(this.#payer.context.client), this.root, model);
   }
 
   /** Records usage of work in progress, and resolves to whether a budget is spent. The caller decides when to stop. */
   async charge(used: Amounts): Promise<boolean> {
     const { client } = this.#payer.context;
     const spender = this.#payer.spender();
-    const budgets = await spend(client.instance, spender, used, { isOver: () => client.instance.closed });
+    const budgets = await meteringOf(client).spend(spender, used, { isOver: servicesOf(client).isClosed });
     return budgets.some((budget) => isSpent(budget));
   }
 
@@ -143,7 +145,7 @@ export class Account {
     const { client, signal } = this.#payer.context;
     const spender = this.#payer.spender();
     const nothing = Object.fromEntries(Object.keys(saved).map((unit) => [unit, 0]));
-    await spend(client.instance, { ...spender, model }, nothing, { saved, isOver: () => signal.aborted });
+    await meteringOf(client).spend({ ...spender, model }, nothing, { saved, isOver: () => signal.aborted });
   }
 
   /** The answers that the tasks of this tenant share. */
@@ -152,6 +154,7 @@ export class Account {
     const { client } = this.#payer.context;
     const { capability } = this.#payer.spender();
     const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : cache;
-    return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs, key }, client.callerContext);
+    const deps = { answers: answerCacheOf(client), emitter: servicesOf(client).emitter };
+    return new Answers(deps, { tenant: this.tenant, capability, ttlMs, key }, client.callerContext);
   }
 }

@@ -1,9 +1,9 @@
 // Stores answers for reuse. The cache is an optimization: if its store fails, the call proceeds without it.
 
-import type { Instance } from '../../app/instance.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { type Marked, marked } from '../../core/queue/tasks/untrusted/marked.js';
 import { decodeValue, encodeValue } from '../../core/runtime/adapter/history.js';
@@ -12,8 +12,14 @@ import type { CallOptions } from './call.js';
 import { endpointOf, identityOf } from './endpoint.js';
 import { type Exact, exactDigest, fromExact, isPlain, toExact } from './exact.js';
 import { essenceOf } from './identity.js';
+import type { AnswerCache } from './models/store.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import type { Tokens } from './tokens.js';
+
+interface CacheDeps {
+  readonly answers: AnswerCache;
+  readonly emitter: Emitter;
+}
 
 export const DEFAULT_TTL_MS = 86_400_000;
 
@@ -47,13 +53,13 @@ interface Scope {
 
 /** The cache as one task sees it. */
 export class Answers {
-  readonly #instance: Instance;
+  readonly #deps: CacheDeps;
   readonly #scope: Scope;
   readonly #callerContext: CallerContext;
 
-  constructor(instance: Instance, scope: Scope, callerContext: CallerContext) {
+  constructor(deps: CacheDeps, scope: Scope, callerContext: CallerContext) {
     this.#callerContext = callerContext;
-    this.#instance = instance;
+    this.#deps = deps;
     this.#scope = scope;
   }
 
@@ -64,10 +70,10 @@ export class Answers {
 
   async #read(question: Question): Promise<(Paid & Marked) | undefined> {
     try {
-      const json = await this.#instance.ports.answers.get(this.#keyOf(question));
+      const json = await this.#deps.answers.get(this.#keyOf(question));
       return json ? fromExact(decodeValue(JSON.parse(json)) as Exact<Paid & Marked>) : undefined;
     } catch (error) {
-      reportFailure(this.#instance.emitter, 'read the cache of model answers', error);
+      reportFailure(this.#deps.emitter, 'read the cache of model answers', error);
       return undefined;
     }
   }
@@ -81,16 +87,16 @@ export class Answers {
         tenant,
         ...encodeValue(toExact({ ...paid, ...marked(this.#callerContext.mark) }), 'The answer'),
       });
-      await this.#instance.ports.answers.put(this.#keyOf(question), json, ttlMs);
+      await this.#deps.answers.put(this.#keyOf(question), json, ttlMs);
     } catch (error) {
-      reportFailure(this.#instance.emitter, 'write to the cache of model answers', error);
+      reportFailure(this.#deps.emitter, 'write to the cache of model answers', error);
     }
   }
 
   /** Replaces an answer that has proved unusable by an empty entry. */
   forget(question: Question): void {
-    const { ports, emitter } = this.#instance;
-    inBackground(emitter, 'remove an answer from the cache', ports.answers.put(this.#keyOf(question), '', 1));
+    const { answers, emitter } = this.#deps;
+    inBackground(emitter, 'remove an answer from the cache', answers.put(this.#keyOf(question), '', 1));
   }
 
   #covers({ model }: Question): boolean {

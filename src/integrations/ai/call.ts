@@ -4,12 +4,18 @@
 // Invariant: each request that a provider has accepted is charged exactly once, by estimate if its usage is unknown.
 // Every reservation is released, and no run of the step buys an answer that an earlier run has a receipt for.
 
-import type { Instance } from '../../app/instance.js';
 import { propertyOf } from '../../base/errors/record.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { NO_BUDGET } from '../../core/queue/budgets/store.js';
 import { addAmounts } from '../../core/queue/costs/rules.js';
-import type { CallReservation, Context } from '../../core/runtime/adapter/index.js';
+import {
+  type CallReservation,
+  type Context,
+  type Metering,
+  meteringOf,
+  type Services,
+  servicesOf,
+} from '../../core/runtime/adapter/index.js';
 import { Account, isMetered } from './account.js';
 import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
@@ -95,7 +101,8 @@ const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
 
 class Call {
   readonly #call: ModelCall;
-  readonly #instance: Instance;
+  readonly #services: Services;
+  readonly #metering: Metering;
   readonly #account: Account;
   /** false: the caller reports the cost of the answer. */
   readonly #reserves: boolean;
@@ -111,7 +118,8 @@ class Call {
   constructor(call: ModelCall, account: Account) {
     const { context, models, options, request } = call;
     this.#call = call;
-    this.#instance = context.client.instance;
+    this.#services = servicesOf(context.client);
+    this.#metering = meteringOf(context.client);
     this.#account = account;
     this.#reserves = call.receipts !== undefined || (context.kind === 'request' && isMetered(context));
     const ask = questioner(request);
@@ -120,7 +128,7 @@ class Call {
       ...ask(one.model),
       meter: new Meter(one.model, request, {
         prices: options.prices,
-        clock: this.#instance.ports.clock,
+        clock: this.#services.clock,
         calibration: this.#account.calibration(one.model),
       }),
     }));
@@ -165,7 +173,7 @@ class Call {
     }
     // The SDK reports an invalid answer that no stronger model could replace.
     if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
-    throw mostHopeful(errors, this.#instance.ports.clock.now());
+    throw mostHopeful(errors, this.#services.clock.now());
   }
 
   async #choose(): Promise<Chosen | undefined> {
@@ -232,7 +240,7 @@ class Call {
     };
     const send = async (): Promise<Paid> => {
       signal?.throwIfAborted();
-      const timed = withTimeout(reporter, this.#instance.ports.clock, chosen.timeoutMs);
+      const timed = withTimeout(reporter, this.#services.clock, chosen.timeoutMs);
       const answer = await this.#call.send(timed, request).catch((error) => {
         // A provider charges for an aborted request too.
         const received = receivedBefore(error) ?? (signal?.aborted ? {} : undefined);
@@ -244,7 +252,9 @@ class Call {
       return { answer, ...measure(answer, isCutOff(chosen, answer) ? undefined : answer) };
     };
     try {
-      return await guarded(this.#instance, chosen, signal, () => inModelSpan(model, request, reason, send));
+      return await guarded(this.#services, this.#metering, chosen, signal, () =>
+        inModelSpan(model, request, reason, send),
+      );
     } finally {
       this.#cost = addAmounts(this.#cost, receipt?.cost ?? {});
       try {
@@ -272,7 +282,7 @@ class Call {
   #record(chosen: Chosen, outcome: CallOutcome): void {
     const done = this.#note(chosen, outcome);
     const { id, kind } = this.#call.context;
-    this.#instance.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
+    this.#services.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
   }
 
   #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome }: Answered): CallResult {

@@ -1,6 +1,6 @@
 // Meters a call that other code makes, from a description of its model, prompt and usage.
 
-import type { Instance } from '../../app/instance.js';
+import type { Services } from '../../core/runtime/adapter/index.js';
 import { calibrationOf } from './account.js';
 import { configuredPrices } from './configured.js';
 import { estimateInput, SAMPLE } from './estimate.js';
@@ -13,13 +13,13 @@ export type Description = Omit<Described, 'key' | 'prices'> & {
   readonly prices?: Readonly<Record<string, object>> | undefined;
 };
 
-export function meterOf(instance: Instance, root: string, call: Description, defaultOutput?: number): Meter {
+export function meterOf(services: Services, root: string, call: Description, defaultOutput?: number): Meter {
   const [model, request] = [modelOf(call), requestOf(call)];
   const stated = Object.entries(call.prices ?? {}).map(([id, price]) => [id, camelCased(price) as Price]);
   return new Meter(model, request, {
-    prices: { ...configuredPrices(instance.config), ...Object.fromEntries(stated) },
-    clock: instance.ports.clock,
-    calibration: calibrationOf(instance, root, model),
+    prices: { ...configuredPrices(services.config), ...Object.fromEntries(stated) },
+    clock: services.clock,
+    calibration: calibrationOf(services, root, model),
     estimate: estimateInput(request, model.modelId),
     defaultOutput,
   });

@@ -8,7 +8,7 @@ import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import { type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
 import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests, recordKey } from './identity.js';
 import { digestsIn, type PastConversation } from './past.js';
@@ -156,7 +156,7 @@ export class ExactMatcher implements Matcher {
     const poll = async (): Promise<void> => {
       for (let stalledMs = 0; unreached.length > 0 && stalledMs < CLAIM_MS; stalledMs += POLL_MS) {
         const reached = steps.reached();
-        await new Promise<void>((resolve) => client.instance.ports.clock.after(POLL_MS, resolve));
+        await new Promise<void>((resolve) => servicesOf(client).clock.after(POLL_MS, resolve));
         signal.throwIfAborted();
         if (steps.reached() !== reached) stalledMs = 0;
         unreached = this.#unreached(call);

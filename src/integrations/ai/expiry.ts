@@ -1,11 +1,12 @@
 // Carries a loop's total timeout across a suspension. The replay starts a new timer, and a signal does not reveal its
 // duration. The agent that suspended the task therefore keeps listening to the old signal, and notifies the fleet.
 
+import { answerCacheOf } from '../../app/integrations.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import { isTimeout } from './timeout.js';
 
 const TTL_MS = 30 * 86_400_000;
@@ -47,10 +48,11 @@ export class Expiry {
   async hasExpired(): Promise<boolean> {
     const { attempt, client } = this.#context;
     if (attempt === 1) return false;
-    const { ports, emitter } = client.instance;
+    const { emitter } = servicesOf(client);
+    const answers = answerCacheOf(client);
     try {
-      const expired = await ports.answers.get(this.#keyOf('expired'));
-      return expired !== undefined && Number(expired) > Number((await ports.answers.get(this.#keyOf('failed'))) ?? 0);
+      const expired = await answers.get(this.#keyOf('expired'));
+      return expired !== undefined && Number(expired) > Number((await answers.get(this.#keyOf('failed'))) ?? 0);
     } catch (error) {
       reportFailure(emitter, 'read the timeout of a tool loop', error);
       return false;
@@ -59,12 +61,12 @@ export class Expiry {
 
   note(what: 'expired' | 'failed'): void {
     const { attempt, client } = this.#context;
-    const { ports, emitter, closed } = client.instance;
-    if (closed || (what === 'failed' && attempt === 1)) return;
+    const { emitter, isClosed } = servicesOf(client);
+    if (isClosed() || (what === 'failed' && attempt === 1)) return;
     inBackground(
       emitter,
       'store the timeout of a tool loop',
-      ports.answers.put(this.#keyOf(what), `${attempt}`, TTL_MS),
+      answerCacheOf(client).put(this.#keyOf(what), `${attempt}`, TTL_MS),
     );
   }
 

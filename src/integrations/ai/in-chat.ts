@@ -1,7 +1,9 @@
 // Finds the turn of a chat to whose tree a task belongs.
 
+import { chatDepsOf } from '../../app/integrations.js';
 import { conversationOfTask } from '../../core/queue/tasks/replay/position.js';
-import { type Context, taskOf, throughOutages } from '../../core/runtime/adapter/index.js';
+import { historiesOf } from '../../core/runtime/adapter/history.js';
+import { type Context, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import type { Turn } from '../chat/conversations/contract.js';
 import { HISTORY_STEP } from '../chat/conversations/kept-work.js';
 import { EarlierWork } from './earlier-work.js';
@@ -16,19 +18,19 @@ export const conversationOf = (context: Context): string | undefined =>
 export async function turnOf(context: Context): Promise<Turn | undefined> {
   const conversation = conversationOf(context);
   if (conversation === undefined) return undefined;
-  const { instance } = context.client;
+  const { conversations } = chatDepsOf(context.client);
   const { root } = taskOf(context);
-  return throughOutages(instance, context.signal, () => instance.ports.conversations.turnOf(conversation, root));
+  return servicesOf(context.client).throughOutages(context.signal, () => conversations.turnOf(conversation, root));
 }
 
 /** For a sub-agent of a regenerated answer. It reads the turn's first step, which is the same in every replay. */
 export async function earlierWorkOf(context: Context): Promise<EarlierWork | undefined> {
   const turn = await turnOf(context);
   if (turn?.submission.isRegenerated !== true) return undefined;
-  const { instance } = context.client;
-  const recalled = await throughOutages(instance, context.signal, async () => {
-    const entry = (await progressOfTask(instance, turn.task))?.steps.get(HISTORY_STEP);
-    return entry && loadedEntry(instance, entry);
+  const histories = historiesOf(context.client);
+  const recalled = await servicesOf(context.client).throughOutages(context.signal, async () => {
+    const entry = (await progressOfTask(histories, turn.task))?.steps.get(HISTORY_STEP);
+    return entry && loadedEntry(histories, entry);
   });
   return new EarlierWork(Object(recalled?.output), strategiesOf(context).rewordedCalls === 'guarded');
 }

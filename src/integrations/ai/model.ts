@@ -8,7 +8,13 @@ import { causesOf } from '../../base/errors/retry-advice.js';
 import { show } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import { type AiRole, isControlError, isMusterError, type Steps } from '../../core/runtime/adapter/index.js';
+import {
+  type AiRole,
+  isControlError,
+  isMusterError,
+  type Steps,
+  servicesOf,
+} from '../../core/runtime/adapter/index.js';
 import { type Guard, isAbort, streamErrorOf, throwIfAborted, underSignal } from './aborts.js';
 import { Account } from './account.js';
 import { collect, generate, partsOf } from './answer.js';
@@ -235,7 +241,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     call(request, true).then(({ answer }) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
 
   async function pipedStream(request: ModelRequest, pipe: Pipe): Promise<{ stream: ReadableStream<Part> }> {
-    const feed = new Feed(pipe, context.client.instance.ports.clock, options.joinDeltas);
+    const feed = new Feed(pipe, servicesOf(context.client).clock, options.joinDeltas);
     const failed = async (error: unknown): Promise<void> => {
       pipe.failure = { error };
       const isStopped = context.signal.aborted || request.abortSignal?.aborted;

@@ -3,18 +3,18 @@
 
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { type Steps, taskOf, throughOutages } from '../../core/runtime/adapter/index.js';
+import { type Steps, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 
 export async function waitInsideTool<T>(steps: Steps, decision: Promise<T>): Promise<T> {
   const { extend, signal, client } = steps.context;
   const { timeoutMs, stopping } = taskOf(steps.context);
-  const { instance } = client;
+  const { clock, throughOutages } = servicesOf(client);
   const decided = decision.then(() => 'decided' as const);
   for (;;) {
     const offs: Cancel[] = [];
     const interrupted = new Promise<'stopping' | 'due'>((resolve) => {
       offs.push(onAbort(stopping, () => resolve('stopping')));
-      if (timeoutMs !== undefined) offs.push(instance.ports.clock.after(timeoutMs / 2, () => resolve('due'), 'poll'));
+      if (timeoutMs !== undefined) offs.push(clock.after(timeoutMs / 2, () => resolve('due'), 'poll'));
     });
     const release = (): void => {
       for (const off of offs) off();
@@ -27,6 +27,6 @@ export async function waitInsideTool<T>(steps: Steps, decision: Promise<T>): Pro
 
   /** Like the attempt after a suspension, this one gets its whole timeout again. */
   async function renew(): Promise<void> {
-    if (timeoutMs !== undefined) await throughOutages(instance, signal, () => extend(timeoutMs));
+    if (timeoutMs !== undefined) await throughOutages(signal, () => extend(timeoutMs));
   }
 }

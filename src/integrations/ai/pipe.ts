@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { afterMicrotasks } from '../../base/async/event-loop.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../core/queue/output/segments.js';
-import { type Output, outputOf, type RunWatcher, type Steps } from '../../core/runtime/adapter/index.js';
+import { type Output, outputOf, type RunWatcher, type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
 import { Chunks, shownRejection } from './chunks.js';
 import { streamIdOf } from './history/tool-calls.js';
 import type { Part } from './protocol.js';
@@ -149,7 +149,7 @@ export class Pipe implements RunWatcher {
   reach(streamId: string, idleMs: number): Promise<void> {
     const isDone = (): boolean => this.#complete.has(streamId) || this.#hasEnded;
     if (!this.#known.has(streamId) || isDone()) return Promise.resolve();
-    const { clock } = this.#steps.context.client.instance.ports;
+    const { clock } = servicesOf(this.#steps.context.client);
     const reached = new Promise<void>((resolve) => {
       let cancel: Cancel | undefined;
       const finish = (): void => {

@@ -1,14 +1,12 @@
 // One request to a provider, behind its limit and its circuit breaker, and what its errors mean.
 
-import type { Instance } from '../../app/instance.js';
 import { failedResponseIn } from '../../base/errors/failed-response.js';
 import { type Meaning, REMEDIES, type Remedy } from '../../base/errors/provider-faults.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { adviceOf, causesOf } from '../../base/errors/retry-advice.js';
 import { RateLimitedError } from '../../base/errors/retry-errors.js';
-import { underBreaker } from '../../core/queue/breakers/dependency-call.js';
 import { pauseLimit } from '../../core/queue/tasks/attempts/pause-limit.js';
-import { isMusterError } from '../../core/runtime/adapter/index.js';
+import { isMusterError, type Metering, type Services } from '../../core/runtime/adapter/index.js';
 import { BrokenStream } from './answer.js';
 import type { Candidate } from './candidates.js';
 import type { Answer } from './protocol.js';
@@ -16,22 +14,22 @@ import { isTimeout } from './timeout.js';
 
 /** Rejects with CIRCUIT_OPEN, or with a RateLimitedError while the limit is paused. `send` is then not called. */
 export async function guarded<T>(
-  instance: Instance,
+  { clock, emitter }: Services,
+  { limits, underBreaker }: Metering,
   { limit, breaker }: Candidate,
   signal: AbortSignal | undefined,
   send: () => Promise<T>,
 ): Promise<T> {
-  const { ports, emitter } = instance;
-  const pausedMs = limit === false ? undefined : await ports.limits.pausedMs(limit);
+  const pausedMs = limit === false ? undefined : await limits.pausedMs(limit);
   if (pausedMs !== undefined) throw new RateLimitedError(`The limit '${limit}' is paused`, { retryAfterMs: pausedMs });
   const options = { ignores: (error: unknown) => remedyOf(error)?.counts !== true };
   const isStopped = (): boolean => signal?.aborted === true && !isTimeout(signal.reason);
   signal?.throwIfAborted();
   try {
-    return await (breaker === false ? send() : underBreaker(instance, breaker, send, options, isStopped));
+    return await (breaker === false ? send() : underBreaker(breaker, send, options, isStopped));
   } catch (error) {
-    const advice = { ...adviceOf(error, ports.clock.now()), pauseLimit: limit || undefined };
-    await pauseLimit({ limitStore: ports.limits, emitter }, advice, undefined);
+    const advice = { ...adviceOf(error, clock.now()), pauseLimit: limit || undefined };
+    await pauseLimit({ limitStore: limits, emitter }, advice, undefined);
     throw error;
   }
 }

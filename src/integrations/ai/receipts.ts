@@ -10,7 +10,14 @@ import { digestOf } from '../../base/json/digest.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { budgetsOf } from '../../core/queue/budgets/tenant.js';
 import { CALL } from '../../core/queue/tasks/rules/reserved-keys.js';
-import { type CallReservation, type Context, payerOfTask, taskOf } from '../../core/runtime/adapter/index.js';
+import {
+  type CallReservation,
+  type Context,
+  meteringOf,
+  payerOfTask,
+  servicesOf,
+  taskOf,
+} from '../../core/runtime/adapter/index.js';
 import { Account } from './account.js';
 import { type Exact, fromExact, toExact } from './exact.js';
 import type { ChoiceReason } from './models/contract.js';
@@ -80,9 +87,9 @@ export class Receipts {
     if (this.#charges.size === 0) return;
     const { id, client } = this.#context;
     const spender = payerOfTask(this.#context).spender();
-    const { emitter, ports } = client.instance;
-    const deleted = ports.tasks.forget(id, [...this.#charges.keys()]);
-    const close = (budget: string) => ports.budgets.closeCharges(budget, id, [...this.#charges.values()]);
+    const { emitter, tasks } = servicesOf(client);
+    const deleted = tasks.forget(id, [...this.#charges.keys()]);
+    const close = (budget: string) => meteringOf(client).budgets.closeCharges(budget, id, [...this.#charges.values()]);
     const closed = deleted.then(() => Promise.all(budgetsOf(spender).map(close)));
     inBackground(emitter, 'delete the receipts of a model call', closed);
   }
@@ -100,7 +107,7 @@ export class Receipts {
     } catch (error) {
       // NOT_SUPPORTED: the value is too large, or the task has no room for more.
       if (!signal.aborted && propertyOf(error, 'code') !== 'NOT_SUPPORTED')
-        reportFailure(client.instance.emitter, 'store the receipt of a model call', error);
+        reportFailure(servicesOf(client).emitter, 'store the receipt of a model call', error);
       return false;
     }
   }

@@ -7,7 +7,7 @@ import { inspect } from 'node:util';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import { decodeValue } from '../../core/runtime/adapter/history.js';
+import { decodeValue, historiesOf } from '../../core/runtime/adapter/history.js';
 import {
   type ApprovalStepOptions,
   type Decision,
@@ -369,7 +369,7 @@ export class ToolRun {
     if (entry.kind !== 'task' && ![...progress.steps.values()].some(({ within }) => within === entry.name))
       return undefined;
     const { client, id } = steps.context;
-    return async () => effectsText((await outcomeOfStep(client.instance, id, progress, entry.name)).inner);
+    return async () => effectsText((await outcomeOfStep(historiesOf(client), id, progress, entry.name)).inner);
   }
 
   async #execute({ tool, task }: Definition, input: unknown, options: CallOptions): Promise<Outcome> {

@@ -69,10 +69,12 @@ export class Sandbox {
   readonly client: Client;
   /** By id: those that are running. */
   readonly cases: Map<string, Case>;
+  readonly #instance: Instance;
   readonly #budget: Amounts | undefined;
 
-  private constructor(client: Client, cases: Map<string, Case>, budget: Amounts | undefined) {
-    this.client = client;
+  private constructor(instance: Instance, cases: Map<string, Case>, budget: Amounts | undefined) {
+    this.#instance = instance;
+    this.client = new Client(instance, () => instance.close());
     this.cases = cases;
     this.#budget = budget;
   }
@@ -94,7 +96,7 @@ export class Sandbox {
     // The tasks that these results came from do not exist here.
     ports.tasks.dependencies = async (id) => outcomesOf(cases.get(id)?.record.dependencies ?? {});
     const instance = await Instance.open(ports, config, 'sandbox');
-    const sandbox = new Sandbox(new Client(instance, () => instance.close()), cases, budget);
+    const sandbox = new Sandbox(instance, cases, budget);
     try {
       await openBudget(ports.budgets, ROOT, { budget });
       const agent = await code.start(sandbox, concurrency);
@@ -109,7 +111,7 @@ export class Sandbox {
   }
 
   async spent(): Promise<Amounts> {
-    return (await this.client.instance.ports.budgets.find(ROOT))?.spent ?? {};
+    return (await this.#instance.ports.budgets.find(ROOT))?.spent ?? {};
   }
 
   /** Runs the code on a record, from its beginning or behind its whole history, until the trial has ended. */
@@ -141,7 +143,7 @@ export class Sandbox {
 
   /** Stores the calls that the code has made through its client, so that they have their recorded results. */
   async restoreCalls(id: string, token: number): Promise<void> {
-    const { tasks } = this.client.instance.ports;
+    const { tasks } = this.#instance.ports;
     for (const [key, value] of Object.entries(this.cases.get(id)?.record.calls ?? {}))
       await tasks.once(id, token, key, value);
   }
@@ -149,7 +151,7 @@ export class Sandbox {
   async #copyHistory({ id, type, first_type, version, state, doing, entries }: WorkflowRecord): Promise<void> {
     const versions =
       first_type === undefined ? { codeVersion: version } : { laterVersions: [[type, version] as never] };
-    const { outcome } = await this.client.instance.ports.workflows.write(id, {
+    const { outcome } = await this.#instance.ports.workflows.write(id, {
       creates: { type: first_type ?? type, hasTask: true, ifExists: 'refuse' },
       entries: entries.map(({ entry }) => JSON.stringify(withoutOutsideData(entry))),
       set: { state, doing, isReplayed: true, ...(version !== undefined && versions) },
@@ -159,7 +161,7 @@ export class Sandbox {
 
   /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
   async #submit({ id, type, input, labels, tenant, untrusted, defaults = BASE_LEVEL }: WorkflowRecord): Promise<void> {
-    const { taskCommands, values, config } = this.client.instance;
+    const { taskCommands, values, config } = this.#instance;
     const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
     const message = {
       capability: type,

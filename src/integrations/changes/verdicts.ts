@@ -1,7 +1,9 @@
 // Checks code against certain workflows, for a move to its release.
-import type { Instance } from '../../app/instance.js';
+
+import type { Config } from '../../base/process/config.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import { validate } from '../../base/validation/validate.js';
+import type { Values } from '../../core/queue/values/values.js';
 import type { Offer } from '../../core/runtime/adapter/index.js';
 import { type RecordSource, storedRecords } from '../../core/runtime/adapter/trials.js';
 import { checkRequest, type Verdicts } from '../../modules/automation/releases/contract.js';
@@ -9,6 +11,12 @@ import { type CheckRecordsOptions, checkCode } from './check.js';
 import { codeOf, type StartAgent } from './code.js';
 import { shortened } from './entries.js';
 import type { Judgement } from './input-trial.js';
+
+interface VerdictDeps {
+  readonly ports: Parameters<typeof storedRecords>[0];
+  readonly config: Config;
+  readonly values: Values;
+}
 
 /** A workflow fits only if it has no finding, and nothing about it was left unchecked. */
 function verdictOf({ findings, gaps }: Judgement): Verdicts[string] {
@@ -19,7 +27,7 @@ function verdictOf({ findings, gaps }: Judgement): Verdicts[string] {
 
 /** Checks the history of each workflow, or its input if it has not started. One that has ended gets no verdict. */
 export async function verdictsOf(
-  { ports, config, values }: Instance,
+  { ports, config, values }: VerdictDeps,
   ids: readonly string[],
   check: (source: RecordSource, options: CheckRecordsOptions) => Promise<unknown>,
 ): Promise<Verdicts> {
@@ -57,13 +65,13 @@ export async function verdictsOf(
 /** Serves CHECK_ACTION in an agent. */
 export function checkOwnCode(
   startAgent: StartAgent,
-  instance: Instance,
+  deps: VerdictDeps,
   offers: readonly Offer[],
   request: unknown,
   signal: AbortSignal,
 ): Promise<Verdicts> {
   const { ids } = validate(checkRequest, request, 'The request');
-  return verdictsOf(instance, ids, (source, options) =>
+  return verdictsOf(deps, ids, (source, options) =>
     checkCode(codeOf(startAgent, offers, { needsWorkflow: false }), source, { ...options, signal }),
   );
 }

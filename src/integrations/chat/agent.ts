@@ -2,7 +2,7 @@
 
 import type { UIMessage } from 'ai';
 import { z } from 'zod';
-import type { Instance } from '../../app/instance.js';
+import { chatDepsOf } from '../../app/integrations.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -25,6 +25,7 @@ import { turnOf } from '../ai/in-chat.js';
 import type { Turn } from './conversations/contract.js';
 import { MessagesRefused, TurnClosed } from './conversations/errors.js';
 import { HISTORY_STEP, SAVE_STEP } from './conversations/kept-work.js';
+import type { ChatDeps } from './conversations/ports.js';
 import { keptOf, progressOf, remember, submissionOf } from './conversations/turns.js';
 import { type Recalled, recall } from './recall.js';
 import { refusalIn } from './refusals.js';
@@ -95,8 +96,8 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
   const window = validate(windowTurns, given, `The window of chat '${name}'`);
 
   async function run({ conversation, user, tenant, data }: TurnInput, flow: Flow): Promise<unknown> {
-    const { instance } = flow.context.client;
-    const turn = await admit(instance, conversation, flow.id);
+    const deps = chatDepsOf(flow.context.client);
+    const turn = await admit(deps, conversation, flow.id);
     const read = (): unknown => recall(flow.context, conversation, turn!, window);
     const { modelOutputs = [], work, made, running, ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
     const ai = durable(flow);
@@ -106,9 +107,9 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const text = await streamAnswer(flow, () =>
       answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }),
     ).catch(async (cause) => {
-      const refusal = refusalIn(cause, instance.ports.clock.now());
+      const refusal = refusalIn(cause, deps.clock.now());
       if (refusal === undefined) throw cause;
-      if (turn !== undefined) await remember(instance, conversation, flow.id, { isTooLong: refusal === 'too long' });
+      if (turn !== undefined) await remember(deps, conversation, flow.id, { isTooLong: refusal === 'too long' });
       throw MessagesRefused(errorMessage(cause), { cause });
     });
     await flow.step(SAVE_STEP, () => save(flow.context, conversation, turn!));
@@ -137,12 +138,12 @@ export async function chatUser<Data = unknown>(target: Flow | Context): Promise<
  * Runs before every replay, since a dead letter may be replayed after the conversation has moved on. Undefined only
  * during compensation, a check or a rehearsal, in which the steps that need it do not run.
  */
-async function admit({ ports }: Instance, id: string, task: string): Promise<Turn | undefined> {
-  const { conversations, trials } = ports;
-  if (trials !== undefined) return undefined;
+async function admit(deps: ChatDeps, id: string, task: string): Promise<Turn | undefined> {
+  const { conversations, isTrial } = deps;
+  if (isTrial) return undefined;
   const turn = await conversations.turnOf(id, task);
   if (turn !== undefined && !turn.replaced && (turn.state === 'open' || turn.state === 'completed')) return turn;
-  const [stored] = await ports.tasks.findTreeTasks([task]);
+  const [stored] = await deps.tasks.findTreeTasks([task]);
   if (stored === undefined || isFinal(stored.status)) return turn;
   if (turn === undefined) throw TurnClosed(id, 'the conversation does not exist. Only its route can start a turn');
   if (turn.state === 'stopped') throw TurnClosed(id, 'it was stopped');
@@ -151,12 +152,12 @@ async function admit({ ports }: Instance, id: string, task: string): Promise<Tur
 }
 
 async function save(context: Context, id: string, turn: Turn): Promise<void> {
-  const { instance } = context.client;
-  const { answer, memory } = await progressOf(instance, id, turn, { isComplete: true });
+  const deps = chatDepsOf(context.client);
+  const { answer, memory } = await progressOf(deps, id, turn, { isComplete: true });
   // If Redis has lost the stream meanwhile, the next attempt rebuilds the answer.
   await outputOf(context).confirm();
   const change = (from: Turn['state']) =>
-    instance.ports.conversations.change(id, turn.number, from, { state: 'completed', answer, memory });
+    deps.conversations.change(id, turn.number, from, { state: 'completed', answer, memory });
   // A reader may have saved the failure of this task while its dead letter was being replayed.
   if ((await change('open'))?.state === 'failed') await change('failed');
 }

@@ -1,6 +1,6 @@
 // The first step of a turn: ends the work of earlier turns, and reads what they have left for this one.
 
-import type { Instance } from '../../app/instance.js';
+import { chatDepsOf } from '../../app/integrations.js';
 import { sleep } from '../../base/time/clock.js';
 import { countContinuing } from '../../core/queue/tasks/cancellation/members.js';
 import type { Context } from '../../core/runtime/adapter/index.js';
@@ -10,6 +10,7 @@ import { finishedCalls, withResults } from './calls.js';
 import type { ChatMessage, Turn } from './conversations/contract.js';
 import { TurnClosed } from './conversations/errors.js';
 import { answerForModel } from './conversations/memory.js';
+import type { ChatDeps } from './conversations/ports.js';
 import { strategiesAt } from './conversations/strategies.js';
 import {
   keptOf,
@@ -35,28 +36,28 @@ export interface Recalled extends Earlier {
 }
 
 export async function recall({ client, signal }: Context, id: string, given: Turn, window: number) {
-  const { instance, callerContext } = client;
-  const { conversations } = instance.ports;
+  const { callerContext } = client;
+  const deps = chatDepsOf(client);
+  const { conversations } = deps;
   const read = () => conversations.turns(id, { before: given.number, limit: window + 1 });
   let earlier = await read();
   // By the order key, their tasks have ended.
-  if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(instance, id).then(read);
+  if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(deps, id).then(read);
   if (earlier.some(({ state }) => state === 'open')) throw TurnClosed(id, 'an earlier turn has not ended');
-  const replaced = await replacedTurns(instance, id, given, earlier.at(-1));
-  for (const turn of [...earlier.slice(-1), ...replaced]) await closeTree(instance, turn);
-  const settle = (turns: readonly Turn[]) =>
-    Promise.all(turns.map((turn) => withAllResults(instance, id, turn, signal)));
+  const replaced = await replacedTurns(deps, id, given, earlier.at(-1));
+  for (const turn of [...earlier.slice(-1), ...replaced]) await closeTree(deps, turn);
+  const settle = (turns: readonly Turn[]) => Promise.all(turns.map((turn) => withAllResults(deps, id, turn, signal)));
   const dropped = await settle(replaced);
   const settled = await settle([...earlier, given]);
   const running = [...dropped, ...settled]
     .flatMap((each) => memoryOf(each).running ?? [])
     .flatMap(({ calls = [] }) => calls);
   const turn = settled.pop()!;
-  if (settled.length > 0) settled.push(await withPageResults(instance, id, settled.pop()!, turn));
+  if (settled.length > 0) settled.push(await withPageResults(deps, id, settled.pop()!, turn));
 
   const inWindow = settled.slice(settled.length > window ? 1 : 0);
   const search = nextSearch(inWindow, [...settled, ...replaced], turn);
-  if (search !== undefined) await remember(instance, id, turn.task, { search });
+  if (search !== undefined) await remember(deps, id, turn.task, { search });
   const cut = cutOf(search);
   const sent = inWindow.filter(({ number }) => number >= cut.from);
   const modelOutputs = [...sent, turn].flatMap((each) =>
@@ -81,31 +82,30 @@ export async function recall({ client, signal }: Context, id: string, given: Tur
 }
 
 /** The last turn that this one replaces, if any. */
-async function replacedTurns({ ports }: Instance, id: string, { number }: Turn, previous: Turn | undefined) {
+async function replacedTurns(deps: ChatDeps, id: string, { number }: Turn, previous: Turn | undefined) {
   if ((previous?.number ?? 0) === number - 1) return [];
-  return ports.conversations.turns(id, { before: number, limit: 1, withReplaced: true });
+  return deps.conversations.turns(id, { before: number, limit: 1, withReplaced: true });
 }
 
 /** The subtasks of a dead task continue, so that its replay finds their results. There will be no replay now. */
-async function closeTree(instance: Instance, { state, task }: Turn): Promise<void> {
-  if (state === 'failed' && (await countContinuing(instance.ports.tasks, task)) > 0)
-    await instance.taskCommands.trees.cancelTask(task, instance.identity);
+async function closeTree(deps: ChatDeps, { state, task }: Turn): Promise<void> {
+  if (state === 'failed' && (await countContinuing(deps.tasks, task)) > 0) await deps.cancelTree(task, deps.identity());
 }
 
 /** A model that does not learn the result of a tool would call it again. */
-async function withAllResults(instance: Instance, id: string, given: Turn, signal: AbortSignal): Promise<Turn> {
-  const { clock } = instance.ports;
+async function withAllResults(deps: ChatDeps, id: string, given: Turn, signal: AbortSignal): Promise<Turn> {
+  const { clock } = deps;
   for (let turn = given; ; await sleep(clock, POLL_MS)) {
     signal.throwIfAborted();
-    turn = await saveLateResults(instance, id, turn);
+    turn = await saveLateResults(deps, id, turn);
     if (!memoryOf(turn).running?.some(({ since }) => clock.now() - since < LATE_RESULTS_MS)) return turn;
   }
 }
 
 /** The user may have written before the page could continue the previous answer. */
-async function withPageResults({ ports }: Instance, id: string, previous: Turn, turn: Turn): Promise<Turn> {
+async function withPageResults(deps: ChatDeps, id: string, previous: Turn, turn: Turn): Promise<Turn> {
   if (previous.state !== 'completed' || !previous.answer.parts.some(isForPage)) return previous;
   const answer = withResults(previous.answer, (submissionOf(turn).results ?? []) as ToolResult[]);
-  await ports.conversations.change(id, previous.number, 'completed', { ...previous, answer });
+  await deps.conversations.change(id, previous.number, 'completed', { ...previous, answer });
   return { ...previous, answer };
 }

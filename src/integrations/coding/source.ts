@@ -1,9 +1,10 @@
 // The repository of a coding agent's task, and the branch on which its commits appear.
 import { join } from 'node:path';
+import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import { keepCommit, type Publication } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { keptDirectory } from '../repositories/kept.js';
-import { type MirrorContext, mirrorOf, remoteCommit } from '../repositories/remote.js';
+import { mirrorOf, remoteCommit } from '../repositories/remote.js';
 import { openRepository, resolveCommit, runGit, type SourceRepository } from '../repositories/repository.js';
 import type { CodingRequest } from './contract.js';
 
@@ -16,10 +17,11 @@ export interface Source extends SourceRepository {
 export async function locate(
   { repo, repo_url }: Pick<CodingRequest, 'repo' | 'repo_url'>,
   ref: string,
-  context: MirrorContext,
+  context: Context,
 ): Promise<{ readonly source: Source; readonly commit: string }> {
   if (repo_url !== undefined) {
-    const source = await mirrorOf(repo_url, context);
+    const { workspace, signal, client } = context;
+    const source = await mirrorOf(repo_url, { workspace, signal, rules: servicesOf(client).config });
     return { source, commit: await remoteCommit(source, ref, context.signal) };
   }
   const source = await openRepository(repo!, context.signal);
@@ -30,7 +32,7 @@ export async function locate(
 export async function publish(
   publication: Publication & { readonly source: Source },
   isPushed: boolean,
-  context: MirrorContext,
+  context: Context,
 ): Promise<string> {
   const { source, directory } = publication;
   if (!isPushed && source.url === undefined)

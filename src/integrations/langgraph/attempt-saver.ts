@@ -11,11 +11,12 @@ import {
   RESUME,
   SCHEDULED,
 } from '@langchain/langgraph-checkpoint';
+import { graphStoreOf } from '../../app/integrations.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { CALL } from '../../core/queue/tasks/rules/reserved-keys.js';
-import { type Context, isInNode, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, isInNode, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import type { Takeover } from './defaults-0.2/takeovers.js';
 import { openGraphThread } from './graphs/graph-thread.js';
 import { TurnStore } from './graphs/turn-store.js';
@@ -96,7 +97,7 @@ export class AttemptSaver extends MusterSaver {
     this.#graph = spec.graph;
     const { id, token, client } = this.#context;
     const { effects, message } = taskOf(this.#context);
-    this.#prefix = await openGraphThread({ id, token, client, effects, message }, spec, (call) =>
+    this.#prefix = await openGraphThread(graphStoreOf(client), { id, token, client, effects, message }, spec, (call) =>
       this.#untilStored(call),
     );
   }
@@ -105,7 +106,7 @@ export class AttemptSaver extends MusterSaver {
   continueThread(turn: Turn): void {
     const { id: task, client, signal } = this.#context;
     const place = { task, prefix: this.#prefix, thread: turn.storedName, signal };
-    this.#turn = { ...turn, store: new TurnStore(client.instance.ports.graphs, place) };
+    this.#turn = { ...turn, store: new TurnStore(graphStoreOf(client), place) };
     this.redirect(this.#turn.store);
     // The turns of a thread may have different levels of defaults.
     if (strategiesOf(this.#context).state !== 'typed') this.serde = keepingTypes(this.serde);
@@ -154,7 +155,7 @@ export class AttemptSaver extends MusterSaver {
   async claimCallId(id: string, place: string): Promise<boolean> {
     const { id: task, token, client } = this.#context;
     const json = JSON.stringify(place);
-    const claim = () => client.instance.ports.tasks.once(task, token, `${CALL}tool call ${digestOf(id)}`, json);
+    const claim = () => servicesOf(client).tasks.once(task, token, `${CALL}tool call ${digestOf(id)}`, json);
     const answer = await taskOf(this.#context).effects.retryUntilStored(claim);
     return answer.outcome !== 'kept' || answer.result === json;
   }
@@ -278,8 +279,8 @@ export class AttemptSaver extends MusterSaver {
   /** Repeats a call until the store responds or the attempt has ended. Otherwise the work of a node would be lost. */
   #untilStored<T>(call: () => Promise<T>): Promise<T> {
     const { client, signal } = this.#context;
-    const { emitter, ports } = client.instance;
-    const options = { what: 'store the state of a graph', emitter, clock: ports.clock, isOver: () => signal.aborted };
+    const { emitter, clock } = servicesOf(client);
+    const options = { what: 'store the state of a graph', emitter, clock, isOver: () => signal.aborted };
     return this.#counted(untilStored(options, call));
   }
 

@@ -11,7 +11,7 @@ import { causesOf } from '../../base/errors/retry-advice.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { chargesAllModels, payingContext } from '../../core/context/payer.js';
 import { currentWork, type RunningWork } from '../../core/context/running-work.js';
-import type { CallReservation, Context } from '../../core/runtime/adapter/index.js';
+import { type CallReservation, type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import { Account, type Bill, isMetered } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
@@ -138,7 +138,7 @@ export class ModelMeter extends BaseCallbackHandler {
   async around<T>(described: Description, step: string | undefined, send: () => Promise<T>): Promise<T> {
     if (!isMetered(this.#context)) return send();
     await modelsHooked;
-    const id = this.#context.client.instance.ports.names.name(12);
+    const id = servicesOf(this.#context.client).names.name(12);
     return asOneCall(async () => {
       await this.#begin(id, described, { step });
       const result = await send().catch(async (error) => {
@@ -164,7 +164,7 @@ export class ModelMeter extends BaseCallbackHandler {
     signal?.throwIfAborted();
     const account = await Account.of(this.#context);
     const prices = { ...this.#prices, ...described.prices };
-    const meter = meterOf(this.#context.client.instance, account.root, { ...described, prices });
+    const meter = meterOf(servicesOf(this.#context.client), account.root, { ...described, prices });
     const model = nameOf(modelOf(described));
     const tellOuter = await outerWatcher()?.beforeInner();
     const unreserved = { account, meter, parent, step, model, receivedBytes: 0, inner: [], tellOuter };

@@ -4,7 +4,7 @@ import { isGraphBubbleUp, isParentCommand } from '@langchain/langgraph';
 import { reportFailure } from '../../base/async/service.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { NodeEntry } from '../../core/runtime/adapter/history.js';
-import type { Context, GraphSteps } from '../../core/runtime/adapter/index.js';
+import { type Context, type GraphSteps, servicesOf } from '../../core/runtime/adapter/index.js';
 import { causeOf } from '../../modules/views/executions/causes.js';
 
 /** Later runs are not recorded, so that a long graph cannot fill its history. */
@@ -48,15 +48,15 @@ export class NodeLog {
   #record(entry: Omit<NodeEntry, 'kind' | 'at'>): void {
     const { signal, client } = this.#context;
     if (signal.aborted) return;
-    const { emitter, ports } = client.instance;
-    const at = ports.clock.monotonic();
+    const { emitter, clock } = servicesOf(client);
+    const at = clock.monotonic();
     this.#written = this.#steps
       .open()
       .then((history) => {
         const { run, end } = entry;
         if (end === undefined && history.progress.length < MAX_ENTRIES) this.#open.add(run);
         else if (!this.#open.delete(run)) return;
-        return history.recordNode(entry, ports.clock.monotonic() - at);
+        return history.recordNode(entry, clock.monotonic() - at);
       })
       .catch((error) => {
         if (!signal.aborted) reportFailure(emitter, 'record a node of a graph', error);

@@ -17,6 +17,7 @@ import {
   type GraphSteps,
   type Named,
   type OpenHistory,
+  servicesOf,
   type Target,
 } from '../../core/runtime/adapter/index.js';
 
@@ -133,7 +134,7 @@ export class RecordedAsks {
   ): Promise<Target | undefined> {
     const { attempt, client } = this.#context;
     if (attempt === 1 || progress.steps.has(name) || progress.waits.has(name) || progress.isRepeated(name)) return;
-    if (options.after === undefined && (await client.instance.ports.tasks.find(runIdOfKey(key))) === undefined) return;
+    if (options.after === undefined && (await servicesOf(client).tasks.find(runIdOfKey(key))) === undefined) return;
     try {
       return { id: String(await submit(key)) };
     } catch (error) {

@@ -11,7 +11,7 @@ import { markHandled } from '../../base/async/mark-handled.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { errorMessage } from '../../base/errors/record.js';
-import { type Context, GraphSteps, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, GraphSteps, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
 import { setHost } from './contexts.js';
@@ -86,7 +86,11 @@ export class GraphRun {
       owners: custody?.owners,
       onConcurrent: () => {
         if (context.signal.aborted && !this.#isRefused)
-          inBackground(context.client.instance.emitter, 'stop a graph', this.#markDelivered([[LATE_BRANCH, [true]]]));
+          inBackground(
+            servicesOf(context.client).emitter,
+            'stop a graph',
+            this.#markDelivered([[LATE_BRANCH, [true]]]),
+          );
         this.#isRefused = true;
         refuse(concurrentQuestions());
       },

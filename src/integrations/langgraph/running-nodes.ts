@@ -5,7 +5,7 @@ import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphBubbleUp } from '@langchain/langgraph';
 import { nextTurn } from '../../base/async/event-loop.js';
 import { sleep } from '../../base/time/clock.js';
-import { type Context, outputOf } from '../../core/runtime/adapter/index.js';
+import { type Context, outputOf, servicesOf } from '../../core/runtime/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { type ChainStart, callingNode, isWithin, startedNode } from './namespaces.js';
 import { strategiesOf } from './strategies.js';
@@ -95,7 +95,7 @@ export class RunningNodes extends BaseCallbackHandler {
     if (this.#holdsAttempt && failed !== undefined && !isGraphBubbleUp(error as Error)) {
       failed.hasFailed = true;
       // A node of the same step may not have reported its start yet.
-      await sleep(this.#context.client.instance.ports.clock, POLL_MS);
+      await sleep(servicesOf(this.#context.client).clock, POLL_MS);
       await this.#waitWhile(() => this.#hasWork((node) => node.graph === failed.graph));
     }
     this.#forget(id);
@@ -103,7 +103,7 @@ export class RunningNodes extends BaseCallbackHandler {
 
   async #waitWhile(isBusy: () => boolean): Promise<void> {
     const { client, signal } = this.#context;
-    const { clock } = client.instance.ports;
+    const { clock } = servicesOf(client);
     const deadline = clock.monotonic() + MAX_WAIT_MS;
     while (isBusy() && !signal.aborted && clock.monotonic() < deadline) await sleep(clock, POLL_MS);
   }

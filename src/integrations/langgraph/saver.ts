@@ -17,6 +17,7 @@ import {
   WRITES_IDX_MAP,
 } from '@langchain/langgraph-checkpoint';
 import type { Client } from '../../app/client/client.js';
+import { graphStoreOf } from '../../app/integrations.js';
 import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors/errors.js';
 import { systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
@@ -26,6 +27,7 @@ import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { type Marked, marked } from '../../core/queue/tasks/untrusted/marked.js';
+import { servicesOf } from '../../core/runtime/adapter/index.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from './graphs/store.js';
 import type { CheckpointStore } from './graphs/turn-store.js';
@@ -83,7 +85,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   get #store(): GraphStore {
-    return this.#client.instance.ports.graphs;
+    return graphStoreOf(this.#client);
   }
 
   get #checkpoints(): CheckpointStore {
@@ -243,7 +245,10 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       this.#token,
     );
     if (!stored) throw LeaseLost(thread);
-    this.#client.instance.emitter?.emit('graph.checkpointed', { thread: givenName(thread), checkpoint: checkpoint.id });
+    servicesOf(this.#client).emitter?.emit('graph.checkpointed', {
+      thread: givenName(thread),
+      checkpoint: checkpoint.id,
+    });
     return configOf(thread, namespace, checkpoint.id);
   }
 
@@ -340,7 +345,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async #dump(value: unknown, what: string): Promise<string> {
     const [type, bytes] = await this.serde.dumpsTyped(value);
-    const limit = this.#client.instance.config.MUSTER_MAX_PAYLOAD;
+    const limit = servicesOf(this.#client).config.MUSTER_MAX_PAYLOAD;
     if (bytes.length > limit) throw PayloadTooLarge(what, bytes.length, limit);
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     // JSON never begins with '='.

@@ -5,7 +5,7 @@
 import { adviceOf, causesOf } from '../../base/errors/retry-advice.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { whyUnreachable } from '../../base/net/unreachable.js';
-import { type Context, throughOutages } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import type { Question } from './invoke.js';
 import type { Questions } from './questions.js';
@@ -29,7 +29,7 @@ export class SuspectAnswers {
   async onFailure(error: unknown, ids: readonly string[]): Promise<void> {
     const { client, signal } = this.#context;
     if (ids.length === 0 || signal.aborted || strategiesOf(this.#context).suspectAnswers !== 'asked again') return;
-    if (isUnavailable(error, client.instance.ports.clock.now())) return;
+    if (isUnavailable(error, servicesOf(client).clock.now())) return;
     const deaths = await this.#deaths();
     for (const id of ids) await this.#saver.note(SUSPECT + id, deaths);
   }
@@ -45,7 +45,8 @@ export class SuspectAnswers {
 
   async #deaths(): Promise<number> {
     const { id, client, signal } = this.#context;
-    const task = await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(id));
+    const { tasks, throughOutages } = servicesOf(client);
+    const task = await throughOutages(signal, () => tasks.find(id));
     return task?.deaths ?? 0;
   }
 }

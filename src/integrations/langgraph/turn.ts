@@ -3,6 +3,7 @@
 // Invariant: a turn continues only while it is the latest of its thread.
 
 import type { CheckpointMetadata, CheckpointTuple } from '@langchain/langgraph-checkpoint';
+import { lockLookupOf } from '../../app/integrations.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
@@ -10,7 +11,7 @@ import { questionsOf } from '../../core/queue/tasks/approvals/questions.js';
 import { isFinal } from '../../core/queue/tasks/contract.js';
 import { pathOf } from '../../core/queue/tasks/lineage.js';
 import { TURN_OVERTAKEN } from '../../core/queue/tasks/replay/advice.js';
-import { type Context, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { tenantPrefix } from './graphs/names.js';
 import { MusterSaver } from './saver.js';
@@ -53,8 +54,7 @@ export async function asTurn<T>(
   const lock = `graph-thread:${digestOf([storedName])}`;
   // A turn that waits in ask() holds the lock.
   if (taskOf(context).message.parent !== undefined)
-    for (const { task } of (await client.instance.ports.locks.find(lock))?.holders ?? [])
-      refuseAncestor(context, name, task);
+    for (const { task } of (await lockLookupOf(client).find(lock))?.holders ?? []) refuseAncestor(context, name, task);
   for (let polls = 0; ; polls++) {
     const ended = await context.lock(lock, async () => {
       const last = await threads.getTuple({ configurable: { thread_id: name } });
@@ -73,7 +73,7 @@ export async function asTurn<T>(
 /** Whether the turn of the task `owner` will continue. As in LangGraph, new input replaces one that waits for a person. */
 async function isInProgress(context: Context, name: string, owner: string | undefined): Promise<boolean> {
   if (owner === undefined || owner === context.id) return false;
-  const { tasks, clock } = context.client.instance.ports;
+  const { tasks, clock } = servicesOf(context.client);
   const task = await tasks.find(owner);
   if (task === undefined || isFinal(task.status)) return false;
   refuseAncestor(context, name, owner);

@@ -19,11 +19,11 @@ import {
   type SourceRepository,
 } from './repository.js';
 
-/** The part of a task's or request's context that mirrors need. */
+/** What mirrors need of a task or request, and of the settings. */
 export interface MirrorContext {
   readonly workspace: string;
   readonly signal: AbortSignal;
-  readonly client: { readonly instance: { readonly config: GitRules } };
+  readonly rules: GitRules;
 }
 
 export interface Mirror extends SourceRepository {
@@ -47,8 +47,8 @@ const nameInMirror = (name: string): string =>
  * Fetches the branches and tags of a repository, and returns its mirror, whose HEAD is the remote's default branch.
  * Never changes a local `muster/*` branch. Throws `UNSAFE_URL`, `HOST_NOT_ALLOWED`, `UNKNOWN_COMMIT` or `GIT_FAILED`.
  */
-export async function mirrorOf(given: string, { workspace, signal, client }: MirrorContext): Promise<Mirror> {
-  const url = allowedUrl(given, client.instance.config);
+export async function mirrorOf(given: string, { workspace, signal, rules }: MirrorContext): Promise<Mirror> {
+  const url = allowedUrl(given, rules);
   const place = join(dirname(workspace), MIRRORS);
   await mkdir(place, { recursive: true, mode: 0o700 });
   const listing = await contact(

@@ -1,5 +1,6 @@
 // The thread of the graph that an HTTP agent runs for a task. Only the running attempt reaches it.
 
+import { graphStoreOf } from '../../app/integrations.js';
 import type { TaskMessage } from '../../core/queue/tasks/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import type {
@@ -24,7 +25,9 @@ export async function openGraph(
   if (body === undefined) throw LeaseLost(host.id);
   const { id, token, client, effects } = host;
   const message = JSON.parse(body) as TaskMessage;
-  const prefix = await openGraphThread({ id, token, client, effects, message }, graph, (call) => call());
+  const prefix = await openGraphThread(graphStoreOf(client), { id, token, client, effects, message }, graph, (call) =>
+    call(),
+  );
   const segments = await host.client.instance.ports.output.segments(host.id);
   return { prefix, emitted: [...new Set(segments.flatMap(({ note }) => nodeOfScope(note?.scope) ?? []))] };
 }

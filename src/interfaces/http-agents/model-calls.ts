@@ -8,6 +8,7 @@ import { tightest } from '../../core/queue/budgets/rules.js';
 import { spenderOf } from '../../core/queue/costs/rules.js';
 import { pauseLimit } from '../../core/queue/tasks/attempts/pause-limit.js';
 import { accountOfRequest, type ServedRequest } from '../../core/queue/tasks/budget/requests.js';
+import { servicesOf } from '../../core/runtime/adapter/services.js';
 import { limitKeyOf } from '../../integrations/ai/candidates.js';
 import { measureUsage, meterOf, modelOf } from '../../integrations/ai/described.js';
 import { nameOf } from '../../integrations/ai/endpoint.js';
@@ -57,7 +58,7 @@ export async function beginCall(
   const pausedMs = await limits.pausedMs(limitKeyOf(modelOf(call), spender.tenant));
   if (pausedMs !== undefined) return { granted: false, paused_seconds: pausedMs / 1000 };
 
-  const meter = meterOf(instance, spender.root, call, call.default_output_tokens);
+  const meter = meterOf(servicesOf({ instance }), spender.root, call, call.default_output_tokens);
   const quote = meter.quote(tightest(await findBudgets(budgets, spender)));
   const { fit, amounts, most, cap, uncapped } = quote;
   const estimate = { used: meter.costIfLost(quote), model: nameOf(modelOf(call)) };
@@ -97,7 +98,7 @@ export async function endCall(instance: Instance, caller: Caller, call: End): Pr
     return { cost: {}, default_output_tokens: loweredCap(failure?.limit, failure?.message ?? '', failure?.status) };
   }
   const cut = failure && { cap: failure.limit, isSilent: false };
-  const { tokens, cost } = measureUsage(meterOf(instance, spender.root, call), usage, cut);
+  const { tokens, cost } = measureUsage(meterOf(servicesOf({ instance }), spender.root, call), usage, cut);
   const left = await budgets.settle(caller, key, { used: cost, model, step, isEstimated: tokens.estimated });
   return { tokens: { ...tokens }, cost, lacks_price: Object.hasOwn(left, 'usd') && cost.usd === undefined };
 }

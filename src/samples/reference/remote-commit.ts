@@ -34,8 +34,8 @@ export async function fetchWanted(
   { repo_url, ref, pr_number }: WantedCommit,
   context: Context,
 ): Promise<{ readonly source: Mirror; readonly commit: string }> {
-  const { signal } = context;
-  const source = await mirrorOf(repo_url, context);
+  const { workspace, signal, client } = context;
+  const source = await mirrorOf(repo_url, { workspace, signal, rules: client.instance.config });
   const commit =
     ref == null && pr_number != null
       ? await pullRequestCommit(source, pr_number, signal)

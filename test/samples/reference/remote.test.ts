@@ -25,7 +25,7 @@ const rules = (MUSTER_GIT_HOSTS: string) => loadConfig({ MUSTER_GIT_HOSTS }, '/'
 const contextFor = async (hosts: string): Promise<MirrorContext> => ({
   workspace: join(await aDirectory(), 'task'),
   signal: never,
-  client: { instance: { config: rules(hosts) } },
+  rules: rules(hosts),
 });
 const run = async (repo: string, ...args: string[]) => (await git(repo, args, never)).trim();
 

@@ -5,6 +5,7 @@
 //   outputOf()     the task's stream
 //   payerOfTask()  reservations
 //   taskOf()       the task's message, and the ways to end the attempt
+//   servicesOf()   the clock, settings and events of the process; meteringOf() has its budgets, limits and breakers
 
 // Output.
 export type { RunWatcher } from '../agent/attempt/attempt.js';
@@ -18,8 +19,6 @@ export { CAPABILITY_OPTIONS, capability, type Offer } from '../agent/capability.
 export { MAX_CHANGES } from '../agent/durable/completions.js';
 export { shortKey } from '../agent/durable/context-steps.js';
 export type { LibraryRules } from '../agent/durable/library-rules.js';
-// The attempt and its failures.
-export { throughOutages } from '../agent/durable/outage.js';
 export type { AiRole, Target } from '../agent/durable/step.js';
 export type { ApprovalStepOptions, Decision } from '../agent/durable/step-options.js';
 export { type Named, namedBy, taskResult } from '../agent/durable/waits.js';
@@ -31,5 +30,6 @@ export { asGraph, GRAPH_STEP, GraphSteps, isInNode, type OpenHistory, storedQues
 export { isControlError, isMusterError } from './control.js';
 export { type Output, outputOf, scopeOfStep, stepOfScope } from './output.js';
 export { type Payer, payerOfRequest, payerOfTask } from './payer.js';
+export { type Metering, meteringOf, type Services, servicesOf } from './services.js';
 export { decisionIn, flowOf, inherit, isFlow, type Steps, stepsOf } from './steps.js';
 export { onEnd, type RunningTask, type TaskEffects, taskOf } from './task.js';

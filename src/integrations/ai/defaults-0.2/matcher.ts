@@ -3,7 +3,7 @@
 // It guesses whether a call with the messages of a record is that call after an edit, and logs every guess. A guess can
 // be wrong: reworded instructions look like those for another customer. exact-matcher.ts replaces it.
 import { changedReadings } from '../../../base/time/readings.js';
-import type { Steps } from '../../../core/runtime/adapter/index.js';
+import { type Steps, servicesOf } from '../../../core/runtime/adapter/index.js';
 import { type Digests, isSameRequest, type PromptDigests } from '../identity.js';
 import { digestsIn, type PastConversation } from '../past.js';
 import type { ModelRequest } from '../protocol.js';
@@ -81,7 +81,7 @@ class GuessingMatcher implements Matcher {
 
   #differsInTime(conversation: string, recorded: string | undefined, { prompt }: ModelRequest): boolean {
     const { at = 0, ms = 0 } = this.#steps.ended(modelStep(conversation)) ?? {};
-    const times = { before: at - ms, after: this.#steps.context.client.instance.ports.clock.now() };
+    const times = { before: at - ms, after: servicesOf(this.#steps.context.client).clock.now() };
     return Boolean(changedReadings(recorded ?? '', instructionsOf(prompt), times)?.length);
   }
 
@@ -237,7 +237,7 @@ class GuessingMatcher implements Matcher {
   }
 
   #awaitClaim({ onClaimed }: Series, past: PastConversation, ms: number): Promise<void> {
-    const { clock } = this.#steps.context.client.instance.ports;
+    const { clock } = servicesOf(this.#steps.context.client);
     return this.#steps.holding(
       new Promise((resolve) => {
         const cancel = clock.after(ms, () => resolve());

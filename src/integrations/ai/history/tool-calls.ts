@@ -1,16 +1,15 @@
 // Reads from the histories of a task and its subtasks what became of each tool call that a model has asked for.
 
-import type { Instance } from '../../../app/instance.js';
 import { type ErrorRecord, propertyOf } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { isFinal } from '../../../core/queue/tasks/contract.js';
 import {
+  type Histories,
   isInternal,
   type Progress,
   type RecordedDecision,
   readProgress,
-  recordEnd,
   type StepEntry,
   type WaitEntry,
 } from '../../../core/runtime/adapter/history.js';
@@ -57,45 +56,45 @@ export interface RecordedCall extends Outcome {
 }
 
 /** Undefined if the task has no history. */
-export async function progressOfTask(instance: Instance, id: string): Promise<Progress | undefined> {
-  const stored = await instance.ports.workflows.find(id);
-  return stored && readProgress(instance.ports.workflows, stored);
+export async function progressOfTask(histories: Histories, id: string): Promise<Progress | undefined> {
+  const stored = await histories.workflows.find(id);
+  return stored && readProgress(histories.workflows, stored);
 }
 
 /** The same for a cancelled task. Its agent may start steps until the history has the cancellation. */
-export async function progressOfCancelled(instance: Instance, id: string): Promise<Progress | undefined> {
-  await recordEnd(instance, id);
-  return progressOfTask(instance, id);
+export async function progressOfCancelled(histories: Histories, id: string): Promise<Progress | undefined> {
+  await histories.recordEnd(id);
+  return progressOfTask(histories, id);
 }
 
 /** The calls outside other tool calls, in the order of the history. */
-export const recordedCalls = (instance: Instance, task: string, progress: Progress): Promise<RecordedCall[]> =>
-  new CallReader(instance, task, progress).callsIn(undefined);
+export const recordedCalls = (histories: Histories, task: string, progress: Progress): Promise<RecordedCall[]> =>
+  new CallReader(histories, task, progress).callsIn(undefined);
 
 /** The calls, steps and subtasks of a task, with all that was done inside them. */
-export const workOfTree = (instance: Instance, task: string, progress: Progress): Promise<RecordedCall[]> =>
-  new CallReader(instance, task, progress, true).work();
+export const workOfTree = (histories: Histories, task: string, progress: Progress): Promise<RecordedCall[]> =>
+  new CallReader(histories, task, progress, true).work();
 
 /** Whether a step may be an effect of the application. Most steps of `context` only wait or read. */
 export const mayBeEffect = (name: string): boolean => !isInternal(name) || /^#(task:|tasks:|once )/.test(name);
 
 /** What became of the code or the task of one call. */
-export const outcomeOfStep = (instance: Instance, task: string, progress: Progress, step: string): Promise<Outcome> =>
-  new CallReader(instance, task, progress).outcomeOf(step);
+export const outcomeOfStep = (histories: Histories, task: string, progress: Progress, step: string): Promise<Outcome> =>
+  new CallReader(histories, task, progress).outcomeOf(step);
 
 /** These calls and those of their sub-agents, at any depth. */
 export const withInner = (calls: readonly RecordedCall[]): RecordedCall[] =>
   calls.flatMap((call) => [call, ...withInner(call.inner)]);
 
 /** An entry with its large result. If that has expired, the entry has no `output`. */
-export const loadedEntry = (instance: Instance, entry: StepEntry): Promise<StepEntry> =>
-  instance.values.load(entry).catch((error) => (propertyOf(error, 'retryable') ? Promise.reject(error) : entry));
+export const loadedEntry = (histories: Histories, entry: StepEntry): Promise<StepEntry> =>
+  histories.values.load(entry).catch((error) => (propertyOf(error, 'retryable') ? Promise.reject(error) : entry));
 
 type Inside = Pick<Outcome, 'inner' | 'isPartial'>;
 type OwnOutcome = Omit<Outcome, keyof Inside>;
 
 class CallReader {
-  readonly #instance: Instance;
+  readonly #histories: Histories;
   readonly #task: string;
   readonly #progress: Progress;
   /** Whether it also reads inside the calls that have returned. */
@@ -105,9 +104,9 @@ class CallReader {
   /** The steps of tool calls, by their kind and position. */
   readonly #steps = new Map<string, string>();
 
-  constructor(instance: Instance, task: string, progress: Progress, isDeep = false) {
+  constructor(histories: Histories, task: string, progress: Progress, isDeep = false) {
     this.#isDeep = isDeep;
-    this.#instance = instance;
+    this.#histories = histories;
     this.#task = task;
     this.#progress = progress;
     this.#names = [...new Set([...progress.steps.keys(), ...progress.unfinished()])];
@@ -125,7 +124,7 @@ class CallReader {
       const { name } = entry;
       const round = this.#progress.roleOf(name) === 'model' ? parseAiStep(name) : undefined;
       if (round === undefined || this.#toolAround(entry) !== tool) continue;
-      const { output } = await loadedEntry(this.#instance, entry);
+      const { output } = await loadedEntry(this.#histories, entry);
       const parts = modelResultOf(name, output)?.answer.content.filter(({ type }) => type === 'tool-call') ?? [];
       for (const [index, part] of parts.entries()) {
         const stepOf = (kind: string) => this.#steps.get(`${kind} ${round.conversation}.${round.round}/${index + 1}`);
@@ -146,7 +145,7 @@ class CallReader {
 
   async #rejection({ conversation, round }: Round, place: number): Promise<string | undefined> {
     const next = this.#progress.steps.get(`model ${conversation}.${round + 1}`);
-    return next && Object((await loadedEntry(this.#instance, next)).output).rejected?.[place]?.value;
+    return next && Object((await loadedEntry(this.#histories, next)).output).rejected?.[place]?.value;
   }
 
   async outcomeOf(step: string): Promise<Outcome> {
@@ -162,7 +161,7 @@ class CallReader {
     const [entry, wait] = [steps.get(step), waits.get(step)];
     const subtask = entry?.task ?? (wait?.for === 'task' ? wait.target : failedTasks.get(step));
     if (entry !== undefined && entry.error === undefined) {
-      const loaded = await loadedEntry(this.#instance, entry);
+      const loaded = await loadedEntry(this.#histories, entry);
       if (loaded.output_blob !== undefined) return { state: 'returned', subtask };
       const { output, told } = entry.kind === 'task' ? { output: loaded.output, told: null } : Object(loaded.output);
       return { state: 'returned', output, told, entry: loaded, subtask };
@@ -175,16 +174,16 @@ class CallReader {
 
   /** Whether the process that has started a step is alive. */
   async #mayReport({ target }: WaitEntry): Promise<boolean> {
-    const agent = await this.#instance.ports.agents.find(agentOf(target!), target);
+    const agent = await this.#histories.agents.find(agentOf(target!), target);
     return agent !== undefined && agent.instance === target && agent.status !== 'offline';
   }
 
   /** `failure`: what the caller has recorded. */
   async #outcomeOfTask(subtask: string, failure: ErrorRecord | undefined): Promise<OwnOutcome> {
-    const instance = this.#instance;
-    const task = await instance.ports.tasks.find(subtask);
+    const histories = this.#histories;
+    const task = await histories.tasks.find(subtask);
     if (task?.status === 'completed' && failure === undefined) {
-      const { output, output_blob } = await loadedEntry(instance, {
+      const { output, output_blob } = await loadedEntry(histories, {
         kind: 'task',
         name: subtask,
         output: task.result,
@@ -203,15 +202,15 @@ class CallReader {
   }
 
   async #insideTask(subtask: string): Promise<Inside> {
-    const instance = this.#instance;
-    const { tasks } = instance.ports;
+    const histories = this.#histories;
+    const { tasks } = histories;
     const status = (await tasks.find(subtask))?.status;
-    const progress = await (status === 'cancelled' ? progressOfCancelled : progressOfTask)(instance, subtask);
+    const progress = await (status === 'cancelled' ? progressOfCancelled : progressOfTask)(histories, subtask);
     // A plain handler records once() with its task.
     const hasRunOnce =
       status !== 'completed' && [...(await tasks.effects(subtask)).keys()].some((key) => !isInternal(key));
     if (progress === undefined) return { inner: [], isPartial: hasRunOnce };
-    const reader = new CallReader(instance, subtask, progress, this.#isDeep);
+    const reader = new CallReader(histories, subtask, progress, this.#isDeep);
     const inner = await reader.work();
     // The start of a step's code is not recorded, so a task that waited for nothing was probably running one.
     const wasInStep = status !== 'dead' && progress.unfinished().length === 0;

@@ -4,13 +4,12 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { CoreInstance } from '../../../core/instance.js';
 import type { Scope } from '../../../core/queue/access/contract.js';
 import { issueStreamToken } from '../../../core/queue/access/stream-tokens.js';
 import type { StreamEntry } from '../../../core/queue/output/contract.js';
 import { findSubject } from '../../../core/queue/output/ending.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/queue/output/projections.js';
-import type { ReadOptions } from '../../../core/queue/output/reader.js';
+import type { OutputSource, ReadOptions } from '../../../core/queue/output/reader.js';
 import { readStreamPages } from '../../../core/queue/output/stream.js';
 import {
   type Hidden,
@@ -46,7 +45,7 @@ export interface OpenedStream {
  * status of the response.
  */
 export async function openStream(
-  instance: CoreInstance,
+  instance: OutputSource,
   id: string,
   { format, after, continues, tree: scope, hide = [], projection, onRead }: StreamRequest,
 ): Promise<OpenedStream | undefined> {
@@ -80,7 +79,7 @@ const responseOptions = z.strictObject({
 });
 
 export async function streamResponse(
-  instance: CoreInstance,
+  instance: OutputSource,
   id: string,
   options: StreamResponseOptions,
 ): Promise<Response> {
@@ -110,7 +109,7 @@ const tokenOptions = z.strictObject({
 
 /** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
 export async function streamToken(
-  { ports, pendingTasks }: CoreInstance,
+  { ports, pendingTasks }: OutputSource & { readonly ports: Parameters<typeof issueStreamToken>[0] },
   id: string,
   options: StreamTokenOptions,
   scope?: Scope,

@@ -1,11 +1,11 @@
 // client.conversations: lists, reads and deletes the conversations of chats.
 
-import type { Instance } from '../../../app/instance.js';
 import type { Page } from '../../../base/paging.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import { type Conversation, conversationId, conversationQuery, type Transcript, transcriptQuery } from './contract.js';
+import type { ChatDeps } from './ports.js';
 import { deleteConversation, readTurns } from './turns.js';
 
 /** The SDK's name for it, since `Conversation` is that of postOrStart(). */
@@ -33,20 +33,20 @@ export interface TranscriptOptions {
 
 /** The stored conversations of chats, as `client.conversations`. See docs/guides/chat.md. */
 export class Conversations {
-  readonly #instance: Instance;
+  readonly #deps: ChatDeps;
   readonly #identity: string;
   readonly #callerContext: CallerContext;
 
   /** Use client.conversations. */
-  constructor(instance: Instance, identity: string, callerContext: CallerContext) {
-    this.#instance = instance;
+  constructor(deps: ChatDeps, identity: string, callerContext: CallerContext) {
+    this.#deps = deps;
     this.#identity = identity;
     this.#callerContext = callerContext;
   }
 
   /** Lists conversations, most recently changed first. A filter that is not set matches every conversation. */
   async list(options: ConversationListOptions = {}): Promise<Page<ChatConversation>> {
-    const page = await this.#instance.ports.conversations.list(validate(conversationQuery, options, 'The query'));
+    const page = await this.#deps.conversations.list(validate(conversationQuery, options, 'The query'));
     await this.#markReader(page.items[0]);
     return page;
   }
@@ -54,8 +54,8 @@ export class Conversations {
   /** A conversation with its latest turns, including replaced ones. An open turn has its answer so far. */
   async get(id: string, options: TranscriptOptions = {}): Promise<Transcript | undefined> {
     const query = { ...validate(transcriptQuery, options, 'The query'), withReplaced: true };
-    const turns = await readTurns(this.#instance, validate(conversationId, id, 'The conversation'), query);
-    const found = await this.#instance.ports.conversations.find(id);
+    const turns = await readTurns(this.#deps, validate(conversationId, id, 'The conversation'), query);
+    const found = await this.#deps.conversations.find(id);
     await this.#markReader(found);
     return found && { ...found, items: turns.map(({ submission: _, memory: _memory, ...turn }) => turn) };
   }
@@ -65,7 +65,7 @@ export class Conversations {
    * Resolves to false if it does not exist.
    */
   async delete(id: string, by = this.#identity): Promise<boolean> {
-    return deleteConversation(this.#instance, validate(conversationId, id, 'The conversation'), by);
+    return deleteConversation(this.#deps, validate(conversationId, id, 'The conversation'), by);
   }
 
   /** End users write the messages and the title. */

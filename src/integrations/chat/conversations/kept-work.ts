@@ -3,12 +3,12 @@
 // Invariant: the new answer repeats no finished effect. A kept effect may depend on what a model said before it, so the
 // unstreamed responses before it are kept too. The tool calls of the answer itself are kept as its parts.
 
-import type { Instance } from '../../../app/instance.js';
 import type { Numbered, Progress, StepEntry } from '../../../core/runtime/adapter/history.js';
 import { loadedEntry, mayBeEffect, type RecordedCall, withInner, workOfTree } from '../../ai/history/tool-calls.js';
 import { compact } from '../../ai/web/builder.js';
 import { isOpenCall } from '../../ai/web/closing.js';
 import type { ChatMessage, KeptCall, KeptStep, KeptWork, MadeCall, TurnState } from './contract.js';
+import type { ChatDeps } from './ports.js';
 import { strategiesAt } from './strategies.js';
 
 /** The first and the last step of every turn. */
@@ -26,14 +26,10 @@ export interface EndedTurn {
 type Entry = Numbered<StepEntry>;
 
 /** `before`: what this turn has taken over itself. Undefined if there is nothing to keep. */
-export async function keptWork(
-  instance: Instance,
-  turn: EndedTurn,
-  before: KeptWork = {},
-): Promise<KeptWork | undefined> {
+export async function keptWork(deps: ChatDeps, turn: EndedTurn, before: KeptWork = {}): Promise<KeptWork | undefined> {
   const { task, state, progress } = turn;
-  const all = await finishedEntries(instance, turn);
-  const level = (await instance.ports.workflows.find(task))?.defaults;
+  const all = await finishedEntries(deps, turn);
+  const level = (await deps.histories.workflows.find(task))?.defaults;
   const runsStepsOncePerMessage = strategiesAt(level).stepsRun === 'per message';
   const end = runsStepsOncePerMessage ? Number.POSITIVE_INFINITY : beginOfAnswer(turn, all);
   const entries = all.filter(({ number }) => number < end);
@@ -45,7 +41,7 @@ export async function keptWork(
   // A turn that does not complete is compensated.
   const lasts = ({ name, undo }: KeptStep): boolean => !undo || state === 'completed' || !progress.knows(name);
   const isInterrupted = state !== 'completed' && end === Number.POSITIVE_INFINITY;
-  const tree = (await workOfTree(instance, task, progress)).filter(
+  const tree = (await workOfTree(deps.histories, task, progress)).filter(
     (call) => runsStepsOncePerMessage || isShown(turn, call),
   );
   const partialSteps = [...(before.partialSteps ?? []), ...partialStepsIn(tree, steps)];
@@ -84,7 +80,7 @@ const partialStepsIn = (tree: readonly RecordedCall[], kept: readonly Entry[]): 
     .filter((name) => mayBeEffect(name) && !kept.some((entry) => entry.name === name));
 
 /** The code and tasks that have succeeded outside other steps, apart from Muster's own and the calls in the answer. */
-async function finishedEntries(instance: Instance, turn: EndedTurn): Promise<Entry[]> {
+async function finishedEntries(deps: ChatDeps, turn: EndedTurn): Promise<Entry[]> {
   const { progress, calls } = turn;
   const shown = calls.filter((call) => isShown(turn, call));
   const omitted = new Set([HISTORY_STEP, SAVE_STEP, ...shown.map(({ step }) => step)]);
@@ -93,7 +89,7 @@ async function finishedEntries(instance: Instance, turn: EndedTurn): Promise<Ent
     const { name, kind, number, within, error } = entry;
     if ((kind !== 'step' && kind !== 'task') || within !== undefined || error !== undefined) continue;
     if (omitted.has(name) || !mayBeEffect(name)) continue;
-    const loaded = await loadedEntry(instance, entry);
+    const loaded = await loadedEntry(deps.histories, entry);
     if (loaded.output_blob === undefined) entries.push({ ...loaded, number });
   }
   return entries;

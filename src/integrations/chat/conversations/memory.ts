@@ -3,7 +3,6 @@
 // Invariant: the history decides what became of each tool call. The answer holds only values that have passed the
 // application's stream, whose transforms may mask them. What only a model may see is in the turn's memory.
 
-import type { Instance } from '../../../app/instance.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { Progress } from '../../../core/runtime/adapter/history.js';
 import {
@@ -18,6 +17,7 @@ import { compact, isToolPart } from '../../ai/web/builder.js';
 import { CLOSING_TEXTS, isClosingText, isOpenCall } from '../../ai/web/closing.js';
 import type { ChatMessage, MessagePart, RunningTools, ToldCall, TurnMemory, TurnState } from './contract.js';
 import { keptWork } from './kept-work.js';
+import type { ChatDeps } from './ports.js';
 
 /** Replaces a result that the stream of the answer did not receive. */
 const UNSHOWN = '[The tool finished after the answer had ended.]';
@@ -30,38 +30,36 @@ export interface Remembered {
 }
 
 /** Adds the history of the turn's own task, which has ended in this state or is about to. */
-export async function withHistory(instance: Instance, task: string, state: TurnState, given: Remembered) {
-  const before = await withLateResults(instance, given);
-  const progress = await (state === 'stopped' ? progressOfCancelled : progressOfTask)(instance, task);
+export async function withHistory(deps: ChatDeps, task: string, state: TurnState, given: Remembered) {
+  const before = await withLateResults(deps, given);
+  const progress = await (state === 'stopped' ? progressOfCancelled : progressOfTask)(deps.histories, task);
   if (progress === undefined) return before;
   // In a whole answer, a call is missing only if the application has removed it.
   const isWhole = state === 'completed' && !before.answer.parts.some(({ type }) => type === 'data-omitted');
-  const since = instance.ports.clock.now();
-  return withProgress(instance, before, { task, state, since, isWhole }, progress);
+  const since = deps.clock.now();
+  return withProgress(deps, before, { task, state, since, isWhole }, progress);
 }
 
 async function withProgress(
-  instance: Instance,
+  deps: ChatDeps,
   given: Remembered,
   source: RunningTools,
   progress: Progress,
 ): Promise<Remembered> {
   const { task, state, since } = source;
-  const calls = await recordedCalls(instance, task, progress);
-  const { answer, memory } = withCalls(given, calls, source, instance.ports.clock.now() - since > MAX_RUNNING_MS);
-  const work = await keptWork(instance, { task, state, answer, progress, calls }, memory.work);
+  const calls = await recordedCalls(deps.histories, task, progress);
+  const { answer, memory } = withCalls(given, calls, source, deps.clock.now() - since > MAX_RUNNING_MS);
+  const work = await keptWork(deps, { task, state, answer, progress, calls }, memory.work);
   return { answer, memory: compact({ ...memory, work }) };
 }
 
 /** Reads the histories again in which calls were running when their turn ended. */
-export async function withLateResults(instance: Instance, given: Remembered): Promise<Remembered> {
+export async function withLateResults(deps: ChatDeps, given: Remembered): Promise<Remembered> {
   let current = given;
   for (const running of given.memory.running ?? []) {
-    const progress = await progressOfTask(instance, running.task);
+    const progress = await progressOfTask(deps.histories, running.task);
     current =
-      progress === undefined
-        ? withCalls(current, [], running)
-        : await withProgress(instance, current, running, progress);
+      progress === undefined ? withCalls(current, [], running) : await withProgress(deps, current, running, progress);
   }
   return current;
 }

@@ -3,10 +3,9 @@
 // A wait is two steps: the first records the ids of the calls, and the second is an event with their results, in the
 // same order. An event without data closes the wait. The answer then completes with those calls open.
 
-import type { Instance } from '../../../app/instance.js';
 import { propertyOf } from '../../../base/errors/record.js';
-import { sendMessage } from '../../../core/runtime/adapter/history.js';
 import { progressOfTask } from '../../ai/history/tool-calls.js';
+import type { ChatDeps } from './ports.js';
 
 export type PageResult = { readonly errorText: string } | { readonly output: unknown };
 
@@ -20,8 +19,8 @@ export interface RecordedPageWait extends PageCalls {
   readonly state: 'open' | 'answered' | 'closed';
 }
 
-export async function pageWaitsOf(instance: Instance, task: string): Promise<RecordedPageWait[]> {
-  const progress = await progressOfTask(instance, task);
+export async function pageWaitsOf(deps: ChatDeps, task: string): Promise<RecordedPageWait[]> {
+  const progress = await progressOfTask(deps.histories, task);
   if (progress === undefined) return [];
   return [...progress.steps.values()].flatMap(({ name, output }) => {
     if (progress.roleOf(name) !== 'bookkeeping' || propertyOf(output, 'pageCalls') === undefined) return [];
@@ -36,22 +35,22 @@ export async function pageWaitsOf(instance: Instance, task: string): Promise<Rec
 }
 
 /** Empty unless the task waits for nothing but the page. It reads the history only if that is possible. */
-export async function openPageWaits(instance: Instance, task: string): Promise<RecordedPageWait[]> {
-  const { doing = {}, waits = {} } = (await instance.ports.workflows.find(task)) ?? {};
+export async function openPageWaits(deps: ChatDeps, task: string): Promise<RecordedPageWait[]> {
+  const { doing = {}, waits = {} } = (await deps.histories.workflows.find(task)) ?? {};
   const steps = Object.keys(doing);
   if (steps.length === 0 || steps.some((step) => waits[step]?.kind !== 'event')) return [];
-  return (await pageWaitsOf(instance, task)).filter(({ state }) => state === 'open');
+  return (await pageWaitsOf(deps, task)).filter(({ state }) => state === 'open');
 }
 
 /** The first call counts. `results`: null closes the wait. */
 export async function endPageWait(
-  instance: Instance,
+  deps: ChatDeps,
   task: string,
   { event }: PageCalls,
   results: readonly PageResult[] | null,
 ): Promise<void> {
   try {
-    await sendMessage(instance, task, { to: 'event', topic: event, data: results, agent: instance.identity });
+    await deps.histories.sendMessage(task, { to: 'event', topic: event, data: results, agent: deps.identity() });
   } catch (error) {
     // The turn was stopped meanwhile.
     if (propertyOf(error, 'code') !== 'WORKFLOW_ENDED') throw error;

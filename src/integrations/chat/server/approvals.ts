@@ -11,8 +11,8 @@ import type { Visit } from './visit.js';
 /** A part is shown a moment before its task waits, and changes a moment after the decision. */
 const DELAYS_MS = [20, 50, 100, 200, 400, 800, 1500];
 
-async function approvalsOf({ instance, conversation }: Visit, turn: Turn): Promise<ChatApproval[]> {
-  const { answer } = turn.state === 'open' ? await progressOf(instance, conversation.id, turn) : turn;
+async function approvalsOf({ deps, conversation }: Visit, turn: Turn): Promise<ChatApproval[]> {
+  const { answer } = turn.state === 'open' ? await progressOf(deps, conversation.id, turn) : turn;
   return answer.parts.flatMap(({ type, data }) => (type === 'data-approval' ? [data as ChatApproval] : []));
 }
 
@@ -21,8 +21,8 @@ const mayDecide = async ({ access }: Visit, approval: ChatApproval): Promise<boo
 
 /** Repeating a decision succeeds. Rejects with FORBIDDEN or APPROVAL_CLOSED. */
 export async function decide(visit: Visit, { task, key, approved, reason }: Omit<Deciding, 'id' | 'action'>) {
-  const { client, instance, conversation, access } = visit;
-  const { conversations, clock } = instance.ports;
+  const { client, deps, conversation, access } = visit;
+  const { conversations, clock } = deps;
   const find = async (): Promise<ChatApproval | undefined> => {
     const [running] = await conversations.openTurns(conversation.id);
     const [ended] = await conversations.turns(conversation.id, { before: running?.number, limit: 1 });

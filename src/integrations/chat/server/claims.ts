@@ -37,14 +37,15 @@ export class Claims {
       if (!this.#mayRun) taken.push(toolCallId);
     }
     if (taken.length === 0) return { calls: taken };
-    const level = (await this.#visit.instance.ports.workflows.find(this.#turn.task))?.defaults;
+    const level = (await this.#visit.deps.histories.workflows.find(this.#turn.task))?.defaults;
     return { calls: taken, runAfterLoad: strategiesAt(level).pageTools === 'end turn' };
   }
 
   /** The history accepts each `once` key one time. The second key lets the tab recognize its own claim. */
   async #claim(firstCall: unknown): Promise<boolean> {
-    const { instance, access, tab } = this.#visit;
-    const { workflows, clock } = instance.ports;
+    const { deps, access, tab } = this.#visit;
+    const { clock } = deps;
+    const { workflows } = deps.histories;
     const { task, user } = this.#turn;
     if (access.user !== user) return false;
     const [claim, own] = [digestOf(['claim', firstCall]), digestOf(['claim', firstCall, tab])];

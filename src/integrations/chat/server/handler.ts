@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Client } from '../../../app/client/client.js';
 import { connectAs } from '../../../app/client/connect.js';
+import { chatDepsOf } from '../../../app/integrations.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
@@ -87,7 +88,7 @@ export function chatHandler(
       client = typeof given === 'function' ? await given() : given;
       const tab = new URL(request.url).searchParams.get('tab') ?? undefined;
       return await serve(
-        { client, instance: client.instance, conversation, access, hide, retentionMs, tab },
+        { client, deps: chatDepsOf(client), conversation, access, hide, retentionMs, tab },
         asked,
         request,
       );
@@ -96,7 +97,7 @@ export function chatHandler(
       if (['CONVERSATION_BUSY', 'APPROVAL_CLOSED', 'FORBIDDEN'].includes(error.code)) return refusal(error);
       // Anything else is the application's fault or an outage, and its message is for the operator.
       if (client === undefined || !(error.retryable || error.code === 'CLOSED')) throw error;
-      reportFailure(client.instance.emitter, `serve chat ${name}`, error);
+      reportFailure(chatDepsOf(client).emitter, `serve chat ${name}`, error);
       return problem(503, error.code, 'The chat is unavailable. Try again in a moment.');
     }
   };
@@ -113,17 +114,17 @@ async function serve(visit: Visit, asked: Reading | Command, { signal }: Request
   return empty();
 }
 
-async function stop({ instance, conversation: { id }, access }: Visit): Promise<void> {
-  await stopTurns(instance, id, access.user);
+async function stop({ deps, conversation: { id }, access }: Visit): Promise<void> {
+  await stopTurns(deps, id, access.user);
   // The page's results would continue an answer whose task has completed at their calls.
-  const last = (await readTurns(instance, id, { limit: 1 })).find(isUnfinished);
+  const last = (await readTurns(deps, id, { limit: 1 })).find(isUnfinished);
   if (last?.state !== 'completed') return;
   const answer = withoutOpenCalls(last.answer);
-  await instance.ports.conversations.change(id, last.number, 'completed', { ...last, state: 'stopped', answer });
+  await deps.conversations.change(id, last.number, 'completed', { ...last, state: 'stopped', answer });
 }
 
 async function read(visit: Visit, { turn: cursor, revision, before }: Reading, signal: AbortSignal): Promise<Response> {
-  const { instance, conversation } = visit;
+  const { deps, conversation } = visit;
   if (cursor === undefined) {
     if (revision !== undefined && !(await waitForChange(visit, revision, signal))) return empty();
     return Response.json(await snapshot(visit, before), { headers: NOT_CACHED });
@@ -131,8 +132,8 @@ async function read(visit: Visit, { turn: cursor, revision, before }: Reading, s
   const [task, after] = cursor.split(':') as [string, string?];
   const turn =
     task === 'latest'
-      ? (await readTurns(instance, conversation.id, { limit: 1 })).find(isUnfinished)
-      : await instance.ports.conversations.turnOf(conversation.id, task);
+      ? (await readTurns(deps, conversation.id, { limit: 1 })).find(isUnfinished)
+      : await deps.conversations.turnOf(conversation.id, task);
   return turn ? events(visit, { turn, isFirst: false, after }, true) : empty();
 }
 
@@ -140,7 +141,7 @@ const isUnfinished = ({ state, answer }: Turn): boolean =>
   state === 'open' || (state === 'completed' && answer.parts.some(isForPage));
 
 function events(visit: Visit, sent: Sent, isCurrent: boolean): Response {
-  const { ports, emitter, ending } = visit.instance;
+  const { clock, emitter, ending } = visit.deps;
   async function* source(signal: AbortSignal): AsyncGenerator<string> {
     // Sends the headers while the turn waits.
     yield ':\n\n';
@@ -153,7 +154,7 @@ function events(visit: Visit, sent: Sent, isCurrent: boolean): Response {
   }
   const cursor = sent.after === undefined ? sent.turn.task : `${sent.turn.task}:${sent.after}`;
   const headers = { 'content-type': SSE_TYPE, ...NOT_CACHED, ...UNBUFFERED, [TURN_HEADER]: cursor };
-  return new Response(toWebStream(sseBody(ports.clock, source, { signal: ending })), { headers });
+  return new Response(toWebStream(sseBody(clock, source, { signal: ending })), { headers });
 }
 
 const empty = (): Response => new Response(null, { status: 204, headers: NOT_CACHED });

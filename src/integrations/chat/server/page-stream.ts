@@ -1,10 +1,10 @@
 // Divides the stream of a turn at its waits for the page. useChat sends results only after a stream has finished, and
 // adds the next stream to the same message.
 
-import type { Instance } from '../../../app/instance.js';
 import type { UiChunk } from '../../ai/web/parts.js';
 import { isResult } from '../../ai/web/ui-chunk.js';
 import { openPageWaits, type RecordedPageWait } from '../conversations/page-waits.js';
+import type { ChatDeps } from '../conversations/ports.js';
 import { type Pages, withSilences } from './silence.js';
 
 const FIRST_CHECK_MS = 25;
@@ -17,9 +17,9 @@ interface ReadCalls {
 }
 
 /** Whether the reader has all that the turn writes before it gets results from the page. */
-export async function waitsForPage(instance: Instance, task: string, { seen, open }: ReadCalls): Promise<boolean> {
+export async function waitsForPage(deps: ChatDeps, task: string, { seen, open }: ReadCalls): Promise<boolean> {
   if (open.size === 0) return false;
-  const awaited = callsOf(await openPageWaits(instance, task));
+  const awaited = callsOf(await openPageWaits(deps, task));
   return [...open].every((id) => awaited.has(id)) && [...awaited].every((id) => seen.has(id));
 }
 
@@ -27,13 +27,12 @@ export const callsOf = (waits: readonly RecordedPageWait[]): Set<unknown> =>
   new Set(waits.flatMap(({ pageCalls }) => pageCalls));
 
 /** Finishes the stream once the turn waits for the page. */
-export async function* untilPageWait(instance: Instance, task: string, pages: Pages): Pages {
+export async function* untilPageWait(deps: ChatDeps, task: string, pages: Pages): Pages {
   const open = new Set<unknown>();
   const seen = new Set<unknown>();
-  for await (const chunks of withSilences(instance, pages, FIRST_CHECK_MS)) {
+  for await (const chunks of withSilences(deps, pages, FIRST_CHECK_MS)) {
     if (chunks === undefined) {
-      if (await waitsForPage(instance, task, { open, seen }))
-        return yield [{ type: 'finish', finishReason: 'tool-calls' }];
+      if (await waitsForPage(deps, task, { open, seen })) return yield [{ type: 'finish', finishReason: 'tool-calls' }];
       continue;
     }
     for (const chunk of chunks) {

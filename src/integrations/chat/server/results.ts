@@ -20,14 +20,14 @@ export type Delivery =
 
 /** Safe to repeat. */
 export async function deliverResults(
-  { instance, conversation }: Visit,
+  { deps, conversation }: Visit,
   { answer, results }: Extract<Sending, { kind: 'results' }>,
 ): Promise<Delivery> {
-  const [turn] = await readTurns(instance, conversation.id, { limit: 1 });
+  const [turn] = await readTurns(deps, conversation.id, { limit: 1 });
   if (turn?.answer.id !== answer || (turn.state !== 'open' && turn.state !== 'completed'))
     return { outcome: 'unwanted' };
   const given = new Set<unknown>(results.map(({ toolCallId }) => toolCallId));
-  const all = await pageWaitsOf(instance, turn.task);
+  const all = await pageWaitsOf(deps, turn.task);
   const after = all.flatMap(({ pageCalls }) => pageCalls).findLast((id) => given.has(id));
   if (turn.state === 'completed' && endsAt(turn, given, after)) return { outcome: 'late', turn };
   if (after === undefined) return { outcome: 'unwanted' };
@@ -37,10 +37,10 @@ export async function deliverResults(
   const open = all.filter(({ state }) => state === 'open');
   for (const wait of open.includes(named[0]!) ? open : named) {
     const ordered = wait.pageCalls.map((id) => resultFor(id, results));
-    await endPageWait(instance, turn.task, wait, exceeds(JSON.stringify(ordered), MAX_EVENT_BYTES) ? null : ordered);
+    await endPageWait(deps, turn.task, wait, exceeds(JSON.stringify(ordered), MAX_EVENT_BYTES) ? null : ordered);
   }
   // The new revision makes other tabs follow the answer again.
-  await remember(instance, conversation.id, turn.task, {});
+  await remember(deps, conversation.id, turn.task, {});
   return { outcome: 'delivered', turn, after };
 }
 

@@ -43,7 +43,7 @@ export interface Sent {
 
 /** Safe to repeat. Undefined if there is nothing to answer. */
 export async function send(visit: Visit, sending: Sending): Promise<Sent | undefined> {
-  const { instance, conversation } = visit;
+  const { deps, conversation } = visit;
   if (sending.kind === 'results') {
     const delivery = await deliverResults(visit, sending);
     if (delivery.outcome === 'unwanted') return undefined;
@@ -56,16 +56,16 @@ export async function send(visit: Visit, sending: Sending): Promise<Sent | undef
     );
   }
   const task = idOf(conversation.id, sending.request);
-  const repeated = await instance.ports.conversations.turnOf(conversation.id, task);
+  const repeated = await deps.conversations.turnOf(conversation.id, task);
   return repeated ? { turn: repeated, isFirst: false } : addTurn(visit, await planOf(visit, sending, task));
 }
 
 async function addTurn(visit: Visit, plan: Plan): Promise<Sent> {
-  const { instance, conversation, access, retentionMs } = visit;
-  const { conversations } = instance.ports;
+  const { deps, conversation, access, retentionMs } = visit;
+  const { conversations } = deps;
   let submission = submissionFor(visit, plan);
   if (plan.replaces === undefined) {
-    const waiting = await settleConversation(instance, conversation.id);
+    const waiting = await settleConversation(deps, conversation.id);
     if (waiting.length >= MAX_OPEN_TURNS) throw ConversationBusy(waiting.length);
     if (waiting[0] !== undefined && (await refuseWaiting(visit, waiting[0])))
       submission = { ...submission, declines: true };
@@ -79,8 +79,8 @@ async function addTurn(visit: Visit, plan: Plan): Promise<Sent> {
   );
   // Another request may have added a turn meanwhile, whose task must be submitted first.
   const isFirst = (await conversations.openTurns(conversation.id))[0]?.number === turn.number;
-  if (isFirst) return { turn: (await submitTurn(instance, conversation.id, turn)) ?? turn, isFirst };
-  await settleConversation(instance, conversation.id);
+  if (isFirst) return { turn: (await submitTurn(deps, conversation.id, turn)) ?? turn, isFirst };
+  await settleConversation(deps, conversation.id);
   return { turn, isFirst };
 }
 
@@ -89,19 +89,19 @@ async function planOf(
   { kind, message, results }: Exclude<Sending, { kind: 'results' }>,
   task: string,
 ): Promise<Plan> {
-  const { instance, conversation, access } = visit;
+  const { deps, conversation, access } = visit;
   const found = kind === 'new' ? undefined : await findQuestion(visit, message.id);
   // The page has a message that never arrived.
   if (found === undefined) return { task, question: message, ...(results.length > 0 && { results }) };
-  await stopTurns(instance, conversation.id, access.user, found.number);
+  await stopTurns(deps, conversation.id, access.user, found.number);
   if (kind === 'edit') return { task, question: message, replaces: found.number };
-  const stopped = (await instance.ports.conversations.turnOf(conversation.id, found.task)) ?? found;
+  const stopped = (await deps.conversations.turnOf(conversation.id, found.task)) ?? found;
   return { ...repeating(stopped, task, { parts: finishedSteps(stopped.answer) }), isRegenerated: true };
 }
 
-async function findQuestion({ instance, conversation }: Visit, id: string): Promise<Turn | undefined> {
+async function findQuestion({ deps, conversation }: Visit, id: string): Promise<Turn | undefined> {
   for (let before: number | undefined; ; ) {
-    const turns = await instance.ports.conversations.turns(conversation.id, { before, limit: SEARCH_PAGE });
+    const turns = await deps.conversations.turns(conversation.id, { before, limit: SEARCH_PAGE });
     const found = turns.findLast(({ question }) => question.id === id);
     if (found !== undefined || turns.length < SEARCH_PAGE) return found;
     before = turns[0]!.number;

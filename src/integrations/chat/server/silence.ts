@@ -1,8 +1,8 @@
 // Times the checks of a turn's state. They are made only while its stream is silent, and less often the longer that lasts.
 
-import type { Instance } from '../../../app/instance.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { UiChunk } from '../../ai/web/parts.js';
+import type { ChatDeps } from '../conversations/ports.js';
 
 const MAX_CHECK_MS = 4000;
 
@@ -10,14 +10,14 @@ export type Pages = AsyncGenerator<readonly UiChunk[], void>;
 
 /** Yields the pages, and undefined whenever a check is due. */
 export async function* withSilences(
-  instance: Instance,
+  deps: ChatDeps,
   pages: Pages,
   firstMs: number,
 ): AsyncGenerator<readonly UiChunk[] | undefined> {
   try {
     for (;;) {
       const next = pages.next();
-      for (let ms = firstMs; !(await settlesWithin(instance, next, ms)); ms = Math.min(MAX_CHECK_MS, 2 * ms))
+      for (let ms = firstMs; !(await settlesWithin(deps, next, ms)); ms = Math.min(MAX_CHECK_MS, 2 * ms))
         yield undefined;
       const { done, value } = await next;
       if (done) return;
@@ -29,10 +29,10 @@ export async function* withSilences(
   }
 }
 
-function settlesWithin({ ports }: Instance, promise: Promise<unknown>, ms: number): Promise<boolean> {
+function settlesWithin(deps: ChatDeps, promise: Promise<unknown>, ms: number): Promise<boolean> {
   let cancel: Cancel;
   return new Promise<boolean>((resolve) => {
-    cancel = ports.clock.after(ms, () => resolve(false), 'poll');
+    cancel = deps.clock.after(ms, () => resolve(false), 'poll');
     void Promise.allSettled([promise]).then(() => resolve(true));
   }).finally(() => cancel());
 }

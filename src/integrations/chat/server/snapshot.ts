@@ -1,7 +1,7 @@
 // A conversation as its page shows it.
 
-import type { Instance } from '../../../app/instance.js';
 import { onAbort } from '../../../base/async/on-abort.js';
+import type { Emitter } from '../../../core/emitter.js';
 import { messageForUser } from '../../../core/queue/output/projections.js';
 import { Wakeups } from '../../../core/queue/output/wakeups.js';
 import { hiddenParts } from '../../ai/web/parts.js';
@@ -15,10 +15,10 @@ export const PAGE_TURNS = 50;
 /** Below the timeouts of proxies. The page then polls again, which also recovers a lost notification. */
 const WAIT_MS = 20_000;
 
-const wakeups = new WeakMap<Instance, Wakeups>();
+const wakeups = new WeakMap<Emitter, Wakeups>();
 
 export async function readPage(visit: Visit, before: number | undefined, limit = PAGE_TURNS) {
-  const found = await readTurns(visit.instance, visit.conversation.id, { before, limit: limit + 1 });
+  const found = await readTurns(visit.deps, visit.conversation.id, { before, limit: limit + 1 });
   const turns = found.slice(-limit);
   return { turns, ...(found.length > limit && { before: turns[0]!.number }) };
 }
@@ -33,15 +33,15 @@ export async function snapshot(visit: Visit, before?: number): Promise<Snapshot>
   return { revision, messages, ...earlier, isOpen, ...(hasRunningTools && { hasRunningTools }) };
 }
 
-async function isAnswering({ instance }: Visit, turn: Turn | undefined): Promise<boolean> {
+async function isAnswering({ deps }: Visit, turn: Turn | undefined): Promise<boolean> {
   if (turn?.state !== 'open') return false;
   const idsOf = (parts: readonly MessagePart[]) => new Set(parts.map(({ toolCallId }) => toolCallId));
   const { parts } = turn.answer;
-  return !(await waitsForPage(instance, turn.task, { seen: idsOf(parts), open: idsOf(parts.filter(isForPage)) }));
+  return !(await waitsForPage(deps, turn.task, { seen: idsOf(parts), open: idsOf(parts.filter(isForPage)) }));
 }
 
-export const revisionOf = async ({ instance, conversation }: Visit): Promise<number> =>
-  (await instance.ports.conversations.find(conversation.id))?.revision ?? 0;
+export const revisionOf = async ({ deps, conversation }: Visit): Promise<number> =>
+  (await deps.conversations.find(conversation.id))?.revision ?? 0;
 
 export function messagesOf({ hide }: Visit, turn: Turn): ChatMessage[] {
   const ending = endingOf(turn);
@@ -56,23 +56,23 @@ export function endingOf({ state, error }: Turn): ChatEnding | undefined {
 
 /** Resolves to whether the conversation has left this revision, at the latest after WAIT_MS. */
 export async function waitForChange(visit: Visit, revision: number, signal: AbortSignal): Promise<boolean> {
-  const { instance, conversation } = visit;
-  const { conversations, clock } = instance.ports;
-  if (!wakeups.has(instance)) wakeups.set(instance, new Wakeups(conversations, clock, instance.emitter));
+  const { deps, conversation } = visit;
+  const { conversations, clock, emitter } = deps;
+  if (!wakeups.has(emitter)) wakeups.set(emitter, new Wakeups(conversations, clock, emitter));
   let wake = (): void => undefined;
   const woken = new Promise<void>((resolve) => {
     wake = resolve;
   });
   const offs = [
-    await wakeups.get(instance)!.listen(conversation.id, (isPoll) => isPoll || wake()),
+    await wakeups.get(emitter)!.listen(conversation.id, (isPoll) => isPoll || wake()),
     clock.after(WAIT_MS, wake, 'poll'),
     onAbort(signal, wake),
-    onAbort(instance.ending, wake),
+    onAbort(deps.ending, wake),
   ];
   try {
     if ((await revisionOf(visit)) !== revision) return true;
     if (!signal.aborted) await woken;
-    instance.ending.throwIfAborted();
+    deps.ending.throwIfAborted();
     return !signal.aborted && (await revisionOf(visit)) !== revision;
   } finally {
     for (const off of offs) off();

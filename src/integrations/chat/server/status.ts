@@ -1,8 +1,8 @@
 // Adds to the stream of an open turn what no agent can write to it: that the turn is delayed, and decisions that wait.
 
-import type { Instance } from '../../../app/instance.js';
 import type { UiChunk } from '../../ai/web/parts.js';
 import { delayPart, isDelayed, withDecision } from '../conversations/delays.js';
+import type { ChatDeps } from '../conversations/ports.js';
 import type { TurnEvent } from '../protocol.js';
 import { type Pages, withSilences } from './silence.js';
 
@@ -10,25 +10,25 @@ const FIRST_CHECK_MS = 500;
 
 type Event = Extract<TurnEvent, { type: 'chunks' | 'status' }>;
 
-export async function* withStatus(instance: Instance, task: string, pages: Pages): AsyncGenerator<Event> {
+export async function* withStatus(deps: ChatDeps, task: string, pages: Pages): AsyncGenerator<Event> {
   /** The latest chunk of each approval, by its id. */
   const approvals = new Map<unknown, UiChunk>();
   let wasDelayed = false;
   async function changes(): Promise<UiChunk[]> {
-    const decided = await Promise.all([...approvals.values()].map((chunk) => withDecision(instance, chunk)));
+    const decided = await Promise.all([...approvals.values()].map((chunk) => withDecision(deps, chunk)));
     const chunks = decided.filter((chunk) => approvals.get(chunk.id) !== chunk);
     for (const chunk of chunks) approvals.set(chunk.id, chunk);
-    if ((await isDelayed(instance, task)) === wasDelayed) return chunks;
+    if ((await isDelayed(deps, task)) === wasDelayed) return chunks;
     wasDelayed = !wasDelayed;
     return [...chunks, delayPart(wasDelayed)];
   }
-  for await (const chunks of withSilences(instance, pages, FIRST_CHECK_MS)) {
+  for await (const chunks of withSilences(deps, pages, FIRST_CHECK_MS)) {
     if (chunks === undefined) {
       const changed = await changes();
       if (changed.length > 0) yield { type: 'status', chunks: changed };
       continue;
     }
-    const hasResumed: boolean = wasDelayed && !(await isDelayed(instance, task));
+    const hasResumed: boolean = wasDelayed && !(await isDelayed(deps, task));
     if (hasResumed) yield { type: 'status', chunks: [delayPart(false)] };
     wasDelayed &&= !hasResumed;
     for (const chunk of chunks) if (chunk.type === 'data-approval') approvals.set(chunk.id, chunk);

@@ -26,8 +26,8 @@ export async function* turnEvents(
   isCurrent: boolean,
   signal: AbortSignal,
 ): AsyncGenerator<TurnEvent> {
-  const { instance, conversation, hide } = visit;
-  const reread = () => instance.ports.conversations.turnOf(conversation.id, given.task);
+  const { deps, conversation, hide } = visit;
+  const reread = () => deps.conversations.turnOf(conversation.id, given.task);
   if (!isCurrent) yield await messagesUpTo(visit, given, PAGE_TURNS);
   if (!isFirst) yield* earlierAnswers(visit, given, signal);
   const turn = isFirst ? given : await reread();
@@ -35,20 +35,20 @@ export async function* turnEvents(
   const kept = keptOf(turn);
   yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
   // The task's stream lets a page that reconnects continue, but the stored answer outlives it.
-  if (turn.state !== 'open' && (await instance.ports.tasks.missing([turn.task])).length > 0) {
+  if (turn.state !== 'open' && (await deps.tasks.missing([turn.task])).length > 0) {
     if (after !== undefined) return yield { type: 'reset' };
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
   const claims = new Claims(visit, turn, isFirst);
-  const waits = isFirst ? [] : await pageWaitsOf(instance, turn.task);
+  const waits = isFirst ? [] : await pageWaitsOf(deps, turn.task);
   const answered = callsOf(waits.filter(({ state }) => state === 'answered'));
   const whole = untilPageWait(
-    instance,
+    deps,
     turn.task,
-    uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal }),
+    uiChunks(deps.output, turn.task, { ...ANSWER, start: kept, hide, signal }),
   );
-  for await (const event of withStatus(instance, turn.task, after === undefined ? whole : afterCall(after, whole))) {
+  for await (const event of withStatus(deps, turn.task, after === undefined ? whole : afterCall(after, whole))) {
     if (event.type === 'status') {
       yield event;
       continue;
@@ -61,8 +61,8 @@ export async function* turnEvents(
       yield { type: 'chunks', chunks };
       continue;
     }
-    if (signal.aborted || instance.closed) return;
-    await settleConversation(instance, conversation.id);
+    if (signal.aborted || deps.output.closed) return;
+    await settleConversation(deps, conversation.id);
     const ended = await reread();
     // The error is the reader's, not the task's.
     if (ended === undefined || ended.state === 'open') return yield { type: 'reset' };
@@ -71,17 +71,17 @@ export async function* turnEvents(
 }
 
 async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): AsyncGenerator<TurnEvent> {
-  const { instance, conversation } = visit;
+  const { deps, conversation } = visit;
   for (;;) {
     signal.throwIfAborted();
-    const [first] = await settleConversation(instance, conversation.id);
+    const [first] = await settleConversation(deps, conversation.id);
     if (first === undefined || first.number >= turn.number) break;
     const declines = submissionOf(turn).declines && first.number === turn.number - 1 && visit.access.user === turn.user;
-    const pages = uiChunks(instance, first.task, { ...ANSWER, signal });
-    for await (const chunks of untilPageWait(instance, first.task, pages)) {
+    const pages = uiChunks(deps.output, first.task, { ...ANSWER, signal });
+    for await (const chunks of untilPageWait(deps, first.task, pages)) {
       if (declines && chunks.some(({ type }) => type === 'data-approval')) await refuseWaiting(visit, first);
       yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
-      await sleep(instance.ports.clock, UPDATE_MS);
+      await sleep(deps.clock, UPDATE_MS);
     }
   }
   yield await messagesUpTo(visit, turn, PAGE_TURNS);

@@ -3,7 +3,7 @@
 
 import { Cache } from '../../../base/cache.js';
 import { errorRecord } from '../../../base/errors/record.js';
-import type { Context } from '../../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../../core/runtime/adapter/index.js';
 import type { Owners } from '../concurrent-questions.js';
 import { strategiesOf } from '../strategies.js';
 
@@ -26,7 +26,7 @@ export class Takeovers {
   /** Runs an attempt, without a custody if it compares after every answer. A forgotten task counts as taken over. */
   async during<T>({ id, attempt, client }: Context, run: (custody?: Custody) => Promise<T>): Promise<T> {
     if (strategiesOf({ client }).questions === 'exact') return run();
-    this.#latest ??= new Cache(client.instance.ports.clock, LIMITS);
+    this.#latest ??= new Cache(servicesOf(client).clock, LIMITS);
     const latest = this.#latest.get(id);
     const custody: Custody =
       latest?.attempt === attempt - 1 ? latest : { takeover: attempt === 1 ? undefined : new Set(), owners: new Map() };

@@ -7,11 +7,12 @@ import { LeaseLost } from '../../../core/queue/tasks/errors.js';
 import { inputDigest } from '../../../core/queue/tasks/prepare.js';
 import { shortKey, type TaskEffects } from '../../../core/runtime/adapter/index.js';
 import { GraphChanged } from './errors.js';
+import type { GraphStore } from './store.js';
 
 interface GraphTask {
   readonly id: string;
   readonly token: number;
-  readonly client: Client;
+  readonly client: Pick<Client, 'handoffs'>;
   readonly effects: TaskEffects;
   readonly message: TaskMessage;
 }
@@ -22,11 +23,11 @@ interface GraphTask {
  * GRAPH_CHANGED or NOT_SUPPORTED.
  */
 export async function openGraphThread(
+  graphs: GraphStore,
   { id, token, client, effects, message }: GraphTask,
   { name, version }: { readonly name: string; readonly version: string },
   retry: <T>(call: () => Promise<T>) => Promise<T>,
 ): Promise<string> {
-  const { graphs } = client.instance.ports;
   /** Resolves to the graph that started the thread. If that is another one, nothing has changed. */
   const takeOver = async (wanted: string): Promise<string> => {
     const opened = await retry(() => graphs.open(id, wanted, token));

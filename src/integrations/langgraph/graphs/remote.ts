@@ -1,5 +1,6 @@
 // Saves and finds the checkpoints of programs that use the HTTP API.
-import type { Instance } from '../../../app/instance.js';
+
+import type { Emitter } from '../../../core/emitter.js';
 import { LeaseLost } from '../../../core/queue/tasks/errors.js';
 import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import type { CheckpointChange, CheckpointSearch, FoundCheckpoint } from './contract.js';
@@ -11,7 +12,7 @@ const MARK = { namespace: '\x1f', id: 'untrusted' } as const;
 
 /** Safe to repeat. Rejects with LEASE_LOST. */
 export async function saveCheckpoint(
-  { ports: { graphs }, emitter }: Instance,
+  { ports: { graphs }, emitter }: { readonly ports: { readonly graphs: GraphStore }; readonly emitter: Emitter },
   thread: string,
   { namespace, id, values, checkpoint, writes }: CheckpointChange,
   token?: Token,

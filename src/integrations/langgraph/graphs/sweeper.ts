@@ -1,8 +1,9 @@
 // Deletes expired graph checkpoints. Every manager runs this once a minute.
 
-import type { Instance } from '../../../app/instance.js';
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { Clock } from '../../../base/time/clock.js';
+import type { Emitter } from '../../../core/emitter.js';
+import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { GraphStore } from './store.js';
 
@@ -10,30 +11,35 @@ interface ReviewDeps {
   readonly ports: { readonly graphs: GraphStore; readonly tasks: TaskStore; readonly clock: Clock };
 }
 
+interface SweeperDeps {
+  readonly ports: ReviewDeps['ports'] & { readonly retention: RetentionStore };
+  readonly emitter: Emitter;
+}
+
 const INTERVAL_MS = 60_000;
 const SWEEP_BATCH_SIZE = 100;
 
-export function graphSweeper(instance: Instance): Service {
-  const { graphs, retention, clock } = instance.ports;
+export function graphSweeper(deps: SweeperDeps): Service {
+  const { graphs, retention, clock } = deps.ports;
   const sweep = async (signal: AbortSignal): Promise<number> => {
     const { tasksMs } = await retention.policy();
     for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
       const swept = await graphs.sweep(SWEEP_BATCH_SIZE);
-      for (const thread of swept.ofTasks) await check(instance, thread, tasksMs);
+      for (const thread of swept.ofTasks) await check(deps, thread, tasksMs);
       examined = swept.examined;
     }
     return Math.min(INTERVAL_MS, tasksMs);
   };
-  return repeat('graphs', sweep, { clock, emitter: instance.emitter, everyMs: INTERVAL_MS });
+  return repeat('graphs', sweep, { clock, emitter: deps.emitter, everyMs: INTERVAL_MS });
 }
 
 /**
  * Checks every thread, due or not. Without `retentionMs`, deletes only the threads of deleted tasks. Yields after each
  * step.
  */
-export async function* reviewGraphs(instance: ReviewDeps, retentionMs?: number): AsyncGenerator<void> {
-  for await (const threads of instance.ports.graphs.review(retentionMs === undefined)) {
-    await Promise.all(threads.map((thread) => check(instance, thread, retentionMs)));
+export async function* reviewGraphs(deps: ReviewDeps, retentionMs?: number): AsyncGenerator<void> {
+  for await (const threads of deps.ports.graphs.review(retentionMs === undefined)) {
+    await Promise.all(threads.map((thread) => check(deps, thread, retentionMs)));
     yield;
   }
 }

@@ -64,7 +64,7 @@ const offers = [
       marker: 1,
     });
     const cache = new Answers(
-      client.instance,
+      { answers: client.instance.ports.answers, emitter: client.instance.emitter },
       { tenant, capability: 'talk', ttlMs: HOUR_MS, key: 'k' },
       client.callerContext,
     );

@@ -57,4 +57,3 @@ export type SubtaskOptions = Omit<
   /** If another task holds this key, the step waits for that task instead. A step cannot be debounced. */
   readonly unique?: Uniqueness;
 };
-

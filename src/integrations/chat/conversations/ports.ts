@@ -1,0 +1,27 @@
+// What chats need from their process.
+import type { Clock } from '../../../base/time/clock.js';
+import type { Emitter } from '../../../core/emitter.js';
+import type { OutputSource } from '../../../core/queue/output/reader.js';
+import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
+import type { EffectStore, TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
+import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import type { Histories } from '../../../core/runtime/adapter/history.js';
+import type { ConversationStore } from './store.js';
+
+export interface ChatDeps {
+  readonly conversations: ConversationStore;
+  readonly tasks: TaskLookup & TaskListing & EffectStore;
+  readonly histories: Histories;
+  readonly output: OutputSource;
+  readonly clock: Clock;
+  readonly emitter: Emitter;
+  /** Aborts when the client or agent closes. */
+  readonly ending: AbortSignal;
+  /** Whether this is the private world of a check or rehearsal. */
+  readonly isTrial: boolean;
+  identity(): string;
+  submit(spec: SingleTaskSpec, options: { readonly id: string; readonly untrusted: Untrusted }): Promise<unknown>;
+  cancelTree(task: string, by: string): Promise<unknown>;
+  /** Restores a task that Redis has lost from PostgreSQL. Resolves to whether it could. */
+  recover(task: string): Promise<boolean>;
+}
