@@ -176,7 +176,7 @@ export class ExactMatcher implements Matcher {
     ]);
     if (names.length === 0) return names;
     // A call that has started beside a conversation is no edit of it, and the replay may be waiting for its end.
-    const { starts } = this.#steps.progress();
+    const { starts } = this.#steps.progress().code;
     const start = [...starts.values()].findLast((each) => each.identity === identity);
     return names.filter((name) => {
       const other = starts.get(modelStep(name));

@@ -73,7 +73,10 @@ export function pastOf(progress: Progress): Past {
       const text = instructionsIn(answer) ?? (digest && texts.get(digest));
       if (text !== undefined) texts.set(digest, text);
       if (ai.round === 1)
-        byName.set(ai.conversation, begun(ai.conversation, answer, text, progress.mayBeOutdated(answer.name)));
+        byName.set(
+          ai.conversation,
+          begun(ai.conversation, answer, text, progress.compensation.mayBeOutdated.has(answer.name)),
+        );
     }
     const conversation = byName.get(ai.conversation);
     if (conversation === undefined) continue;

@@ -129,7 +129,13 @@ export class Records {
       return digests ? `'${recordKey(name, digests)}' for '${modelStep(name)}'` : [];
     });
     const details = { step, ...(difference !== undefined && { difference }) };
-    return PromptChanged(step, this.#steps.progress().mayBeOutdated(step), difference, keys.join(', '), { details });
+    return PromptChanged(
+      step,
+      this.#steps.progress().compensation.mayBeOutdated.has(step),
+      difference,
+      keys.join(', '),
+      { details },
+    );
   }
 
   #doubt(step: string): Error {

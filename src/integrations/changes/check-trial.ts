@@ -231,7 +231,7 @@ export class CheckTrial implements Case {
       });
       return earlier && !fit!.hasCaughtUp ? endOf(earlier) : undefined;
     }
-    const repeated = progress.earlierEnds.get(name)?.at(-1);
+    const repeated = progress.repeats.earlierEnds.get(name)?.at(-1);
     if (repeated?.kind === kind && !fit!.hasCaughtUp) return endOf(repeated);
     // Unchanged code begins nothing new while it waits.
     const isAdded = this.record.phase === 'waiting' && !progress.knows(name) && !Object.hasOwn(this.record.doing, name);

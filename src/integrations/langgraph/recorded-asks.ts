@@ -133,7 +133,8 @@ export class RecordedAsks {
     submit: Submit,
   ): Promise<Target | undefined> {
     const { attempt, client } = this.#context;
-    if (attempt === 1 || progress.steps.has(name) || progress.waits.has(name) || progress.isRepeated(name)) return;
+    if (attempt === 1 || progress.steps.has(name) || progress.waits.has(name) || progress.repeats.isRepeated(name))
+      return;
     if (options.after === undefined && (await servicesOf(client).tasks.find(runIdOfKey(key))) === undefined) return;
     try {
       return { id: String(await submit(key)) };

@@ -13,7 +13,8 @@ import { failedWith } from '../agent/durable/failures.js';
 import type { Target } from '../agent/durable/step.js';
 import type { Decision, DecisionOptions, SubtaskOptions } from '../agent/durable/step-options.js';
 import { decisionStep, type Named, taskEnd, taskResult } from '../agent/durable/waits.js';
-import { type Asked, type NodeEntry, type Progress, questionOf } from '../workflows/history.js';
+import { type Asked, type NodeEntry, questionOf } from '../workflows/history.js';
+import type { Progress } from '../workflows/progress/progress.js';
 import { keyOfStep } from '../workflows/rules.js';
 import { attemptOf } from './attempt-of.js';
 
@@ -131,7 +132,7 @@ const historyOf = (id: string, execution: Execution): OpenHistory => ({
       end: (outcome) => taskEnd(outcome, capability, (failed) => failedWith(failureOfOutcome(failed, step))),
       read: (entry) => taskResult(entry, capability),
     }),
-  keyOfTask: (name) => keyOfStep(id, name, execution.progress.taskNumber(name)),
+  keyOfTask: (name) => keyOfStep(id, name, execution.progress.repeats.taskNumber(name)),
   repeat: (names) => execution.repeat(names),
   finalize: (names) => execution.finalize(names),
   hold: () => execution.hold(),

@@ -13,11 +13,11 @@ export {
   isInternal,
   type NodeEntry,
   type Numbered,
-  Progress,
   questionOf,
   type StepEntry,
   type WaitEntry,
 } from '../workflows/history.js';
+export { Progress } from '../workflows/progress/progress.js';
 export { readProgress } from '../workflows/read-progress.js';
 
 export interface Histories extends Pick<CoreStores, 'workflows'> {

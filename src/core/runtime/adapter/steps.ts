@@ -20,8 +20,8 @@ import { decisionStep, type Named } from '../agent/durable/waits.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import type { StepRole } from '../workflows/contract.js';
-import { Progress, type StepEntry } from '../workflows/history.js';
-
+import type { StepEntry } from '../workflows/history.js';
+import { Progress } from '../workflows/progress/progress.js';
 import { attemptOf } from './attempt-of.js';
 
 type Act<T> = (idempotencyKey: string) => Promise<T>;
@@ -198,7 +198,8 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
     pass: () => attempt.calls.node ?? attempt.calls.pass,
     wasInterrupted: (pass: object | undefined) => (pass as StepRun | undefined)?.returned !== undefined,
     hasBegun(name: string) {
-      const { steps, waits, requested } = progress();
+      const { steps, waits } = progress();
+      const { requested } = progress().messages;
       return requested.has(name) || namesOf(name).some((each) => steps.has(each) || waits.has(each));
     },
     isUnhandled: (name: string) => progress().steps.get(name)?.error !== undefined && !progress().isFinal(name),

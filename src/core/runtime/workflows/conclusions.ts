@@ -2,7 +2,8 @@
 import { partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Conclusion, RecoveryStore } from '../../ports/recovery/store.js';
-import type { Entry, Progress, StepEntry } from './history.js';
+import type { Entry, StepEntry } from './history.js';
+import type { Progress } from './progress/progress.js';
 import { readProgress } from './read-progress.js';
 import type { StoredWorkflow } from './store.js';
 

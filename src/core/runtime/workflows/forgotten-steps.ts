@@ -10,8 +10,8 @@ export async function forgottenSteps(
 ): Promise<string[]> {
   const history = await workflows.find(id);
   if (history === undefined) return [];
-  const { waits, failedTasks } = await readProgress(workflows, history);
-  const steps = new Map<string, string>(Array.from(failedTasks, ([name, task]) => [task, name]));
+  const { waits, repeats } = await readProgress(workflows, history);
+  const steps = new Map<string, string>(Array.from(repeats.failedTasks, ([name, task]) => [task, name]));
   for (const wait of waits.values()) if (wait.for === 'task') steps.set(wait.target!, wait.step);
   if (history.undo !== undefined) steps.set(history.undo, 'undo');
   const missing = steps.size === 0 ? [] : await tasks.missing([...steps.keys()]);

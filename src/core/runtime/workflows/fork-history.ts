@@ -9,7 +9,9 @@ import { ARTIFACT_PREFIX, type BlobRef } from '../../queue/blobs/contract.js';
 import { CALL } from '../../queue/tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { CannotFork, WorkflowNotFound } from './errors.js';
-import { type Entry, type MessageEntry, type Numbered, Progress, placeOf, type StepEntry } from './history.js';
+import { type Entry, type MessageEntry, type Numbered, placeOf, type StepEntry } from './history.js';
+import { encodeNote } from './notes.js';
+import { Progress } from './progress/progress.js';
 import type { RestorePoint } from './restore.js';
 import type { FileChange, SavedFiles } from './saved-files.js';
 import type { StoredWorkflow } from './store.js';
@@ -17,7 +19,7 @@ import type { StoredWorkflow } from './store.js';
 const READ_BATCH = 5000;
 const MIN_DISTINCT_ID = 12;
 /** Takes the position of an entry that is not copied. */
-const BLANK: Entry = { kind: 'final', steps: [] };
+const BLANK: Entry = encodeNote('steps', []);
 /** The two records of a call; see agent/attempt/recorded-calls.ts. */
 const CALL_RECORD = new RegExp(`^(${CALL}[^:]+:\\d+)(?::result)?$`);
 
@@ -52,7 +54,7 @@ export class ForkHistory {
     this.#source = source;
     this.#kept = new Map([...progress.steps].filter(([, step]) => !later.has(step)));
     for (const { kind, name, message, files } of this.#kept.values()) {
-      if (kind === 'event') this.#received.add(message ?? progress.events.get(name)?.number);
+      if (kind === 'event') this.#received.add(message ?? progress.messages.events.get(name)?.number);
       if (files !== undefined) this.#workspaces.add(files.path);
     }
     this.#refuseUndone();
@@ -61,7 +63,7 @@ export class ForkHistory {
 
   /** The names of the events that the fork has already received. */
   get events(): string[] {
-    const { events } = this.#source.point.progress;
+    const { events } = this.#source.point.progress.messages;
     return [...events.values()].flatMap(({ number, topic }) => (this.#received.has(number) ? topic : []));
   }
 

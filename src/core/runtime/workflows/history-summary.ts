@@ -26,7 +26,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
   const outdated = new Set<string>();
   let hasUndoableResult = false;
   let hasApprovals = false;
-  const { steps, abandoned } = await readProgress(store, history, (entry) => {
+  const { steps, repeats } = await readProgress(store, history, (entry) => {
     hasApprovals ||= entry.kind === 'approval' || (entry.kind === 'wait' && entry.for === 'approval');
     if (entry.kind === 'undo' && entry.names.length > 0) {
       for (const task of followUndoable) outdated.add(task);
@@ -47,7 +47,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
     const end = steps.get(name);
     if (end?.error === undefined && tasks.get(task) !== 'received') tasks.set(task, end ? 'received' : 'pending');
   }
-  for (const task of abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'abandoned');
+  for (const task of repeats.abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'abandoned');
   for (const task of outdated) if (tasks.get(task) === 'pending') tasks.set(task, 'outdated');
   return { tasks, followUndoable, hasApprovals };
 }

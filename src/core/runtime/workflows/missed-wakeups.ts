@@ -3,7 +3,7 @@
 import type { Task } from '../../queue/tasks/contract.js';
 import { RESUMED } from '../../queue/tasks/rules/of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from '../../queue/tasks/rules/reserved-keys.js';
-import type { Progress } from './history.js';
+import type { Progress } from './progress/progress.js';
 import { hasAnswer } from './recovered-approvals.js';
 import { resumeTarget } from './rules.js';
 import type { StoredWorkflow } from './store.js';
@@ -17,10 +17,11 @@ export const arrivedFor = (task: Task, history: StoredWorkflow, progress: Progre
 function hasArrived(target: string, history: StoredWorkflow, progress: Progress): boolean {
   if (target.startsWith(`${EVENT}:${RESUMED}`)) return !history.isPaused || target !== resumeTarget(history);
   const name = target.slice(target.indexOf(':') + 1);
-  if (target.startsWith(EVENT)) return progress.events.has(name);
+  if (target.startsWith(EVENT)) return progress.messages.events.has(name);
   // Without an open wait, the history is ahead of the task. Format 1 records no waits, but has no answers either.
   const waits = [...progress.waits.values()];
-  if (target.startsWith(INBOX)) return !progress.unread(name).next().done || !waits.some(({ inbox }) => inbox === name);
+  if (target.startsWith(INBOX))
+    return !progress.messages.unread(name).next().done || !waits.some(({ inbox }) => inbox === name);
   const wait = waits.find((each) => each.for === 'approval' && each.target === name);
-  return wait === undefined ? progress.answers.has(name) : hasAnswer(progress, wait);
+  return wait === undefined ? progress.messages.answers.has(name) : hasAnswer(progress, wait);
 }

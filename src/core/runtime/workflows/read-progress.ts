@@ -1,5 +1,6 @@
 // Reads a whole history from outside of its task.
-import { type Entry, Progress } from './history.js';
+import type { Entry } from './history.js';
+import { Progress } from './progress/progress.js';
 import type { StoredWorkflow, WorkflowStore } from './store.js';
 
 const READ_BATCH = 5000;

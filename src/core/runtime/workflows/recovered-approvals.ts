@@ -6,10 +6,11 @@ import type { StoredAnswer } from '../../queue/tasks/rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
 import type { ApprovalAnswer } from '../../queue/tasks/store-types.js';
-import type { AnswerEntry, Numbered, Progress, WaitEntry } from './history.js';
+import type { AnswerEntry, Numbered, WaitEntry } from './history.js';
 import { questionOf } from './history.js';
 import { WAKE_MS } from './outside.js';
 import { writeOwn } from './ownership.js';
+import type { Progress } from './progress/progress.js';
 import { readProgress } from './read-progress.js';
 
 /** Resolves to false if the workflow waits for no such approval. */
@@ -46,8 +47,8 @@ export async function answerInHistory(instance: CoreInstance, id: string, how: A
 }
 
 /** Whether the history has an answer to this request, rather than to an earlier one with its key. */
-export const hasAnswer = ({ answers }: Progress, wait: Numbered<WaitEntry>): boolean =>
-  (answers.get(wait.target!)?.number ?? 0) > wait.number;
+export const hasAnswer = ({ messages }: Progress, wait: Numbered<WaitEntry>): boolean =>
+  (messages.answers.get(wait.target!)?.number ?? 0) > wait.number;
 
 const isMeant = ({ target, asked }: WaitEntry, { key, question, risk }: ApprovalAnswer): boolean =>
   (key === undefined || key === target) &&

@@ -20,7 +20,7 @@ export async function replayEffects(workflows: WorkflowStore, id: string): Promi
   const history = await workflows.find(id);
   if (history === undefined) return undefined;
   const progress = await readProgress(workflows, history);
-  const discarded = new Set(progress.outdated);
+  const discarded = new Set(progress.compensation.outdated);
   const finished = [...progress.steps.values()]
     .filter(({ name, error, undo }) => error === undefined && !undo && !isInternal(name))
     .map(({ name }) => name);
@@ -29,6 +29,6 @@ export async function replayEffects(workflows: WorkflowStore, id: string): Promi
     kept: finished.filter((name) => !discarded.has(name) && progress.steps.get(name)!.kind !== 'approval'),
     outdated: finished.filter((name) => discarded.has(name)),
     failed: progress.reusingKeys(),
-    renewsKeys: progress.renewsKeys,
+    renewsKeys: progress.compensation.renewsKeys,
   };
 }

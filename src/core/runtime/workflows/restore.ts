@@ -10,8 +10,9 @@ import { QUESTION, REQUESTED, RISK } from '../../queue/tasks/rules/approvals.js'
 import { APPROVAL, EVENT, REFUSAL } from '../../queue/tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { StepNotFound, WorkflowEnded } from './errors.js';
-import { type Entry, isInternal, type Numbered, type Progress, type StepEntry } from './history.js';
+import { type Entry, isInternal, type Numbered, type StepEntry } from './history.js';
 import { eventKey } from './outside.js';
+import type { Progress } from './progress/progress.js';
 import { readProgress } from './read-progress.js';
 import { keyOfStep } from './rules.js';
 import type { Change, StoredWorkflow } from './store.js';
@@ -46,10 +47,10 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
     (name) => !progress.steps.has(name) && !progress.waits.has(name),
   );
   const names = [...dropped, ...progress.waits.keys(), ...unrecorded];
-  const events = names.filter((name) => progress.events.has(name));
+  const events = names.filter((name) => progress.messages.events.has(name));
   const failed = [
     ...progress.after(to).flatMap(({ name, task, error }) => (task && error ? [[name, task] as const] : [])),
-    ...progress.failedTasks,
+    ...progress.repeats.failedTasks,
   ].flatMap(([name, task]) => (isInternal(name) ? [] : [task]));
   const retire = (tasks: readonly string[]) => Promise.all(tasks.map((each) => taskCommands.retire(each, id)));
   // First, so that a crash cannot leave a dead letter whose step runs again.
@@ -72,7 +73,7 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
     ...[...progress.waits.values()].flatMap((wait) =>
       wait.for === 'task' && !isInternal(wait.step) ? [wait.target!] : [],
     ),
-    ...unrecorded.map((name) => runIdOfKey(keyOfStep(id, name, progress.taskNumber(name)))),
+    ...unrecorded.map((name) => runIdOfKey(keyOfStep(id, name, progress.repeats.taskNumber(name)))),
     // An operator may have replayed a task that failed.
     ...failed,
   ];

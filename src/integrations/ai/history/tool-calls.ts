@@ -157,7 +157,8 @@ class CallReader {
   }
 
   async #ownOutcome(step: string): Promise<OwnOutcome> {
-    const { steps, waits, failedTasks, halted } = this.#progress;
+    const { steps, waits, halted } = this.#progress;
+    const { failedTasks } = this.#progress.repeats;
     const [entry, wait] = [steps.get(step), waits.get(step)];
     const subtask = entry?.task ?? (wait?.for === 'task' ? wait.target : failedTasks.get(step));
     if (entry !== undefined && entry.error === undefined) {

@@ -27,7 +27,7 @@ export async function pageWaitsOf(deps: ChatDeps, task: string): Promise<Recorde
     const { event, pageCalls } = output as PageCalls;
     if (pageCalls.length === 0) return [];
     const ended = progress.steps.get(event);
-    const sent = progress.events.get(event);
+    const sent = progress.messages.events.get(event);
     if (ended === undefined && sent === undefined) return { event, pageCalls, state: 'open' };
     const hasResults = ended === undefined ? sent!.data !== null : (ended.output ?? ended.output_blob) !== undefined;
     return { event, pageCalls, state: hasResults ? 'answered' : 'closed' };

@@ -1,14 +1,9 @@
 // The questions that a task has asked its caller, and their answers, as its history records them.
 import type { Instance } from '../../../app/instance.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
-import {
-  type CallerQuestion,
-  type Entry,
-  type MessageEntry,
-  Progress,
-  type WaitEntry,
-} from '../../../core/runtime/workflows/history.js';
+import type { CallerQuestion, Entry, MessageEntry, WaitEntry } from '../../../core/runtime/workflows/history.js';
 import { adopt } from '../../../core/runtime/workflows/ownership.js';
+import { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 
 const READ_BATCH = 5000;
 
@@ -57,7 +52,8 @@ export class Dialogue {
 
   /** The oldest question that can still be answered. Approvals and other events are never among them. */
   get open(): Question | undefined {
-    const { waits, events } = this.#progress;
+    const { waits } = this.#progress;
+    const { events } = this.#progress.messages;
     const now = this.#instance.ports.clock.now();
     return [...waits.values()]
       .filter(({ step, until = Infinity }) => now < until && !events.has(step))

@@ -15,7 +15,8 @@ import { type Landmark, landmarksOf } from '../../../core/runtime/agent/durable/
 import { mismatchLines } from '../../../core/runtime/agent/durable/changes/mismatches.js';
 import { patchLandmarks } from '../../../core/runtime/agent/durable/changes/patches.js';
 import type { History } from '../../../core/runtime/agent/durable/history.js';
-import type { Progress } from '../../../core/runtime/workflows/history.js';
+import { encodeNote } from '../../../core/runtime/workflows/notes.js';
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 import { shownStep } from '../../../integrations/ai/history/model-steps.js';
 import { isUnlock } from './completions.js';
 import { type Command, MAX_OPEN_STEPS, type PatchFacts, type TurnRequest, type TurnResponse } from './contract.js';
@@ -56,12 +57,12 @@ export class RemoteChanges {
   static begin(history: History, capability: string): string | undefined {
     const { progress, workflow } = history;
     const all = stableLandmarks(history, capability);
-    const { size } = progress.mismatches;
+    const { size } = progress.code.mismatches;
     return encode({
       length: progress.length,
       doing: Object.keys(workflow.doing).filter((name) => !progress.knows(name)),
       reported: size,
-      heldAt: progress.heldAt,
+      heldAt: progress.code.heldAt,
       logged: size,
       open: all.flatMap(({ name, place, number }) =>
         progress.waits.has(name) && number === place ? [[name, place]] : [],
@@ -112,7 +113,7 @@ export class RemoteChanges {
   response(fit: Fit): Pick<TurnResponse, 'fit' | 'warnings'> {
     const state = this.#state;
     if (state === FINISHED) return {};
-    const { mismatches } = this.#progress;
+    const { mismatches } = this.#progress.code;
     // From the history, since the response of the turn that found them may have been lost.
     const found = [...mismatches].slice(state.logged).map(([step, kind]) => ({ kind, step }));
     const { progress } = fit;
@@ -130,7 +131,7 @@ export class RemoteChanges {
 
   /** Whether an earlier attempt was held before the same step, and has logged that. */
   get wasHeld(): boolean {
-    return this.#state.heldAt === this.#progress.heldAt;
+    return this.#state.heldAt === this.#progress.code.heldAt;
   }
 }
 
@@ -148,7 +149,7 @@ const FINISHED: Carried = {
 export function patchFacts({ progress, workflow }: History, capability: string, names: StepNames): PatchFacts {
   const all = patchLandmarks(progress, landmarksOf(progress, capability, workflow.type), workflow.doing);
   return {
-    markers: progress.patches.flatMap((each) =>
+    markers: progress.code.patches.flatMap((each) =>
       each.capability === capability ? [{ name: each.name, skips: each.skips }] : [],
     ),
     // The code cannot have begun all of these, unless it has received one of them.
@@ -163,10 +164,9 @@ export async function recordPatches(
   { patches = [] }: TurnRequest,
 ): Promise<void> {
   const isStored = (name: string): boolean =>
-    history.progress.patches.some((each) => each.name === name && each.capability === capability);
+    history.progress.code.patches.some((each) => each.name === name && each.capability === capability);
   const added = patches.filter(({ name }) => !isStored(name));
-  if (added.length > 0)
-    await history.append(added.map((patch) => ({ kind: 'final', steps: [], patch: { ...patch, capability } })));
+  if (added.length > 0) await history.append(added.map((patch) => encodeNote('patch', { ...patch, capability })));
 }
 
 function stableLandmarks({ progress, workflow }: History, capability: string): Landmark[] {

@@ -6,13 +6,8 @@ import type { Json } from '../../../base/json/value.js';
 import { placeAfter } from '../../../core/runtime/agent/durable/changes/patches.js';
 import { errorOf } from '../../../core/runtime/agent/durable/failures.js';
 import { ErrorClasses, Unstorable } from '../../../core/runtime/agent/durable/values.js';
-import {
-  byPlace,
-  type Numbered,
-  type Progress,
-  placeOf,
-  type StepEntry,
-} from '../../../core/runtime/workflows/history.js';
+import { byPlace, type Numbered, placeOf, type StepEntry } from '../../../core/runtime/workflows/history.js';
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 import type { Completion, Failure, Outcome, StepError } from './contract.js';
 
 /** The limits of the completions in one response. The agent gets the others when its code asks for them. */
@@ -67,12 +62,12 @@ export function replayable(
   last?: Numbered<StepEntry>,
 ): { completions: Completion[]; isAll: boolean } {
   let barrier = Number.POSITIVE_INFINITY;
-  for (const { place } of progress.places.values()) barrier = Math.min(barrier, place);
+  for (const { place } of progress.repeats.places.values()) barrier = Math.min(barrier, place);
   const all = progress.completions;
   const steps = last === undefined ? all : all.slice(all.findLastIndex((step) => byPlace(step, last) <= 0) + 1);
   const end = steps.findIndex((step) => step.kind === 'approval' || placeOf(step) > barrier);
   const completions = firstPage(end < 0 ? steps : steps.slice(0, end));
-  return { completions, isAll: completions.length === steps.length && progress.places.size === 0 };
+  return { completions, isAll: completions.length === steps.length && progress.repeats.places.size === 0 };
 }
 
 /** As many completions as one response may have. */

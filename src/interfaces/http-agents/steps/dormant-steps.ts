@@ -12,7 +12,8 @@ import type { History } from '../../../core/runtime/agent/durable/history.js';
 import { trialOf } from '../../../core/runtime/agent/durable/trial.js';
 import { type Scheduled, WaitSchedule } from '../../../core/runtime/agent/durable/wait-schedule.js';
 import type { StepKind } from '../../../core/runtime/workflows/contract.js';
-import type { Numbered, Progress, WaitEntry } from '../../../core/runtime/workflows/history.js';
+import type { Numbered, WaitEntry } from '../../../core/runtime/workflows/history.js';
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 import type { Command, TurnRequest } from './contract.js';
 import type { RemoteHost } from './host.js';
 import { StepNames } from './names.js';
@@ -133,7 +134,7 @@ export class DormantSteps implements DormantWaits {
     const command = this.#open.get(name)!;
     const stored = this.#names.ofStep(command).name;
     // A new step determines when timers start, and a repeated one holds back later completions.
-    if (command.is_new || this.#progress.places.has(stored)) return;
+    if (command.is_new || this.#progress.repeats.places.has(stored)) return;
     const entry = this.#progress.waits.get(stored);
     if (command.kind === 'step' && entry?.ended === undefined) {
       const isRunning = command.ticket !== undefined && command.outcome === undefined && command.deferred !== true;

@@ -4,6 +4,7 @@ import { agentOf } from '../../../base/instances.js';
 import { History } from '../../../core/runtime/agent/durable/history.js';
 import { undoableEnd } from '../../../core/runtime/agent/workflow/undo.js';
 import type { Entry, WaitEntry } from '../../../core/runtime/workflows/history.js';
+import { encodeNote } from '../../../core/runtime/workflows/notes.js';
 import { hasReturned, resultOf } from './completions.js';
 import type { TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
@@ -28,7 +29,7 @@ export async function recordInterrupted(from: HostRequest, request: TurnRequest)
     if (step?.kind === 'step' && step.deferred) needs.push(name);
     else if (step?.kind === 'step' && step.outcome !== undefined && hasReturned(step.outcome)) {
       const end = undoableEnd(name, resultOf(step.outcome));
-      if (end.error !== undefined) entries.push({ kind: 'final', steps: [name] });
+      if (end.error !== undefined) entries.push(encodeNote('steps', [name]));
       entries.push({ kind: 'step', name, ...end, agent: agentOf(host.holder), at, ms: Math.max(0, at - wait.at) });
     }
     // Whether it took effect is unknown, as after the loss of its agent.

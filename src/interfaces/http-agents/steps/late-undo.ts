@@ -1,7 +1,7 @@
 // Records the end of an `undo` that an HTTP agent reports after its attempt has ended. The next attempt waits for that
 // (workflow/undo-across-losses.ts).
 import { isHttpInstanceOf } from '../../../base/instances.js';
-import type { FinalEntry } from '../../../core/runtime/workflows/history.js';
+import { encodeNote } from '../../../core/runtime/workflows/notes.js';
 import { readProgress } from '../../../core/runtime/workflows/read-progress.js';
 import { hasReturned } from './completions.js';
 import type { UndoRequest } from './contract.js';
@@ -12,11 +12,11 @@ export async function recordLateUndo({ client, attempt }: HostRequest, request: 
   const { workflows } = client.instance.ports;
   const history = await workflows.find(request.workflow);
   if (history?.undo !== attempt.task) return;
-  const { instance, call } = (await readProgress(workflows, history)).runningUndo ?? {};
+  const { instance, call } = (await readProgress(workflows, history)).compensation.runningUndo ?? {};
   if (call?.token !== attempt.token || !isHttpInstanceOf(instance, attempt.agent)) return;
   const isUndone = request.outcomes.some(
     ({ action, name, outcome }) => action === 'undo' && name === call.name && hasReturned(outcome),
   );
-  const entry: FinalEntry = { kind: 'final', steps: [], ...(isUndone ? { undid: call.end } : { undoing: null }) };
+  const entry = isUndone ? encodeNote('undid', call.end) : encodeNote('undoing', null);
   await workflows.write(history.id, { entries: [JSON.stringify(entry)] });
 }

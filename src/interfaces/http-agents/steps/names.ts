@@ -1,14 +1,15 @@
 // Translates between the names that an HTTP agent gives its steps and those in the history, which differ if an earlier
 // holder of the task has used a name. See core/runtime/workflows/step-owners.ts.
-import type { Progress } from '../../../core/runtime/workflows/history.js';
+
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 import type { Command, TurnRequest, TurnResponse } from './contract.js';
 
 export class StepNames {
-  readonly #owners: Progress['owners'];
+  readonly #owners: Progress['code']['owners'];
   readonly #capability: string;
 
-  constructor({ owners }: Progress, capability: string) {
-    this.#owners = owners;
+  constructor({ code }: Progress, capability: string) {
+    this.#owners = code.owners;
     this.#capability = capability;
   }
 

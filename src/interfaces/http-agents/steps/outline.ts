@@ -5,7 +5,7 @@ import type { Json } from '../../../base/json/value.js';
 import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { policyOf } from '../../../core/queue/tasks/rules/verdict.js';
 import { History } from '../../../core/runtime/agent/durable/history.js';
-import type { Progress } from '../../../core/runtime/workflows/history.js';
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 import type { Outline } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { StepNames } from './names.js';
@@ -35,7 +35,7 @@ function stepsIn(progress: Progress): Outline['steps'] {
       name,
       has_ended: steps.has(name),
       role: progress.roleOf(name),
-      follows_undone: progress.mayBeOutdated(name) || undefined,
+      follows_undone: progress.compensation.mayBeOutdated.has(name) || undefined,
       prompt:
         progress.roleOf(name) !== 'application'
           ? (propertyOf(steps.get(name)?.output, 'prompt') as Json | undefined)

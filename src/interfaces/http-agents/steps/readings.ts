@@ -4,17 +4,19 @@ import type { Json } from '../../../base/json/value.js';
 import { LeaseLost } from '../../../core/queue/tasks/errors.js';
 import type { History } from '../../../core/runtime/agent/durable/history.js';
 import { readingEffect } from '../../../core/runtime/agent/readings/input.js';
+import { encodeNote } from '../../../core/runtime/workflows/notes.js';
 import type { OnceRequest, OnceResponse, TurnRequest, TurnResponse } from './contract.js';
 import type { RemoteHost } from './host.js';
 
 /** Call it before the steps of the turn begin. A request may be repeated. */
 export async function recordReadings(history: History, { readings = {} }: TurnRequest): Promise<void> {
-  const stored = history.progress.readings;
+  const stored = history.progress.code.readings;
   const added = Object.entries(readings).filter(([key, reading]) => digestOf(stored.get(key)) !== digestOf(reading));
-  if (added.length > 0) await history.append([{ kind: 'final', steps: [], readings: Object.fromEntries(added) }]);
+  if (added.length > 0) await history.append([encodeNote('readings', Object.fromEntries(added))]);
 }
 
-export function readingsIn({ progress: { readings } }: History): Pick<TurnResponse, 'readings'> {
+export function readingsIn({ progress }: History): Pick<TurnResponse, 'readings'> {
+  const { readings } = progress.code;
   return readings.size === 0 ? {} : { readings: Object.fromEntries(readings) as Record<string, Json> };
 }
 

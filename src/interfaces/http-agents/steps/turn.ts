@@ -17,6 +17,7 @@ import { shownQuestion } from '../../../core/runtime/agent/durable/waits.js';
 import { announceWorkflow, codeFor } from '../../../core/runtime/agent/workflow/run.js';
 import { awaitUndoTask, submitUndoTask } from '../../../core/runtime/agent/workflow/undo-task.js';
 import { placeOf } from '../../../core/runtime/workflows/history.js';
+import { encodeNote } from '../../../core/runtime/workflows/notes.js';
 import { httpAgentsOf } from '../agents.js';
 import { patchFacts, RemoteChanges, recordPatches, TIMER } from './changes.js';
 import { Commands } from './commands.js';
@@ -337,15 +338,12 @@ class Turn {
         ? this.#code.hasEnded(step)
         : progress.waits.has(step.name)
           ? step.kind === 'task'
-          : !progress.steps.has(step.name) && !progress.isRepeated(step.name);
+          : !progress.steps.has(step.name) && !progress.repeats.isRepeated(step.name);
     this.#begin(steps.filter(counts));
     if (!(await this.#storeValues())) return { needs: this.#needs };
     if (approval !== undefined) {
       const rejected = { step: approval, why: shownQuestion(errorMessage(thrownBy(end.failure))) };
-      await history.append([
-        { kind: 'repeat', names: [approval], keepsKeys: true },
-        { kind: 'final', steps: [], rejected },
-      ]);
+      await history.append([{ kind: 'repeat', names: [approval], keepsKeys: true }, encodeNote('rejected', rejected)]);
       this.#suspend({ kind: 'handed_back' });
       return {};
     }

@@ -1,6 +1,6 @@
 // Sorts the steps whose results the code of an HTTP agent has rejected by how each runs again.
 import { beganAt } from '../../../core/runtime/agent/durable/repeats.js';
-import type { Progress } from '../../../core/runtime/workflows/history.js';
+import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
 
 interface Unusable {
   /** They run again in the next attempt, in their places. */

@@ -1,6 +1,8 @@
 // Finds the tasks that a failed attempt may have done without, whose dead letters must not be replayed.
 import { tasksBlamedBy } from '../../../queue/tasks/replay/blame.js';
-import type { Entry, Numbered, Progress, StepEntry } from '../../workflows/history.js';
+import type { Entry, Numbered, StepEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import { type OrderedWork, WaitOrder } from '../attempt/wait-order.js';
 import type { Failures } from './failures.js';
 import type { History } from './history.js';
@@ -19,7 +21,7 @@ export interface ThrownCode {
 }
 
 /**
- * The entries that update Progress.abandoned. Call it before the failed steps are dropped.
+ * The entries that update Repeats.abandoned. Call it before the failed steps are dropped.
  * `begun`: the steps of this attempt. `causes`: those whose errors the code has thrown.
  */
 export function abandonTasks(
@@ -51,11 +53,12 @@ export function abandonTasks(
     return (!isWorkflow && fatal.size === 0) || work === undefined || order.mayHaveLeft(work, isWorkflow);
   };
   // Outcomes may arrive in another order in a later attempt, so only blame makes a task wanted again.
-  const abandoned = new Set(progress.abandoned);
+  const abandoned = new Set(progress.repeats.abandoned);
   for (const name of begun) if (taskOf(name) !== undefined && isLeft(name)) abandoned.add(taskOf(name)!);
   for (const name of fatal) abandoned.delete(taskOf(name) ?? '');
-  const isSame = abandoned.size === progress.abandoned.length && progress.abandoned.every((id) => abandoned.has(id));
-  return isSame ? [] : [{ kind: 'final', steps: [], abandoned: [...abandoned] }];
+  const isSame =
+    abandoned.size === progress.repeats.abandoned.length && progress.repeats.abandoned.every((id) => abandoned.has(id));
+  return isSame ? [] : [encodeNote('abandoned', [...abandoned])];
 }
 
 /** For code in an HTTP agent, whose attempt spans several executions. */

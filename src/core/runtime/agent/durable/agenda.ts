@@ -4,7 +4,7 @@
 // Invariant: a scheduled wait does not end before its place in the schedule. The schedule only selects: the observer
 // still decides whether and how a wait has ended.
 import type { StepKind } from '../../workflows/contract.js';
-import type { Progress } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import { AwaitedTargets } from './awaited-targets.js';
 import { byOrder, type OpenWait, type Order } from './completions.js';
 import type { FollowedTasks } from './followed-tasks.js';

@@ -5,7 +5,9 @@ import { propertyOf } from '../../../../base/errors/record.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
-import { isInternal, type Replayed, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
+import { isInternal, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
+import type { Replayed } from '../../workflows/progress/progress.js';
 import { keyOfStep } from '../../workflows/rules.js';
 import { MAX_BYTES, MAX_ENTRIES } from '../../workflows/store.js';
 import type { Activity } from './activity.js';
@@ -165,7 +167,7 @@ export class CodeRunner {
     const { host, history, now } = this.#deps;
     const { instance } = host.client;
     const { name, retry } = step;
-    const key = keyOfStep(host.id, name, history.progress.effectNumber(name));
+    const key = keyOfStep(host.id, name, history.progress.repeats.effectNumber(name));
     const tries = history.progress.retries.get(name) ?? { attempts: 0 };
     const attempts = tries.attempts + 1;
     const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
@@ -204,7 +206,7 @@ export class CodeRunner {
     }
     const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;
     // The step took effect. Only a final failure stays in the history, where compensation finds it.
-    if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
+    if (end.error !== undefined && end.undo) await history.append([encodeNote('steps', [name])]);
     await this.#finish(step, Object.assign(about, end, emitted), beganAt);
   }
 
@@ -245,7 +247,7 @@ export class CodeRunner {
     for (const each of halted) this.abandon(each);
     // A timeout may end the task only after this code has stopped.
     const hasTimedOut = propertyOf(host.signal.reason, 'code') === 'TIMED_OUT';
-    if (hasTimedOut || (await this.#hasTaskEnded())) await history.append([{ kind: 'final', steps: [], halted }]);
+    if (hasTimedOut || (await this.#hasTaskEnded())) await history.append([encodeNote('halted', halted)]);
   }
 
   async #hasTaskEnded(): Promise<boolean> {

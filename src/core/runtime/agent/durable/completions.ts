@@ -11,10 +11,10 @@ import {
   type Entry,
   type MessageEntry,
   type Numbered,
-  type Progress,
   questionOf,
   type WaitEntry,
 } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import { failedWith } from './failures.js';
 import type { ApprovalStep, Step, StepEnd, WaitStep } from './step.js';
 import { shownQuestion } from './waits.js';
@@ -90,7 +90,7 @@ export function lateMessage(steps: readonly Step[], progress: Progress): Entry[]
     if (step.kind !== 'event' || step.inbox === undefined) break;
     const { kind, name } = step;
     const recorded = progress.steps.get(name);
-    const [message] = progress.unread(step.inbox);
+    const [message] = progress.messages.unread(step.inbox);
     if (recorded?.message !== undefined) break;
     if (recorded === undefined || message === undefined) continue;
     // The workflow continued to wait after this expiry, so the message is simply late.
@@ -106,8 +106,8 @@ export function lateMessage(steps: readonly Step[], progress: Progress): Entry[]
 }
 
 /** `values`: the effects of the task, by key. */
-export function ofEvent(wait: OpenWait, { events }: Progress, values: Values): Completion | undefined {
-  const message = events.get(wait.step.name);
+export function ofEvent(wait: OpenWait, { messages }: Progress, values: Values): Completion | undefined {
+  const message = messages.events.get(wait.step.name);
   if (message !== undefined) return ofMessage(message);
   const [format1] = answerKeys(wait).map((key) => values.get(key));
   // Such an event has no time, and counts as the earliest.
@@ -117,10 +117,10 @@ export function ofEvent(wait: OpenWait, { events }: Progress, values: Values): C
 type Values = ReadonlyMap<string, string | undefined>;
 
 /** 'void': the decision is for a different question, or its data is invalid. Approval must be requested again. */
-export function ofApproval(wait: OpenWait, { answers }: Progress, values: Values): Completion | 'void' | undefined {
+export function ofApproval(wait: OpenWait, { messages }: Progress, values: Values): Completion | 'void' | undefined {
   const step = wait.step as ApprovalStep<unknown>;
   const [approval, refusal] = answerKeys(wait).map((key) => values.get(key));
-  const copied = answers.get(step.key);
+  const copied = messages.answers.get(step.key);
   const copy = copied !== undefined && copied.number > wait.entry.number ? copied : undefined;
   const text = copy?.text ?? approval ?? refusal;
   if (text === undefined) return undefined;

@@ -3,7 +3,8 @@
 // same winner.
 import { afterMicrotasks, nextTurn } from '../../../../base/async/event-loop.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
-import { byPlace, type Numbered, placeOf, type Replayed, type StepEntry } from '../../workflows/history.js';
+import { byPlace, type Numbered, placeOf, type StepEntry } from '../../workflows/history.js';
+import type { Replayed } from '../../workflows/progress/progress.js';
 
 /**
  * How long to wait for the code to reach the next step of the history. It may be awaiting something that is not a step.

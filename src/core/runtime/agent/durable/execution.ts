@@ -4,7 +4,9 @@
 import { onAbort } from '../../../../base/async/on-abort.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import { MIN_CACHED_ENTRIES } from '../../../queue/tasks/attempts/cached.js';
-import type { NodeEntry, Numbered, Progress, Replayed, StepEntry } from '../../workflows/history.js';
+import type { NodeEntry, Numbered, StepEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
+import type { Progress, Replayed } from '../../workflows/progress/progress.js';
 import type { Reading } from '../../workflows/reading.js';
 import { versionFields } from '../../workflows/rules.js';
 import type { Change } from '../../workflows/store.js';
@@ -179,7 +181,7 @@ export class Execution implements Engine {
   }
 
   async recordReading(key: string, reading: Reading): Promise<void> {
-    await this.#history.append([{ kind: 'final', steps: [], readings: { [key]: reading } }]);
+    await this.#history.append([encodeNote('readings', { [key]: reading })]);
     if (this.#isOver) await never();
   }
 
@@ -187,8 +189,8 @@ export class Execution implements Engine {
   async beforeHandOff(to: string): Promise<void> {
     this.#trial?.onHandOff(to);
     if (this.#trial !== undefined) return never();
-    if (this.#workflow === undefined || this.progress.isShared) return;
-    await this.#history.append([{ kind: 'final', steps: [], handsOff: true }]);
+    if (this.#workflow === undefined || this.progress.code.isShared) return;
+    await this.#history.append([encodeNote('handsOff', true)]);
   }
 
   /** See Suspender.hold. */
@@ -243,7 +245,7 @@ export class Execution implements Engine {
   /** A step that was undone must take effect again, so the keys that its code passes to `context` must be new too. */
   scopedKey(key: string): string {
     const step = this.#workflow?.enclosingStep();
-    const undone = step === undefined ? 0 : this.progress.timesUndone(step);
+    const undone = step === undefined ? 0 : this.progress.compensation.timesUndone(step);
     return undone === 0 ? key : shortKey(`${key} after undo ${undone}`);
   }
 
@@ -289,7 +291,7 @@ export class Execution implements Engine {
   /** Protects steps that have ended from repeat(). */
   async finalize(names: readonly string[]): Promise<void> {
     const steps = names.filter((name) => !this.progress.isFinal(name));
-    if (steps.length > 0 && !this.#isOver) await this.#history.append([{ kind: 'final', steps }]);
+    if (steps.length > 0 && !this.#isOver) await this.#history.append([encodeNote('steps', steps)]);
   }
 
   /** Waits for something that only the next attempt can see. A step whose code is calling runs again in that attempt. */
@@ -396,7 +398,7 @@ export class Execution implements Engine {
   }
 
   #suspend(given: EarlyEnd): void {
-    const hasProgressed = this.progress.progressedAt >= this.#ownSince;
+    const hasProgressed = this.progress.times.progressedAt >= this.#ownSince;
     const end = given.kind === 'suspended' ? { ...given, hasProgressed } : given;
     if (end.kind === 'suspended' && end.cached)
       this.#cached = { end, resumed: this.#cache(end).catch(this.#interrupt) };

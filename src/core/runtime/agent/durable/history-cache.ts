@@ -2,7 +2,7 @@
 import { Cache } from '../../../../base/cache.js';
 import type { CoreInstance } from '../../../instance.js';
 import { MAX_CACHED_MS } from '../../../queue/tasks/attempts/cached.js';
-import type { Progress } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 
 const LIMITS = { maxBytes: 64 * 1024 * 1024, maxAgeMs: MAX_CACHED_MS };
 

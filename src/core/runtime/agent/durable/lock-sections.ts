@@ -53,7 +53,7 @@ export class LockSections implements WorkflowLocks {
     if (this.#scope.isInStep) return undefined;
     const count = (this.#counts.get(lock) ?? 0) + 1;
     this.#counts.set(lock, count);
-    const name = this.#engine.progress.owners.stored(this.#capability, `#lock ${count}:${shortKey(String(lock))}`);
+    const name = this.#engine.progress.code.owners.stored(this.#capability, `#lock ${count}:${shortKey(String(lock))}`);
     return this.#engine.expose(this.#run(name, lock, work, options), [name, unlockStepOf(name)]);
   }
 

@@ -12,7 +12,8 @@ import { endError, heldError } from '../../../queue/locks/rules.js';
 import type { OwnedReply, OwnedRequest } from '../../../queue/locks/store.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { LOCK_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
-import { type Progress, unlockStepOf, type WaitEntry } from '../../workflows/history.js';
+import { unlockStepOf, type WaitEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import type { Completion } from './completions.js';
 import { failedWith } from './failures.js';
 import { HeldLocks, type Holding, type KnownLocks, MAX_REREAD, POLL_MS } from './held-locks.js';
@@ -76,7 +77,7 @@ export class LockTickets {
 
   /** Whether the workflow has, or ever had, locks that it keeps across attempts. */
   get isUsed(): boolean {
-    return this.#hasTaskLocks || this.#opened.history.progress.hasLocks;
+    return this.#hasTaskLocks || this.#opened.history.progress.locks.hasLocks;
   }
 
   get hasStored(): boolean {
@@ -97,7 +98,7 @@ export class LockTickets {
     const { locks } = this.#instance.ports;
     const { view, history } = this.#opened;
     if (this.#hasTaskLocks) await view.call(() => locks.keep(id, token));
-    if (!history.progress.hasLocks) return;
+    if (!history.progress.locks.hasLocks) return;
     const last = carried.get(history.progress);
     carried.delete(history.progress);
     const known = last?.token === token ? last.held : undefined;
@@ -119,7 +120,8 @@ export class LockTickets {
 
   /** `lastUsed`: the only tickets that can have become needless. undefined: any can. */
   async #resumeSections(lastUsed: Carried['used'] | undefined): Promise<void> {
-    const { steps, waits, sections } = this.#opened.history.progress;
+    const { steps, waits } = this.#opened.history.progress;
+    const { sections } = this.#opened.history.progress.locks;
     this.#host.signal.throwIfAborted();
     this.#knowsAll = true;
     for (const { name, output } of sections) this.#used.set((output as Acquired).ticket, name);
@@ -178,7 +180,8 @@ export class LockTickets {
       return undefined;
     };
     const subscribe = (ticket: string, poke: () => void): Promise<Cancel> => this.#follow(ticket, poke);
-    const newTicket = (): string => `${id}#s${digestOf([step.name, progress.taskNumber(step.name)]).slice(0, 16)}`;
+    const newTicket = (): string =>
+      `${id}#s${digestOf([step.name, progress.repeats.taskNumber(step.name)]).slice(0, 16)}`;
     const about = { lock, holder: this.#instance.id, task: id };
     try {
       const acquired = await engine.begin({ ...step, signal, newTicket, subscribe, check });

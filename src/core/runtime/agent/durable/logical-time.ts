@@ -1,7 +1,8 @@
 // The time at which the code of a workflow would have reached its present point without interruption. Timers count from
 // it, so that a workflow which no agent ran for a while decides its races as if one had.
 import type { Clock } from '../../../../base/time/clock.js';
-import type { Numbered, Progress, StepEntry } from '../../workflows/history.js';
+import type { Numbered, StepEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 
 export class LogicalTime {
   readonly #clock: Clock;
@@ -20,7 +21,7 @@ export class LogicalTime {
   onDelivered({ at, number }: Numbered<StepEntry>, agoMs = 0): void {
     this.#latest = Math.max(this.#latest, at ?? 0);
     // A step that kept its result through a compensation may follow one that was repeated since.
-    const isKept = number < this.#progress.undoneAt;
+    const isKept = number < this.#progress.compensation.undoneAt;
     // Format 1 has no times.
     this.#delivered =
       at === undefined ? undefined : { at: isKept ? this.#latest : at, monotonic: this.#clock.monotonic() - agoMs };
@@ -36,6 +37,6 @@ export class LogicalTime {
   read(now: number): number {
     if (this.#delivered === undefined) return now;
     const elapsed = Math.floor(this.#clock.monotonic() - this.#delivered.monotonic);
-    return Math.min(now, Math.max(this.#delivered.at + elapsed, this.#workBeganAt, this.#progress.continuedAt));
+    return Math.min(now, Math.max(this.#delivered.at + elapsed, this.#workBeganAt, this.#progress.times.continuedAt));
   }
 }

@@ -9,5 +9,6 @@ import type { TaskView } from './task-view.js';
 export async function creditLostProgress(host: Host, view: TaskView, { progress }: History): Promise<void> {
   const last = (await view.call(() => host.client.instance.ports.tasks.history(host.id))).at(-1);
   if (last?.attempt !== host.attempt - 1 || last.error.code !== 'AGENT_LOST') return;
-  if (last.started_at !== undefined && progress.advancedAt >= Date.parse(last.started_at)) host.resetFailureCount();
+  if (last.started_at !== undefined && progress.times.advancedAt >= Date.parse(last.started_at))
+    host.resetFailureCount();
 }

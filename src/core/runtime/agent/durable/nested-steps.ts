@@ -1,7 +1,8 @@
 // The steps of `context` that the code of another step begins. That code may outlast the code of the workflow, and an
 // attempt that fails waits for it. Nested code therefore still returns then. A nested wait or retry cannot, so the
 // steps around it are abandoned.
-import type { Progress, StepEntry } from '../../workflows/history.js';
+import type { StepEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import type { Step } from './step.js';
 
 interface Pending {

@@ -103,7 +103,7 @@ export class Observer {
           return ofCycle(wait, cycles, now) ?? this.#ofTask(wait, step, awaited.get(wait), now);
         case 'event':
           if (step.inbox === undefined) return ofEvent(wait, progress, values);
-          if (!inboxes.has(step.inbox)) inboxes.set(step.inbox, new Inbox(progress.unread(step.inbox)));
+          if (!inboxes.has(step.inbox)) inboxes.set(step.inbox, new Inbox(progress.messages.unread(step.inbox)));
           return inboxes.get(step.inbox)!.take(wait);
       }
     };
@@ -135,7 +135,7 @@ export class Observer {
     const dropped = agenda.takeDropped().filter((key) => !agenda.targets.has(`${APPROVAL}:${key}`));
     const requested = isPartial ? undefined : approvals.map(({ entry }) => entry.number).join();
     const hasChanged = isPartial ? approvals.length + dropped.length > 0 : requested !== this.#requested;
-    const { rejections } = this.#history.progress;
+    const { rejections } = this.#history.progress.messages;
     const listed = hasChanged ? approvals.map((wait) => requestOf(wait, rejections)) : undefined;
     const tasks = agenda.isLarge ? [] : unscheduled.filter(({ step }) => step.kind === 'task');
     const observed = await this.#view.observe(keys, {

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { StateData } from '../../workflows/contract.js';
 import { type Follower, hasResult } from '../../workflows/followers.js';
 import type { Entry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
 import { readProgress } from '../../workflows/read-progress.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -11,11 +12,12 @@ import { beganAt } from './repeats.js';
 
 /** Call before the code runs. */
 export async function discardOutdated(host: Host, history: History): Promise<void> {
-  const { outdated, steps, waits } = history.progress;
+  const { outdated } = history.progress.compensation;
+  const { steps, waits } = history.progress;
   // A restore may have dropped some.
   const names = outdated.filter((name) => steps.has(name) || waits.has(name));
   const followers = followersOf(history, names);
-  const notes: Entry[] = followers.length === 0 ? [] : [{ kind: 'final', steps: [], followers }];
+  const notes: Entry[] = followers.length === 0 ? [] : [encodeNote('followers', followers)];
   if (names.length === 0) return notes.length === 0 ? undefined : history.append(notes);
   const updates = names.flatMap((name) => (steps.get(name)?.kind === 'update' ? steps.get(name)!.number : []));
   const set = updates.length === 0 ? undefined : { state: await stateWithout(host, history, new Set(updates)) };
@@ -35,10 +37,12 @@ type Begun = readonly [name: string, at: number];
 
 /** The application's steps that had begun after an undone result, whether they finished, failed or were interrupted. */
 function followersOf({ progress, workflow }: History, outdated: readonly string[]): Follower[] {
-  if (!progress.awaitsReplay) return [];
-  const { steps, waits, places, retries, earlierEnds, lastUndone } = progress;
+  if (!progress.compensation.awaitsReplay) return [];
+  const { steps, waits, retries } = progress;
+  const { places, earlierEnds } = progress.repeats;
+  const { lastUndone } = progress.compensation;
   const results = lastUndone.flatMap(
-    (name) => earlierEnds.get(name)?.filter((end) => progress.renewsKeys || hasResult(end)) ?? [],
+    (name) => earlierEnds.get(name)?.filter((end) => progress.compensation.renewsKeys || hasResult(end)) ?? [],
   );
   const since = results.reduce((first, { at = first }) => Math.min(first, at), Number.POSITIVE_INFINITY);
   const begun = new Map<string, number>([
@@ -60,13 +64,13 @@ function followersOf({ progress, workflow }: History, outdated: readonly string[
  */
 export function noteEdit({ message }: Host, history: History): Promise<void> | undefined {
   const { edited_in: letter } = message;
-  if (letter === undefined || letter === history.progress.editedIn) return undefined;
-  return history.append([{ kind: 'final', steps: [], edit: { letter, renews: history.progress.reusingKeys() } }]);
+  if (letter === undefined || letter === history.progress.repeats.editedIn) return undefined;
+  return history.append([encodeNote('edit', { letter, renews: history.progress.reusingKeys() })]);
 }
 
 /** Call before a step uses its key. undefined: the key stays. Agents of every release count such an entry. */
 export function renewKey(history: History, name: string, renewsKeys: boolean): Promise<void> | undefined {
-  const isNeeded = history.progress.followers.needsNewKey(name, renewsKeys);
+  const isNeeded = history.progress.compensation.followers.needsNewKey(name, renewsKeys);
   return isNeeded ? history.append([{ kind: 'repeat', names: [name] }]) : undefined;
 }
 

@@ -31,7 +31,7 @@ export class Overtaking {
 
   /** No completion with a later place may be delivered. */
   get barrier(): number {
-    const { places } = this.#deps.history.progress;
+    const { places } = this.#deps.history.progress.repeats;
     let barrier = Number.POSITIVE_INFINITY;
     for (const name of this.#repeated.keys()) barrier = Math.min(barrier, places.get(name)?.place ?? barrier);
     return barrier;
@@ -40,7 +40,7 @@ export class Overtaking {
   /** The code has reached a step that has not ended. */
   async onAsked(name: string): Promise<void> {
     const { history } = this.#deps;
-    const place = history.progress.places.get(name)?.place;
+    const place = history.progress.repeats.places.get(name)?.place;
     if (place === undefined) return;
     this.#repeated.set(name, undefined);
     // It cannot come before what the code has already seen.
@@ -78,7 +78,7 @@ export class Overtaking {
     const { at = 0, ms = 0 } = step;
     let time = 0;
     for (const [name, againAt = Number.POSITIVE_INFINITY] of this.#repeated) {
-      const first = this.#deps.history.progress.places.get(name);
+      const first = this.#deps.history.progress.repeats.places.get(name);
       const isOld = (isExpiry(step) ? at - ms : at) < againAt;
       if (isOld && first !== undefined && first.place < placeOf(step))
         time = Math.max(time, at + againAt - first.beganAt);

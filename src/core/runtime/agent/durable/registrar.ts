@@ -14,6 +14,7 @@ import { idOfKey, runIdOfKey } from '../../../queue/tasks/prepare.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
 import { APPROVAL, REFUSAL, VOTE_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { Asked, Entry, WaitEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
 import { keyOfStep } from '../../workflows/rules.js';
 import { isCancelledWithTree } from './cancelled-subtasks.js';
 import { isSameRequest, MAX_CHANGES, type OpenWait, rejectionOf } from './completions.js';
@@ -242,7 +243,7 @@ export class Registrar {
         const changes = (open?.changes ?? 0) + Number(dropsAnswer);
         if (open !== undefined && step.schema !== undefined) await this.#noteRejection(step);
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
-        if (replaces || history.progress.requested.has(step.key)) {
+        if (replaces || history.progress.messages.requested.has(step.key)) {
           await view.observe([], { withdrawn: [step.key] });
           await view.call(() => host.client.instance.ports.tasks.forget(host.id, answers));
           this.#deps.followed.doubt(answers[0]!);
@@ -259,7 +260,7 @@ export class Registrar {
     const { history, view } = this.#deps;
     const [answer] = (await view.observe([`${APPROVAL}:${step.key}`])).values;
     const why = answer && rejectionOf(step, (JSON.parse(answer) as StoredAnswer).data);
-    if (why) await history.append([{ kind: 'final', steps: [], rejected: { step: step.name, why } }]);
+    if (why) await history.append([encodeNote('rejected', { step: step.name, why })]);
   }
 
   async #targetOf(step: Creating): Promise<string> {
@@ -273,7 +274,7 @@ export class Registrar {
       if (survivor !== undefined) await view.reserve(survivor);
       return survivor ?? target.id;
     }
-    const failed = history.progress.failedTasks.get(step.name);
+    const failed = history.progress.repeats.failedTasks.get(step.name);
     if (failed !== undefined && (await this.#continuesWith(failed, target.key !== undefined))) return failed;
     const [key, keyOfReusedId] = this.#keysOf(step);
     const id = idOf(step, key);
@@ -293,7 +294,7 @@ export class Registrar {
   /** A step with a fixed key keeps its task when it runs again, unless that task was cancelled with its tree. */
   #renewalsOf({ name, kind, target }: Creating, key: string): string[] {
     const isFixed = kind === 'task' && 'key' in target && target.key !== undefined;
-    const length = isFixed ? this.#deps.history.progress.taskNumber(name) : 1;
+    const length = isFixed ? this.#deps.history.progress.repeats.taskNumber(name) : 1;
     return Array.from({ length }, (_, i) => (i === 0 ? key : `${key}#${i}`));
   }
 
@@ -302,7 +303,7 @@ export class Registrar {
     const { host, history, view } = this.#deps;
     const { taskCommands } = host.client.instance;
     const isSuperseded =
-      host.client.callerContext.defaults.keepsSupersededTasks && history.progress.abandoned.includes(failed);
+      host.client.callerContext.defaults.keepsSupersededTasks && history.progress.repeats.abandoned.includes(failed);
     // Of a replay of the failed task and a new task for its step, only one may happen.
     const continues =
       isFixed || isSuperseded
@@ -316,7 +317,8 @@ export class Registrar {
   /** The idempotency key of a step, and the one to use if an earlier task with the same id has used the first. */
   #keysOf({ name, kind, target }: Creating): readonly [string, string] {
     const { host, history } = this.#deps;
-    const number = kind === 'task' ? history.progress.taskNumber(name) : history.progress.effectNumber(name);
+    const number =
+      kind === 'task' ? history.progress.repeats.taskNumber(name) : history.progress.repeats.effectNumber(name);
     const key = ('key' in target ? target.key : undefined) ?? keyOfStep(host.id, name, number);
     return [key, `${key}/${this.#bornAt}`];
   }
@@ -329,7 +331,7 @@ export class Registrar {
   /** When the wait ends, if format 1 began it: a workflow has that in its history, and a handler among its effects. */
   async #format1Until({ name, format1Key: key, limit }: WaitStep): Promise<number | undefined> {
     const { host, history, view } = this.#deps;
-    if (key === undefined || limit === undefined || host.attempt === 1 || history.progress.isRepeated(name))
+    if (key === undefined || limit === undefined || host.attempt === 1 || history.progress.repeats.isRepeated(name))
       return undefined;
     if (history.workflow.isHidden !== true) return history.progress.begun.get(key)?.output as number | undefined;
     const [stored] = (await view.observe([key])).values;

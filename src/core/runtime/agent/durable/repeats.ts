@@ -1,6 +1,7 @@
 // Decides which failed steps run again after the code has thrown.
 import type { StepKind } from '../../workflows/contract.js';
-import type { Numbered, Progress, StepEntry } from '../../workflows/history.js';
+import type { Numbered, StepEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 
 /** Whether the end of such a step commonly makes the code give up on other work. */
 export const canOutrun = (kind: StepKind): boolean => kind === 'sleep' || kind === 'event' || kind === 'approval';

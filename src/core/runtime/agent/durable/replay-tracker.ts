@@ -16,7 +16,8 @@ export class ReplayTracker {
   constructor({ workflow, progress }: History, capability: string) {
     // The first write of the workflow's code records its version.
     this.isReplaying = versionOf(workflow, capability) !== undefined;
-    const { steps, waits, retries, places } = progress;
+    const { steps, waits, retries } = progress;
+    const { places } = progress.repeats;
     const begun = new Map<string, number>(Object.entries(workflow.doing));
     for (const [name, { at }] of [...waits, ...retries]) begun.set(name, at);
     for (const [name, { beganAt }] of places) begun.set(name, beganAt);

@@ -3,14 +3,9 @@
 
 import type { Cancel } from '../../../../base/time/clock.js';
 import { WorkflowChanged } from '../../workflows/errors.js';
-import {
-  byPlace,
-  type Numbered,
-  type Replayed,
-  type StepEntry,
-  type TimedEnd,
-  type WaitEntry,
-} from '../../workflows/history.js';
+import { byPlace, type Numbered, type StepEntry, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
+import type { Replayed } from '../../workflows/progress/progress.js';
 import type { OrderedWork } from '../attempt/wait-order.js';
 import { Activity } from './activity.js';
 import { type Admission, decideAdmission } from './admission.js';
@@ -154,7 +149,8 @@ export class StepRunner {
     const renewsKeys = workflow?.renewsKeys === true;
     const beforeUndoable = async (): Promise<void> => {
       await workflow!.beforeUndoable();
-      if (renewsKeys && !history.progress.renewsKeys) await history.append([{ kind: 'final', steps: [], renewsKeys }]);
+      if (renewsKeys && !history.progress.compensation.renewsKeys)
+        await history.append([encodeNote('renewsKeys', renewsKeys)]);
     };
     this.#code = new CodeRunner({
       renewsKeys,
@@ -312,7 +308,7 @@ export class StepRunner {
     if (mayReact) this.#finalizeFailures(within);
     else this.#failures.onPassing(step.name, passed.error, this.#lastDelivered);
     const work = mayReact ? this.#host.order?.begin(this.#host.client.instance.ports.clock.monotonic()) : undefined;
-    if (this.#history.progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#deps.interrupt);
+    if (this.#history.progress.repeats.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#deps.interrupt);
     const delivered = this.#deliveries.ask(step.name);
     const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
     this.#asked.set(step.name, { step, ended, work });
@@ -474,7 +470,7 @@ export class StepRunner {
   /** For a turn: the code has received the completions up to this one, `agoMs` ago. */
   continueAfter(last: Numbered<StepEntry>, agoMs: number): void {
     // Earlier completions affect the time only of a step that was kept through a compensation.
-    if (last.number < this.#history.progress.undoneAt)
+    if (last.number < this.#history.progress.compensation.undoneAt)
       for (const step of this.#history.progress.steps.values())
         if (byPlace(step, last) < 0) this.#time.onDelivered(step);
     this.#lastDelivered = last;
@@ -512,7 +508,7 @@ export class StepRunner {
 
   /** Call when the workflow was read again. */
   onRefreshed(): void {
-    if (this.#history.progress.places.size > 0) this.#deliveries.poke();
+    if (this.#history.progress.repeats.places.size > 0) this.#deliveries.poke();
     if (!this.#deps.isOver()) this.#pause.onRefreshed();
   }
 
@@ -657,7 +653,7 @@ export class StepRunner {
     const seen = this.#failures.takeSeen((name) => this.#nested.mayReactTo(name, within), this.#lastDelivered);
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
-    this.#history.append([{ kind: 'final', steps }]).catch(this.#deps.interrupt);
+    this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
     for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
   }
 

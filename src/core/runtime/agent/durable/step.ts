@@ -5,7 +5,8 @@ import type { RetryPolicy } from '../../../../base/async/retry.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { TaskOutcome } from '../../../queue/tasks/contract.js';
 import type { StateData, StepKind, StepRole } from '../../workflows/contract.js';
-import type { Asked, CallerQuestion, EncodedValue, Progress, StepEntry, WaitEntry } from '../../workflows/history.js';
+import type { Asked, CallerQuestion, EncodedValue, StepEntry, WaitEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import type { Reading } from '../../workflows/reading.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
@@ -148,7 +149,7 @@ export interface Engine {
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T>;
   /** See Flow.patched. */
   patched(name: string): boolean;
-  /** Adds to Progress.readings. */
+  /** Adds to CodeFacts.readings. */
   recordReading(key: string, reading: Reading): Promise<void>;
 }
 

@@ -3,7 +3,7 @@
 // Invariant: after the history and the followed tasks were updated, and refresh() was called, no wait has ended before
 // its place.
 import type { StepKind } from '../../workflows/contract.js';
-import type { Progress } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import { targetOf } from './awaited-targets.js';
 import { byOrder, type Completion, type OpenWait, type Order, orderOf } from './completions.js';
 import type { FollowedTasks } from './followed-tasks.js';
@@ -38,7 +38,7 @@ export class WaitSchedule<Wait extends Registered> {
     this.#followed = followed;
     this.#progress = progress;
     this.#seenChanges = followed.changes.length;
-    this.#seenArrivals = progress.arrivals.length;
+    this.#seenArrivals = progress.messages.arrivals.length;
   }
 
   /** The waits that have a time, earliest first. */
@@ -69,10 +69,10 @@ export class WaitSchedule<Wait extends Registered> {
     if (!this.#followed.seen.has(entry)) return undefined;
     if (entry.for === 'lock') return this.#followedEnd(wait, until);
     if (entry.for === 'event') {
-      const message = this.#progress.events.get(entry.step);
+      const message = this.#progress.messages.events.get(entry.step);
       return message === undefined || message.at > until ? { at: until } : { at: message.at, position: message.number };
     }
-    const copy = this.#progress.answers.get(entry.target!);
+    const copy = this.#progress.messages.answers.get(entry.target!);
     // The task store may have lost this answer.
     const isOnlyInHistory = (copy?.number ?? 0) > entry.number && this.#followed.endOf(followedOf(wait)!) === NEVER;
     return isOnlyInHistory ? undefined : this.#followedEnd(wait, until);
@@ -81,7 +81,7 @@ export class WaitSchedule<Wait extends Registered> {
   /** Moves the waits whose targets have changed. */
   refresh(): void {
     const { changes } = this.#followed;
-    const { arrivals } = this.#progress;
+    const { arrivals } = this.#progress.messages;
     // A task that is no longer stored must be read first.
     for (const target of [...changes.slice(this.#seenChanges), ...arrivals.slice(this.#seenArrivals)])
       for (const wait of this.waitsFor(target)) this.set(wait, this.predict(wait) ?? { at: 0 });

@@ -17,7 +17,7 @@ export class WorkflowReporter {
   onRecorded(step: Numbered<StepEntry>): void {
     const { name, kind, error, ms = 0 } = step;
     if (error !== undefined) return;
-    if (!this.#hasProgressed && this.#history.progress.isAdvance(step)) {
+    if (!this.#hasProgressed && this.#history.progress.repeats.isAdvance(step)) {
       // Otherwise a month-long workflow would be dead after a few failures or lost agents, however far apart.
       if (this.#host.attempt > 1) this.#host.resetFailureCount();
       this.#hasProgressed = true;
@@ -30,7 +30,7 @@ export class WorkflowReporter {
 
   onCompleted(): void {
     const { id: workflow, type: workflow_type, startedAt, updatedAt } = this.#history.workflow;
-    const { unreadCount } = this.#history.progress;
+    const { unreadCount } = this.#history.progress.messages;
     if (unreadCount > 0) this.#host.log.warn(`The workflow completed without reading ${unreadCount} of its messages`);
     const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;
     this.#host.client.instance.emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });

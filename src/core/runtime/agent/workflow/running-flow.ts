@@ -11,7 +11,8 @@ import { validate } from '../../../../base/validation/validate.js';
 import type { Vote, VoteOptions } from '../../../ports/votes/contract.js';
 import { MAX_EFFECTS } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { StateData } from '../../workflows/contract.js';
-import type { EncodedValue, Progress, StepEntry } from '../../workflows/history.js';
+import type { EncodedValue, StepEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import type { Reading } from '../../workflows/reading.js';
 import { checkedState } from '../../workflows/state.js';
 import type { Attempt } from '../attempt/attempt.js';
@@ -71,8 +72,8 @@ export class RunningFlow implements Flow {
 
   get readings(): Readings {
     return {
-      find: async (key) => this.progress.readings.get(key) as Reading | undefined,
-      latest: (prefix) => [...this.progress.readings].findLast(([key]) => key.startsWith(prefix))?.[1] as Reading,
+      find: async (key) => this.progress.code.readings.get(key) as Reading | undefined,
+      latest: (prefix) => [...this.progress.code.readings].findLast(([key]) => key.startsWith(prefix))?.[1] as Reading,
       record: (key, reading) => this.#engine.recordReading(key, reading),
     };
   }
@@ -249,7 +250,7 @@ export class RunningFlow implements Flow {
   /** Gives a step another name if a workflow that held the task earlier has used its own. */
   #own<S extends Step>(step: S): S {
     if (step.kind === 'event') return step;
-    const name = this.progress.owners.stored((this.context as Attempt).capability, step.name);
+    const name = this.progress.code.owners.stored((this.context as Attempt).capability, step.name);
     return name === step.name ? step : { ...step, name };
   }
 

@@ -3,7 +3,7 @@
 import { agentOf } from '../../../../base/instances.js';
 import { sleep } from '../../../../base/time/clock.js';
 import { recoveryStoreOf } from '../../workflows/conclusions.js';
-import type { RunningUndo } from '../../workflows/history.js';
+import { encodeNote, type RunningUndo } from '../../workflows/notes.js';
 import type { History } from '../durable/history.js';
 import type { Host } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
@@ -29,11 +29,11 @@ export async function undoAcrossLosses(
     host.signal.throwIfAborted();
     await history.refresh();
   }
-  if (history.progress.undoneEnds.has(end)) return;
+  if (history.progress.compensation.undoneEnds.has(end)) return;
   await recordUndoStart(host, history, { instance: instance.id });
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
-    released ??= history.append([{ kind: 'final', steps: [], undoing: null }]);
+    released ??= history.append([encodeNote('undoing', null)]);
     return released;
   };
   try {
@@ -42,12 +42,12 @@ export async function undoAcrossLosses(
     await release();
     throw error;
   }
-  await history.append([{ kind: 'final', steps: [], undid: end }]);
+  await history.append([encodeNote('undid', end)]);
 }
 
 export function recordUndoStart({ token }: Host, history: History, by: Omit<RunningUndo, 'since'>): Promise<void> {
   // A token is the time of its attempt in µs.
-  return history.append([{ kind: 'final', steps: [], undoing: { ...by, since: Math.floor(token / 1000) } }]);
+  return history.append([encodeNote('undoing', { ...by, since: Math.floor(token / 1000) })]);
 }
 
 /** Whether an attempt that Redis has lost may still be inside an `undo`. */
@@ -55,7 +55,7 @@ export async function isStillRunning(
   { client: { instance }, id, token }: Host,
   { progress }: History,
 ): Promise<boolean> {
-  const running = progress.runningUndo;
+  const running = progress.compensation.runningUndo;
   if (running === undefined || running.call?.token === token) return false;
   const { loss, now } = await recoveryStoreOf(instance, id).check();
   if (loss === undefined || loss.at < running.since || now > loss.at + MAX_WAIT_MS) return false;

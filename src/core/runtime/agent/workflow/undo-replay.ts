@@ -5,7 +5,8 @@ import { NotSupported } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { mutedWhile } from '../../../../base/telemetry/handler-log.js';
 import type { Clock } from '../../../../base/time/clock.js';
-import type { Progress, StepEntry } from '../../workflows/history.js';
+import type { StepEntry } from '../../workflows/history.js';
+import type { Progress } from '../../workflows/progress/progress.js';
 import type { StoredWorkflow } from '../../workflows/store.js';
 import type { Attempt } from '../attempt/attempt.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
@@ -104,7 +105,7 @@ class Replayer implements Engine {
     if (isSame && step.undo !== undefined && !this.#found.has(name)) this.#found.set(name, step);
     if (!this.#asked.has(name)) {
       // A step that failed and is due to run again no longer has an entry.
-      if (isSame || progress.isRepeated(name)) this.#skips = 0;
+      if (isSame || progress.repeats.isRepeated(name)) this.#skips = 0;
       this.#asked.set(name, this.#deliveries.ask(name));
       if (recorded !== undefined && isSame) this.#deliveries.offer(recorded);
     }

@@ -14,12 +14,12 @@ import { throughOutages } from '../durable/outage.js';
 
 /** The id of the workflow's compensation task, which exists once a step with `undo` has begun. */
 export function undoTaskOf({ workflow, progress }: History): string {
-  return workflow.undo ?? undoTaskId(workflow.id, progress.undone + 1);
+  return workflow.undo ?? undoTaskId(workflow.id, progress.compensation.undone + 1);
 }
 
 /** Whether the history records that this compensation task has finished. */
 export function hasUndone({ workflow, progress }: History, task: string): boolean {
-  return Array.from({ length: progress.undone }, (_, i) => undoTaskId(workflow.id, i + 1)).includes(task);
+  return Array.from({ length: progress.compensation.undone }, (_, i) => undoTaskId(workflow.id, i + 1)).includes(task);
 }
 
 function undoTaskId(workflow: string, number: number): string {
@@ -58,10 +58,10 @@ export async function awaitUndoTask(attempt: Host, history: History): Promise<vo
   if (status !== undefined && !isFinalState(status)) throw attempt.suspend({ kind: 'suspended', for: [undo] });
   if (status !== undefined && status !== 'completed')
     throw UndoFailed(id, undo, { cause: { code: DEAD_TASK, message: undo }, details: { undo } });
-  const { undone } = history.progress;
+  const { undone } = history.progress.compensation;
   await history.refresh();
   // Compensation has ended since the history was opened, so this attempt has prepared steps that no longer count.
-  if (history.progress.undone > undone) throw attempt.suspend({ kind: 'handed_back' });
+  if (history.progress.compensation.undone > undone) throw attempt.suspend({ kind: 'handed_back' });
   // The task completed before a finished attempt recorded its id. Later steps need a new compensation task.
   if (status === 'completed' && history.workflow.undo === undo) await history.append([], { undo: '' });
   // Redis has lost the task.

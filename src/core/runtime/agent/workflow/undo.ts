@@ -10,6 +10,7 @@ import type { Task } from '../../../queue/tasks/contract.js';
 import { markOfResult } from '../../../queue/tasks/untrusted/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../workflows/errors.js';
 import type { Numbered, StepEntry, WaitEntry } from '../../workflows/history.js';
+import { encodeNote } from '../../workflows/notes.js';
 import { recordEnd } from '../../workflows/outside.js';
 import { keyOfStep } from '../../workflows/rules.js';
 import { failedWith } from '../durable/failures.js';
@@ -72,7 +73,7 @@ export async function undoSteps(
     undoTaskOf(history) !== attempt.id &&
     (attempt.attempt > 1 || hasUndone(history, attempt.id))
   )
-    return { undone: history.progress.lastUndone };
+    return { undone: history.progress.compensation.lastUndone };
   if (history !== undefined && undoTaskOf(history) === attempt.id && task === undefined)
     throw NotSupported(
       `Workflow '${id}' has expired, and with it the record of which steps were undone`,
@@ -202,7 +203,7 @@ class Compensation {
     if (!this.#history.progress.waits.has(name)) return;
     const step = (await this.#find([name])).get(name);
     if (step === undefined) return void this.#missing.add(name);
-    const key = keyOfStep(this.#task.id, name, this.#history.progress.effectNumber(name));
+    const key = keyOfStep(this.#task.id, name, this.#history.progress.repeats.effectNumber(name));
     const ran = await step.run(key);
     this.#attempt.signal.throwIfAborted();
     // The step's code begins a step of `context`, which cannot run here. Whether it took effect is unknown, so it is
@@ -233,11 +234,11 @@ class Compensation {
   }
 
   async #undo(step: Undoable, entry: Numbered<StepEntry>): Promise<void> {
-    if (this.#history.progress.undoneEnds.has(entry.number)) return void this.#undone.push(entry.name);
+    if (this.#history.progress.compensation.undoneEnds.has(entry.number)) return void this.#undone.push(entry.name);
     const ran = await step.undo(entry);
-    const isRecorded = this.#history.progress.undoneEnds.has(entry.number);
+    const isRecorded = this.#history.progress.compensation.undoneEnds.has(entry.number);
     if ('value' in ran && !isRecorded && this.#attempt.client.instance.backup !== undefined)
-      await this.#history.append([{ kind: 'final', steps: [], undid: entry.number }]);
+      await this.#history.append([encodeNote('undid', entry.number)]);
     this.#attempt.signal.throwIfAborted();
     if ('value' in ran) this.#undone.push(entry.name);
     else if (defersTask(ran.error)) throw ran.error;

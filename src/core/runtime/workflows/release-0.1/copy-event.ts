@@ -11,8 +11,8 @@ import { readProgress } from '../read-progress.js';
 export async function copyForFormat1({ ports }: CoreInstance, id: string, name: string): Promise<void> {
   const history = await ports.workflows.find(id);
   if (history === undefined) return;
-  const { events, waits } = await readProgress(ports.workflows, history);
-  const event = events.get(name);
+  const { messages, waits } = await readProgress(ports.workflows, history);
+  const event = messages.events.get(name);
   // Format 1 cannot read a value in the blob store.
   if (event?.data === undefined) return;
   const isLate = event.at > (waits.get(name)?.until ?? event.at);

@@ -1,6 +1,7 @@
 // Variants of the engine with one injected bug each. They exist only here, as wrapped ports or replaced methods.
 import { Execution } from '../../../../../src/core/runtime/agent/durable/execution.js';
-import { Progress } from '../../../../../src/core/runtime/workflows/history.js';
+import { Progress } from '../../../../../src/core/runtime/workflows/progress/progress.js';
+import { Repeats } from '../../../../../src/core/runtime/workflows/progress/repeats.js';
 import type { StoredEntry } from '../../../../../src/core/runtime/workflows/store.js';
 import type { Violation } from './check.js';
 import type { Tamper } from './simulate.js';
@@ -97,7 +98,7 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 8,
     plant() {
       let number = 0;
-      jest.spyOn(Progress.prototype, 'effectNumber').mockImplementation(() => ++number);
+      jest.spyOn(Repeats.prototype, 'effectNumber').mockImplementation(() => ++number);
       return undefined;
     },
   },

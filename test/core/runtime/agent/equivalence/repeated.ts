@@ -1,7 +1,8 @@
 // Programs that fail once and are retried, replayed or restored. No plain program equals them, so this checks
 // invariants.
 import { Deliveries } from '../../../../../src/core/runtime/agent/durable/deliveries.js';
-import { type Entry, Progress } from '../../../../../src/core/runtime/workflows/history.js';
+import type { Entry } from '../../../../../src/core/runtime/workflows/history.js';
+import { Progress } from '../../../../../src/core/runtime/workflows/progress/progress.js';
 import { Chance } from '../../../../../src/interfaces/testing/simulation/seeded-random.js';
 import type { Checked, Violation } from './check.js';
 import { generate } from './generate.js';

@@ -3,7 +3,8 @@
 //
 // Work that is pinned to a release is examined too: nothing ties the name of a release to its code.
 
-import type { Numbered, Replayed, StepEntry } from '../../../workflows/history.js';
+import type { Numbered, StepEntry } from '../../../workflows/history.js';
+import type { Replayed } from '../../../workflows/progress/progress.js';
 import type { Step } from '../step.js';
 import { Comparison, type ComparisonDeps } from './comparison.js';
 import type { Fit } from './fit.js';

@@ -4,6 +4,7 @@
 import type { Cancel } from '../../../../../base/time/clock.js';
 import type { Numbered, StepEntry } from '../../../workflows/history.js';
 import type { Mismatch } from '../../../workflows/mismatch.js';
+import { encodeNote } from '../../../workflows/notes.js';
 import type { History } from '../history.js';
 import type { Host } from '../host.js';
 import type { Roles } from '../roles.js';
@@ -57,7 +58,7 @@ export class Comparison {
     this.patches = new Patches({
       ...known,
       capability,
-      record: (patch) => void history.append([{ kind: 'final', steps: [], patch }]).catch(onError),
+      record: (patch) => void history.append([encodeNote('patch', patch)]).catch(onError),
     });
   }
 
@@ -114,7 +115,7 @@ export class Comparison {
     else if (isHeld) fail(this.#mismatches.hold(found, this.fit.next()?.name));
     else {
       // A repeated turn finds them again.
-      const fresh = found.filter(({ step }) => !history.progress.mismatches.has(step));
+      const fresh = found.filter(({ step }) => !history.progress.code.mismatches.has(step));
       if (fresh.length > 0) this.#mismatches.report(fresh);
     }
   }

@@ -10,8 +10,9 @@
 // Invariant: unchanged code is never reported, as long as it awaits only steps.
 import { isDeepStrictEqual } from 'node:util';
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
-import { isInternal, type Numbered, type Progress, placeOf, type StepEntry } from '../../../workflows/history.js';
+import { isInternal, type Numbered, placeOf, type StepEntry } from '../../../workflows/history.js';
 import type { Mismatch } from '../../../workflows/mismatch.js';
+import type { Progress } from '../../../workflows/progress/progress.js';
 import type { StoredWorkflow } from '../../../workflows/store.js';
 import { MAX_NAMED } from '../activity.js';
 import type { Roles } from '../roles.js';
@@ -147,8 +148,8 @@ export class Fit {
   }
 
   onAsked(name: string): void {
-    if (this.#deps.progress.mismatches.get(name) === 'behind') this.#leave([name]);
-    if (this.#deps.progress.places.has(name)) this.#repeating.add(name);
+    if (this.#deps.progress.code.mismatches.get(name) === 'behind') this.#leave([name]);
+    if (this.#deps.progress.repeats.places.has(name)) this.#repeating.add(name);
     const landmark = this.#frontier.reach(name);
     if (landmark === undefined) return;
     this.#furthest = Math.max(this.#furthest, landmark.place);
@@ -217,7 +218,8 @@ export class Fit {
   /** The code has returned, or only waits. */
   conclude(hasReturned: boolean): void {
     this.convictSuspects();
-    const { waits, askedAgain, places } = this.#deps.progress;
+    const { waits } = this.#deps.progress;
+    const { askedAgain, places } = this.#deps.progress.repeats;
     if (
       this.#isStopped ||
       (!hasReturned && [...places.keys()].some((name) => waits.has(name) || this.#repeating.has(name)))
@@ -245,7 +247,7 @@ export class Fit {
 
   /** A repeated step with another outcome may lead elsewhere, so the code need not reach what began after its earlier end. */
   #forgetBranchOf(step: Numbered<StepEntry>): void {
-    const earlier = this.#deps.progress.earlierEnds.get(step.name)?.find((end) => !isSameOutcome(end, step));
+    const earlier = this.#deps.progress.repeats.earlierEnds.get(step.name)?.find((end) => !isSameOutcome(end, step));
     if (earlier === undefined) return;
     for (const { name, place, beganAt } of this.unreached)
       if (place > placeOf(earlier) && place < step.number && beganAt >= (earlier.at ?? 0)) this.#frontier.reach(name);
@@ -306,8 +308,8 @@ export class Fit {
 }
 
 /** Those that have not been reported. */
-export const ordinaryOf = (landmarks: readonly Landmark[], { mismatches }: Progress): Landmark[] =>
-  landmarks.filter(({ name }) => !mismatches.has(name));
+export const ordinaryOf = (landmarks: readonly Landmark[], { code }: Progress): Landmark[] =>
+  landmarks.filter(({ name }) => !code.mismatches.has(name));
 
 /**
  * The landmarks that unchanged code reaches. A repeated step starts anyway. `muster/ai` has its own rules for calls

@@ -1,7 +1,8 @@
 // The entries of a history that the code of one attempt has yet to reach. fit.ts and patches.ts judge by them whether
 // the code is at the end of the history, or at a point that an earlier attempt has passed.
 import type { StepKind } from '../../../workflows/contract.js';
-import { isInternal, type Progress, placeOf } from '../../../workflows/history.js';
+import { isInternal, placeOf } from '../../../workflows/history.js';
+import type { Progress } from '../../../workflows/progress/progress.js';
 
 /** A step that an earlier attempt began outside other steps. */
 export interface Landmark {
@@ -17,7 +18,9 @@ export interface Landmark {
 
 /** In the order of their places. After a handoff, only those that belong to `capability` for certain. */
 export function landmarksOf(progress: Progress, capability: string, firstType: string): Landmark[] {
-  const { steps, waits, places, askedAgain, owners } = progress;
+  const { steps, waits } = progress;
+  const { places, askedAgain } = progress.repeats;
+  const { owners } = progress.code;
   const found = new Map<string, Landmark>();
   for (const step of steps.values()) {
     const { name, kind, number, within, error, at = 0, ms = 0 } = step;
@@ -42,7 +45,7 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
     !isInternal(name) &&
     progress.roleOf(name) === 'application' &&
     owners.given(capability, name) !== undefined;
-  const isShared = progress.isShared || capability !== firstType;
+  const isShared = progress.code.isShared || capability !== firstType;
   return [...found.values()].filter((each) => !isShared || isOwn(each)).sort((a, b) => a.place - b.place);
 }
 

@@ -3,6 +3,7 @@
 import type { StepNames } from '../../../../ports/modules.js';
 import { WorkflowHeld } from '../../../workflows/errors.js';
 import { type Mismatch, mismatchText } from '../../../workflows/mismatch.js';
+import { encodeNote } from '../../../workflows/notes.js';
 import { reportMismatches } from '../../../workflows/report-mismatch.js';
 import type { History } from '../history.js';
 import type { Host } from '../host.js';
@@ -47,7 +48,7 @@ export class Mismatches {
 
   report(found: readonly Mismatch[]): void {
     const { host, history, warn, onError } = this.#deps;
-    history.append([{ kind: 'final', steps: [], mismatches: found }]).catch(onError);
+    history.append([encodeNote('mismatches', found)]).catch(onError);
     const { shownStep } = host.client.instance.modules.stepNames;
     for (const line of mismatchLines(found, this.#lines, shownStep)) warn(line);
     this.#lines += found.length;
@@ -61,8 +62,8 @@ export class Mismatches {
     const isApproval = history.progress.steps.get(step)?.kind === 'approval';
     const { shownStep } = host.client.instance.modules.stepNames;
     const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next), isApproval);
-    if (history.progress.heldAt !== step) {
-      history.append([{ kind: 'final', steps: [], heldAt: step }]).catch(onError);
+    if (history.progress.code.heldAt !== step) {
+      history.append([encodeNote('heldAt', step)]).catch(onError);
       warn(error.message);
     }
     this.#announce(found, true);

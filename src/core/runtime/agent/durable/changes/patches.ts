@@ -2,8 +2,10 @@
 //
 // Invariant: a call has the same result in every replay. It is false where an earlier attempt had continued without
 // the patch, which stays so because a history only grows. The first call that is true records how many were false.
-import type { Numbered, Patch, Progress, StepEntry } from '../../../workflows/history.js';
+import type { Numbered, StepEntry } from '../../../workflows/history.js';
 import { placeOf } from '../../../workflows/history.js';
+import type { Patch } from '../../../workflows/notes.js';
+import type { Progress } from '../../../workflows/progress/progress.js';
 import type { StoredWorkflow } from '../../../workflows/store.js';
 import { Frontier, type Landmark } from './frontier.js';
 
@@ -24,7 +26,7 @@ export function patchLandmarks(
 ): Landmark[] {
   // Code that was interrupted has no entry. A restore drops it.
   const interrupted = Object.entries(doing).flatMap(([name, beganAt]): Landmark[] =>
-    (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.continuedAt
+    (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.times.continuedAt
       ? []
       : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, hasResult: false }],
   );
@@ -32,9 +34,9 @@ export function patchLandmarks(
 }
 
 /** The place that the code has reached when it receives the end of a step. 0: the step does not show that. */
-export function placeAfter({ mismatches, askedAgain }: Progress, step: Numbered<StepEntry>): number {
-  if (step.within !== undefined || mismatches.get(step.name) === 'behind') return 0;
-  return askedAgain.get(step.name) ?? placeOf(step);
+export function placeAfter({ code, repeats }: Progress, step: Numbered<StepEntry>): number {
+  if (step.within !== undefined || code.mismatches.get(step.name) === 'behind') return 0;
+  return repeats.askedAgain.get(step.name) ?? placeOf(step);
 }
 
 /** clients/python/src/muster/_changes.py has the same rule, since a turn would take too long. */
@@ -64,7 +66,7 @@ export class Patches {
     const { progress, capability, record } = this.#deps;
     const skips = this.#calls.get(name) ?? 0;
     this.#calls.set(name, skips + 1);
-    const marker = progress.patches.find((each) => each.name === name && each.capability === capability);
+    const marker = progress.code.patches.find((each) => each.name === name && each.capability === capability);
     if (marker === undefined ? this.#frontier.extendsBeyond(this.#place) : skips < marker.skips) return false;
     if (marker === undefined) record({ name, capability, skips });
     this.#applied.add(name);

@@ -3,7 +3,7 @@
 // Invariant: from the assumption until the code reaches the last step of the history, no step starts that the history
 // does not know. If the code ends or stalls before that step, the assumption was wrong, and has had no effect.
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
-import type { Progress, Replayed } from '../../../workflows/history.js';
+import type { Progress, Replayed } from '../../../workflows/progress/progress.js';
 
 /** How long new steps wait for the rest of the code to reach another recorded step. */
 const STALL_MS = 5000;

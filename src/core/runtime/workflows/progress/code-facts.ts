@@ -1,0 +1,30 @@
+// What a history records about the code that has run it: its owners, its changes and its readings.
+
+import type { Numbered, WaitEntry } from '../history.js';
+import type { Mismatch } from '../mismatch.js';
+import type { Note, Patch } from '../notes.js';
+import { StepOwners } from '../step-owners.js';
+
+export class CodeFacts {
+  /** By step: its latest start with an `identity`, even if the step has ended or has been dropped since. */
+  readonly starts = new Map<string, Numbered<WaitEntry>>();
+  readonly owners = new StepOwners();
+  /** Whether the task may have been handed off. */
+  isShared = false;
+  patches: readonly Numbered<Patch>[] = [];
+  /** By step. */
+  readonly mismatches = new Map<string, Mismatch['kind']>();
+  /** The step before which the workflow is held, until any step ends. */
+  heldAt: string | undefined;
+  /** See Notes.readings. */
+  readonly readings = new Map<string, unknown>();
+
+  add({ kind, value }: Note, number: number): void {
+    if (kind === 'holder') this.owners.passTo(value);
+    if (kind === 'holder' || kind === 'handsOff') this.isShared = true;
+    if (kind === 'patch') this.patches = [...this.patches, { ...value, number }];
+    if (kind === 'mismatches') for (const mismatch of value) this.mismatches.set(mismatch.step, mismatch.kind);
+    if (kind === 'heldAt') this.heldAt = value;
+    if (kind === 'readings') for (const [key, reading] of Object.entries(value)) this.readings.set(key, reading);
+  }
+}
