@@ -38,7 +38,7 @@ export const setNotificationRule = operation({
   run: ({ client, actor }, given) => client.notifications.set(given, actor),
 });
 
-const listNotificationRules = storeQuery({
+export const listNotificationRules = storeQuery({
   id: 'listNotificationRules',
   path: 'GET /api/v1/notifications',
   command: 'notification list',

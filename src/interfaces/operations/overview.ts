@@ -40,7 +40,7 @@ export function sharedOverview(stores: StoreReader): Promise<Overview> {
   return computed;
 }
 
-const showOverview = storeQuery({
+export const showOverview = storeQuery({
   id: 'showOverview',
   path: 'GET /api/v1/overview',
   command: 'status',

@@ -114,7 +114,7 @@ const listRunTasks = storeQuery({
   },
 });
 
-const listStoredRuns = storeQuery({
+export const listStoredRuns = storeQuery({
   id: 'listRuns',
   path: 'GET /api/v1/runs',
   command: 'runs',
@@ -141,7 +141,7 @@ const listStoredRuns = storeQuery({
   },
 });
 
-const showRunSummary = storeQuery({
+export const showRunSummary = storeQuery({
   id: 'showRunSummary',
   path: 'GET /api/v1/runs/{run_id}/summary',
   command: 'task show',

@@ -223,7 +223,7 @@ const listTasks = storeQuery({
     pageOfTasks(tasks, await withRoot(tasks, { ...query, assignedTo, labels: readLabels(label) })),
 });
 
-const getReadyTasks = storeQuery({
+export const getReadyTasks = storeQuery({
   id: 'getReadyTasks',
   path: 'GET /api/v1/ready-tasks',
   command: 'task ready',

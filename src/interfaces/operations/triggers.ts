@@ -53,7 +53,7 @@ export const setTrigger = operation({
   run: ({ client, actor }, given) => client.triggers.set(given, actor),
 });
 
-const listTriggers = storeQuery({
+export const listTriggers = storeQuery({
   id: 'listTriggers',
   path: 'GET /api/v1/triggers',
   command: 'trigger list',
@@ -66,7 +66,7 @@ const listTriggers = storeQuery({
   run: async ({ triggers }, at) => pageByKey('triggers', await allTriggers(triggers), ({ name }) => name, at),
 });
 
-const showTrigger = storeQuery({
+export const showTrigger = storeQuery({
   id: 'showTrigger',
   path: 'GET /api/v1/triggers/{name}',
   command: 'trigger show',

@@ -40,7 +40,7 @@ export const openVote = operation({
   },
 });
 
-const listVotes = storeQuery({
+export const listVotes = storeQuery({
   id: 'listVotes',
   path: 'GET /api/v1/collaboration/votes',
   command: 'vote list',

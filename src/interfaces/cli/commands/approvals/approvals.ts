@@ -5,10 +5,9 @@ import { shorten } from '../../../../base/wording.js';
 import { labelsText } from '../../../../core/queue/tasks/labels.js';
 import { type PendingAction, pendingActions } from '../../../../modules/collaboration/sessions/pending.js';
 import { actionText } from '../../../../modules/collaboration/sessions/rules.js';
-import type { PastDecision } from '../../../../modules/views/approvals/contract.js';
-import { readDecisions } from '../../../../modules/views/approvals/decisions.js';
 import { listApprovals } from '../../../../modules/views/tasks/approvals.js';
 import type { WaitingApproval } from '../../../../modules/views/tasks/contract.js';
+import { listDecisions } from '../../../operations/approvals.js';
 import { readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import type { Output } from '../../output/output.js';
@@ -16,6 +15,7 @@ import { table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
+import { collectPages } from '../../runtime/pages.js';
 
 const MAX_LIMIT = 1000;
 
@@ -49,13 +49,7 @@ export async function approvals(output: Output, _words: readonly unknown[], opti
 
 function history(output: Output, limit: number, tenant: string | undefined): Promise<number> {
   return withStores(async (stores) => {
-    const items: PastDecision[] = [];
-    let next: string | undefined;
-    do {
-      const page = await readDecisions(stores, limit - items.length, next, tenant);
-      items.push(...page.items);
-      next = page.next;
-    } while (next !== undefined && items.length < limit);
+    const { items, hasMore } = await collectPages(limit, (at) => listDecisions.run(stores, { ...at, tenant }));
     output.redactedResult({ items }, ({ items }) =>
       items.length === 0
         ? 'The journal has no decisions.'
@@ -71,7 +65,7 @@ function history(output: Output, limit: number, tenant: string | undefined): Pro
             ]),
           ),
     );
-    if (next !== undefined) noteMore(output, limit);
+    if (hasMore) noteMore(output, limit);
     return EXITS.ok.code;
   });
 }

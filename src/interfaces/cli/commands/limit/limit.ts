@@ -1,9 +1,8 @@
 // `muster limit set|list|show|clear|pause|resume`: manages concurrency and rate limits.
 
 import { formatDuration } from '../../../../base/time/duration.js';
-import { toLimit } from '../../../../core/queue/limits/client.js';
 import type { Limit } from '../../../../core/queue/limits/contract.js';
-import { clearLimit, pauseLimit, resumeLimit, setLimit, showLimit } from '../../../operations/limits.js';
+import { clearLimit, listLimits, pauseLimit, resumeLimit, setLimit, showLimit } from '../../../operations/limits.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
@@ -11,6 +10,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -32,8 +32,8 @@ export async function limitSet(output: Output, words: Args, options: Options): P
 }
 
 export async function limitList(output: Output): Promise<number> {
-  return withStores(async ({ limits }) => {
-    const all = (await limits.list()).map(toLimit);
+  return withStores(async (stores) => {
+    const { items: all } = await listLimits.run(stores, WHOLE_LIST);
     output.result(all, () =>
       all.length === 0
         ? "No limits; 'muster limit set' defines one."

@@ -1,6 +1,5 @@
 // `muster notification set|list|test`: manages the rules that report approvals and failures.
-import { toRule } from '../../../../modules/automation/notifications/rules.js';
-import { setNotificationRule, testNotificationRule } from '../../../operations/notifications.js';
+import { listNotificationRules, setNotificationRule, testNotificationRule } from '../../../operations/notifications.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
@@ -8,6 +7,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -37,7 +37,7 @@ export async function notificationSet(output: Output, [name]: Args, options: Opt
 }
 
 export async function notificationList(output: Output): Promise<number> {
-  const all = (await withStores(({ notifications }) => notifications.list())).map(toRule);
+  const { items: all } = await withStores((stores) => listNotificationRules.run(stores, WHOLE_LIST));
   output.result(all, () =>
     all.length === 0
       ? "No notification rules; 'muster notification set' creates one."

@@ -3,10 +3,10 @@
 import { formatDuration } from '../../../../base/time/duration.js';
 import { MAX_GROUPS } from '../../../../core/queue/backlog/groups.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
-import { type QueueRow, queues } from '../../../../core/queue/tasks/views/queues.js';
+import type { QueueRow } from '../../../../core/queue/tasks/views/queues.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { pauseQueue, resumeQueue } from '../../../operations/queues.js';
+import { listQueues, pauseQueue, resumeQueue } from '../../../operations/queues.js';
 import { readName } from '../../input/option-values.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, painted, table } from '../../output/output.js';
@@ -14,12 +14,14 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 
 type Args = readonly (string | undefined)[];
 
 export async function queueList(output: Output): Promise<number> {
-  return withClient(async ({ instance }) => {
-    const [rows, nowMs] = await Promise.all([queues(instance), instance.ports.schedules.now()]);
+  return withClient(async (client) => {
+    const listed = listQueues.run(cliCaller(client), WHOLE_LIST);
+    const [{ items: rows }, nowMs] = await Promise.all([listed, client.instance.ports.schedules.now()]);
     output.result(rows, () =>
       rows.length === 0
         ? 'There are no queues: no agent has joined yet, and no tasks are waiting.'

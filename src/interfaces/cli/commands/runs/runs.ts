@@ -1,17 +1,18 @@
 // `muster runs`: lists runs, newest first.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { run } from '../../../../core/queue/tasks/contract.js';
+import { type Run, run } from '../../../../core/queue/tasks/contract.js';
 import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
 import type { ListedRun } from '../../../../modules/views/tasks/contract.js';
-import { listRuns } from '../../../../modules/views/tasks/runs.js';
 import { readPaths } from '../../../../modules/views/tree/paths.js';
+import { listStoredRuns } from '../../../operations/runs.js';
 import { quote, readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import { type Output, painted } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
+import { collectPages } from '../../runtime/pages.js';
 
 const STATES: readonly string[] = run.shape.status.options;
 
@@ -20,22 +21,18 @@ export async function runs(output: Output, _words: readonly unknown[], options: 
   const wrong = states?.find((state) => !STATES.includes(state));
   if (wrong !== undefined)
     throw InvalidInput('--status', `${quote(wrong)} is not a run status; use one of ${STATES.join(', ')}`);
+  const label = options.label as string[] | undefined;
+  // An invalid label is reported even if Redis is unavailable.
+  readLabels(label);
   const filter = {
-    ...(states !== undefined && { states }),
-    labels: readLabels(options.label as string[] | undefined),
+    status: states as Run['status'][] | undefined,
+    label,
     tenant: readTenant(text(options, 'tenant')),
     alone: options.alone !== false,
     limit: readCount(text(options, 'limit') ?? '50', '--limit', 1000),
   };
   return withStores(async (stores) => {
-    const items: ListedRun[] = [];
-    let page = await listRuns(stores, filter);
-    items.push(...page.items);
-    // A page ends early if few runs match.
-    while (page.next !== undefined && items.length < filter.limit) {
-      page = await listRuns(stores, { ...filter, limit: filter.limit - items.length }, page.next);
-      items.push(...page.items);
-    }
+    const { items } = await collectPages(filter.limit, (at) => listStoredRuns.run(stores, { ...filter, ...at }));
     const paths = await readPaths(stores.tasks, output.json ? [] : items.map(({ id }) => id));
     output.result({ items }, () =>
       items.length === 0

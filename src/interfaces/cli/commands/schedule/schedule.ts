@@ -3,20 +3,19 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { costText } from '../../../../core/queue/costs/report.js';
-import { nextMoments } from '../../../../core/queue/schedules/client.js';
 import { MAX_CATCH_UP, type Schedule, type ScheduleSpec } from '../../../../core/queue/schedules/contract.js';
-import { ScheduleNotFound } from '../../../../core/queue/schedules/errors.js';
-import { schedulesOf, toSchedule } from '../../../../core/queue/schedules/prepare.js';
 import { labelsText } from '../../../../core/queue/tasks/labels.js';
 import { ownedBy } from '../../../../core/queue/tasks/tenant-names.js';
 import { perform } from '../../../operations/operation.js';
 import {
   addSchedule,
+  listSchedules,
   pauseSchedule,
   putSchedule,
   removeSchedule,
   resumeSchedule,
   runSchedule,
+  showSchedule,
 } from '../../../operations/schedules.js';
 import {
   quote,
@@ -35,6 +34,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 import { warnIfUncapped } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
@@ -101,8 +101,8 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
 
 export async function scheduleList(output: Output, _: Args, options: Options): Promise<number> {
   const tenant = readTenant(text(options, 'tenant'));
-  return withStores(async ({ schedules }) => {
-    const all = await schedulesOf(schedules, tenant);
+  return withStores(async (stores) => {
+    const { items: all } = await listSchedules.run(stores, { ...WHOLE_LIST, tenant });
     output.redactedResult(all, () =>
       all.length === 0
         ? "No schedules; 'muster schedule add' creates one."
@@ -132,12 +132,9 @@ function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
 export async function scheduleShow(output: Output, words: Args, options: Options): Promise<number> {
   const name = nameOf(words);
   const count = readCount(text(options, 'next') ?? '5', '--next', 100);
-  return withStores(async ({ schedules, now }) => {
-    const stored = await schedules.find(name);
-    if (stored === undefined) throw ScheduleNotFound(name);
-    const schedule = toSchedule(stored);
-    const next = nextMoments(stored, await now(), count);
-    output.redactedResult({ ...schedule, next }, (shown) => scheduleText(shown, next));
+  return withStores(async (stores) => {
+    const schedule = await showSchedule.run(stores, { name, next: count });
+    output.redactedResult(schedule, (shown) => scheduleText(shown, schedule.next));
     return EXITS.ok.code;
   });
 }

@@ -12,6 +12,7 @@ import { type Output, painted, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
+import { collectPages } from '../../runtime/pages.js';
 
 export async function search(output: Output, [terms]: readonly unknown[], options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 200);
@@ -19,13 +20,7 @@ export async function search(output: Output, [terms]: readonly unknown[], option
   const given = { ...queryOf(terms as string[]), ...(tenant !== undefined && { tenant }) };
   const query = checked(listExecutions, given, 'The search');
   return withStores(async (stores) => {
-    const items: ListedExecution[] = [];
-    let cursor: string | undefined;
-    do {
-      const page = await listExecutions.run(stores, { ...query, cursor, limit: limit - items.length });
-      items.push(...page.items);
-      cursor = page.next;
-    } while (cursor !== undefined && items.length < limit);
+    const { items } = await collectPages(limit, (at) => listExecutions.run(stores, { ...query, ...at }));
     const titles = ['id', 'name', 'state', 'duration', 'cost', 'submitted', 'labels', 'error'];
     output.result({ items }, () => (items.length === 0 ? 'No execution matches.' : table(titles, items.map(row))));
     return EXITS.ok.code;

@@ -1,9 +1,7 @@
 // `muster session list|show|findings`: shows shared investigations.
 
 import { redactPayload } from '../../../../base/telemetry/redact.js';
-import { toSession } from '../../../../modules/collaboration/sessions/client.js';
 import type { Action, Claimed, Finding, SessionRecord } from '../../../../modules/collaboration/sessions/contract.js';
-import { SessionNotFound } from '../../../../modules/collaboration/sessions/errors.js';
 import { checked } from '../../../operations/operation.js';
 import { listFindings, listSessions, showSession } from '../../../operations/sessions.js';
 import { readCount } from '../../input/option-values.js';
@@ -43,13 +41,11 @@ export async function sessionList(output: Output, _: Args, options: Options): Pr
 
 export async function sessionShow(output: Output, words: Args): Promise<number> {
   const { session_id: id } = checked(showSession, { session_id: words[0] }, 'The session');
-  return withStores(async ({ sessions }) => {
-    const stored = await sessions.find(id);
-    if (stored === undefined) throw SessionNotFound(id);
+  return withStores(async (stores) => {
+    const session = await showSession.run(stores, { session_id: id });
     const last = (count: number) => ({ after: Math.max(0, count - MAX_SHOWN), limit: MAX_SHOWN });
-    const findings = (await sessions.findings(id, last(stored.findings))) ?? [];
-    const actions = (await sessions.actions(id, last(stored.actions))) ?? [];
-    const session = toSession(stored);
+    const findings = (await stores.sessions.findings(id, last(session.findings))) ?? [];
+    const actions = (await stores.sessions.actions(id, last(session.actions))) ?? [];
     const latest = redactPayload({ findings, actions }) as { findings: Finding[]; actions: Action[] };
     output.redactedResult(session, (shown) => [
       ...factsOf(shown),

@@ -6,7 +6,7 @@ import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
 import { SWITCH_DEFAULTS } from '../../../../modules/views/overview/defaults.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { sharedOverview } from '../../../operations/overview.js';
+import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -14,7 +14,7 @@ import { withStores } from '../../runtime/connections.js';
 import { subscriptionTable } from '../subscription/table.js';
 
 export async function status(output: Output): Promise<number> {
-  const seen = await withStores(sharedOverview);
+  const seen = await withStores((stores) => showOverview.run(stores, {}));
   output.result(seen, () => linesOf(seen));
   return EXITS.ok.code;
 }

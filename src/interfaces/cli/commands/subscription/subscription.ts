@@ -1,21 +1,21 @@
 // `muster subscription list|unbind|delete`: manages durable subscriptions.
 
 import { count } from '../../../../base/wording.js';
-import { listSubscriptions } from '../../../../core/queue/subscriptions/operate.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { deleteSubscription, unbindPattern } from '../../../operations/subscriptions.js';
+import { deleteSubscription, listSubscriptions, unbindPattern } from '../../../operations/subscriptions.js';
 import type { Output } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 import { subscriptionTable } from './table.js';
 
 type Args = readonly (string | undefined)[];
 
 export async function subscriptionList(output: Output): Promise<number> {
-  return withClient(async ({ instance }) => {
-    const all = await listSubscriptions(instance);
+  return withClient(async (client) => {
+    const { items: all } = await listSubscriptions.run(cliCaller(client), WHOLE_LIST);
     output.result(all, () => (all.length === 0 ? 'No durable subscriptions.' : subscriptionTable(all)));
     return EXITS.ok.code;
   });

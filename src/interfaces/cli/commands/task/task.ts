@@ -4,29 +4,28 @@ import type { Client } from '../../../../app/client/client.js';
 import { type StoreReader, storeReader } from '../../../../app/stores.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import { propertyOf } from '../../../../base/errors/record.js';
 import { redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, shorten } from '../../../../base/wording.js';
-import { ownCost } from '../../../../core/queue/costs/read.js';
 import { costText } from '../../../../core/queue/costs/report.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
 import { questionsOf } from '../../../../core/queue/tasks/approvals/questions.js';
 import { isFinal, type PastAttempt, type Task } from '../../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
-import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
+import { labelsText } from '../../../../core/queue/tasks/labels.js';
 import { attemptColumn, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import { countsByName, stateName } from '../../../../core/queue/tasks/rules/state-names.js';
 import { chainText } from '../../../../core/queue/tasks/untrusted/rules.js';
 import { findTasks } from '../../../../core/queue/tasks/views/list.js';
-import { MAX_READY, readyForWork } from '../../../../core/queue/tasks/views/ready.js';
+import { MAX_READY } from '../../../../core/queue/tasks/views/ready.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../../../core/queue/values/rules.js';
 import { approvalReason } from '../../../../modules/automation/autonomy/risk/rules.js';
 import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import type { ShownTask } from '../../../../modules/views/tasks/contract.js';
 import { renderWaterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
-import { summarize } from '../../../../modules/views/tasks/runs.js';
 import { MAX_ROWS, readWaterfall } from '../../../../modules/views/tasks/waterfall.js';
 import { tasksWithPaths, withPaths } from '../../../../modules/views/tree/paths.js';
 import { approvalBelow } from '../../../../modules/views/why/approval-below.js';
@@ -35,8 +34,17 @@ import { openApprovalText } from '../../../../modules/views/why/rules/approval.j
 import { msSince, type Why } from '../../../../modules/views/why/rules/snapshot.js';
 import { filterOf } from '../../../operations/backlog.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { cancelRun } from '../../../operations/runs.js';
-import { approveTask, cancelTask, cancelTree, isRun, refuseTask, setTaskPriority } from '../../../operations/tasks.js';
+import { cancelRun, showRunSummary } from '../../../operations/runs.js';
+import {
+  approveTask,
+  cancelTask,
+  cancelTree,
+  getReadyTasks,
+  isRun,
+  refuseTask,
+  setTaskPriority,
+  showTask,
+} from '../../../operations/tasks.js';
 import { readCount, readInputOnce, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
@@ -76,7 +84,7 @@ export async function taskList(output: Output, _words: Args, options: Options): 
 export async function taskReady(output: Output, _words: Args, options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_READY);
   return withStores(async (stores) => {
-    const found = await readyForWork({ ports: stores }, limit, readLabels(options.label as string[] | undefined));
+    const { items: found } = await getReadyTasks.run(stores, { limit, label: options.label as string[] | undefined });
     output.redactedResult(await withPaths(stores.tasks, found, ({ id }) => id), (shown) =>
       found.length === 0
         ? 'No tasks are ready.'
@@ -115,20 +123,13 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     const id = (await stores.tasks.survivorOf(named)) ?? named;
     if (options.trace === true) return trace(output, stores, id);
     if (options.summary === true) return summary(output, stores, id);
-    const [found, attempts, given] = await Promise.all([
-      stores.tasks.find(id),
-      stores.tasks.history(id),
-      stores.risks.given(id),
-    ]);
-    if (found !== undefined) {
-      const cost = await ownCost(stores, found);
-      const loaded = await stores.values.load(found, output.json ? undefined : MAX_SHOWN_BYTES);
-      const [named] = await tasksWithPaths(stores.tasks, [loaded]);
-      output.redactedResult(
-        { ...named, ...cost, attempts, ...(given && { approved_by_rules: given }) } as ShownTask,
-        taskText,
-      );
+    try {
+      const found = await showTask.run(stores, { task_id: id, max_bytes: output.json ? undefined : MAX_SHOWN_BYTES });
+      output.redactedResult(found as ShownTask, taskText);
       return EXITS.ok.code;
+    } catch (error) {
+      // The id may be that of a run.
+      if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
     }
     const run = await stores.tasks.findRun(id);
     if (run === undefined) throw TaskNotFound(id);
@@ -141,7 +142,7 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
 }
 
 async function summary(output: Output, stores: StoreReader, id: string): Promise<number> {
-  const found = await summarize(stores, id.split('.', 1)[0]!);
+  const found = await showRunSummary.run(stores, { run_id: id.split('.', 1)[0]! });
   const countsOf = (states: object): string =>
     countsByName(Object.entries(states))
       .map(([state, count]) => `${count} ${state}`)

@@ -3,15 +3,15 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { Tenant } from '../../../../core/ports/tenants/contract.js';
 import type { Amounts } from '../../../../core/queue/budgets/contract.js';
-import { describeTenants } from '../../../../modules/tenancy/tenants/read.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { createTenant, setTenant, showTenant } from '../../../operations/tenants.js';
+import { createTenant, listTenants, setTenant, showTenant } from '../../../operations/tenants.js';
 import { readAmounts, warnOfUnits } from '../../input/budget-options.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -44,9 +44,7 @@ export async function tenantSet(output: Output, [name]: Args, options: Options):
 }
 
 export async function tenantList(output: Output): Promise<undefined> {
-  const all = await withStores(async (stores) =>
-    describeTenants(stores, await stores.tenants.list(), await stores.now()),
-  );
+  const { items: all } = await withStores((stores) => listTenants.run(stores, WHOLE_LIST));
   const row = (tenant: Tenant): string[] => [
     tenant.name,
     statusOf(tenant),

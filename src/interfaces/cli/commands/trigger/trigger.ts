@@ -4,10 +4,8 @@ import { parseJson } from '../../../../base/json/parse.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { uniquenessOf } from '../../../../core/queue/tasks/client.js';
 import type { Trigger } from '../../../../modules/automation/triggers/contract.js';
-import { TriggerNotFound } from '../../../../modules/automation/triggers/errors.js';
-import { allTriggers, findTrigger, tryTrigger } from '../../../../modules/automation/triggers/views.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { setTrigger, testTrigger } from '../../../operations/triggers.js';
+import { listTriggers, setTrigger, showTrigger, testTrigger } from '../../../operations/triggers.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
@@ -19,6 +17,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { WHOLE_LIST } from '../../runtime/pages.js';
 import { warnIfUncapped } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
@@ -112,7 +111,7 @@ function count(options: Options, option: string): number | string | undefined {
 }
 
 export async function triggerList(output: Output): Promise<number> {
-  const all = (await withStores(({ triggers }) => allTriggers(triggers))).map(withUrl);
+  const all = (await withStores((stores) => listTriggers.run(stores, WHOLE_LIST))).items.map(withUrl);
   output.redactedResult(all, (shown) =>
     all.length === 0
       ? "No triggers; 'muster trigger set' creates one."
@@ -133,8 +132,7 @@ export async function triggerList(output: Output): Promise<number> {
 
 export async function triggerShow(output: Output, [word = '']: Args): Promise<number> {
   const name = readName(word, 'The trigger');
-  const trigger = await withStores(({ triggers }) => findTrigger(triggers, name));
-  if (trigger === undefined) throw TriggerNotFound(name);
+  const trigger = await withStores((stores) => showTrigger.run(stores, { name }));
   output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
     ...pairs([
       ['trigger', shown.name],
@@ -180,7 +178,7 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
     defined({ name, event: readInput(file === '-' ? file : `@${file}`), type: options.type }),
     'The sample',
   );
-  const plan = await withStores((stores) => tryTrigger(stores, name, { event, type }));
+  const plan = await withStores((stores) => testTrigger.run(stores, { name, event, type }));
   output.redactedResult(plan, (shown) => {
     if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
     const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];

@@ -2,9 +2,8 @@
 
 import { redactPayload } from '../../../../base/telemetry/redact.js';
 import type { Vote } from '../../../../core/ports/votes/contract.js';
-import { toVote } from '../../../../modules/collaboration/votes/client.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { castBallot, openVote, showVote } from '../../../operations/votes.js';
+import { castBallot, listVotes, openVote, showVote } from '../../../operations/votes.js';
 import { readCount, readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -59,12 +58,9 @@ export async function voteCast(output: Output, words: Args, options: Options): P
 
 export async function voteList(output: Output, _: Args, options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 1000);
-  return withStores(async ({ votes }) => {
-    const found = await votes.list({ isOpen: options.open === true, limit });
-    list(
-      output,
-      found.map((vote) => toVote(vote)),
-    );
+  return withStores(async (stores) => {
+    const { items } = await listVotes.run(stores, { open: options.open === true || undefined, limit });
+    list(output, items);
     return EXITS.ok.code;
   });
 }
