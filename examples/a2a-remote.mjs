@@ -1,4 +1,4 @@
-// Offers a partner's A2A agent as a capability. See docs/integrations/a2a-remote.md.
+// Offers a partner's A2A agent as a capability. See docs/integrations/a2a.md.
 import { agent, connect } from 'muster';
 import { remote } from 'muster/a2a';
 import { startPartner } from './a2a-partner.mjs';

@@ -1,4 +1,4 @@
-// A handler streams a file to the blob store. See docs/guides/artifacts.md.
+// A handler streams a file to the blob store. See docs/guides/large-values.md.
 import { agent, capability, connect } from 'muster';
 
 async function* rows(count) {

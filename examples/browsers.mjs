@@ -1,4 +1,4 @@
-// A chat route for the AI SDK's useChat. See docs/integrations/browsers.md.
+// A chat route for the AI SDK's useChat. See docs/guides/streaming.md.
 import { DefaultChatTransport, readUIMessageStream } from 'ai';
 import { agent, capability, connect } from 'muster';
 

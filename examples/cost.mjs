@@ -1,4 +1,4 @@
-// The cost of each customer and capability. See docs/guides/cost.md.
+// The cost of each customer and capability. See docs/guides/budgets.md.
 import { agent, capability, connect } from 'muster';
 
 const summarize = capability('summarize').handle(async ({ page }, context) => {

@@ -1,4 +1,4 @@
-// A reviewer hands risky changes off to an auditor. See docs/guides/handoffs.md.
+// A reviewer hands risky changes off to an auditor. See docs/guides/collaboration.md.
 import { agent, capability, connect } from 'muster';
 
 const audit = capability('audit').handle(async ({ pr }, context) => {

@@ -1,5 +1,5 @@
 // A shop shows wrong prices. Three agents and a language model find the cause, and a person approves the fix.
-// Run `muster up` first, because the MCP server is a separate process. See docs/guides/incident.md.
+// Run `muster up` first, because the MCP server is a separate process. See docs/guides/reference-workflows.md.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// Labels that descendants inherit, and lists by label and by tree. See docs/guides/labels.md.
+// Labels that descendants inherit, and lists by label and by tree. See docs/guides/task-trees.md.
 import { agent, capability, connect } from 'muster';
 
 const summarize = capability('summarize').handle(({ source }) => `summary of ${source}`);

@@ -1,4 +1,4 @@
-// A handler that logs, and a client that follows its lines. See docs/guides/logs.md.
+// A handler that logs, and a client that follows its lines. See docs/guides/task-trees.md.
 import { agent, capability, connect } from 'muster';
 
 const importOrders = capability('import-orders').handle(({ rows }, { log }) => {

@@ -1,4 +1,4 @@
-// The tools of an outside MCP server as durable steps, with an approval. See docs/integrations/mcp-client.md.
+// The tools of an outside MCP server as durable steps, with an approval. See docs/integrations/mcp.md.
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { createMCPClient } from '@ai-sdk/mcp';

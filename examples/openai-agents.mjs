@@ -1,4 +1,4 @@
-// A durable agent of the OpenAI Agents SDK, with an approval. See docs/integrations/openai-agents.md.
+// A durable agent of the OpenAI Agents SDK, with an approval. See docs/integrations/ai-sdk.md.
 import { Agent, run, setTracingDisabled, tool } from '@openai/agents';
 import { aisdk } from '@openai/agents-extensions/ai-sdk';
 import { agent, connect, workflow } from 'muster';

@@ -1,4 +1,4 @@
-// A handler learns from the refusal of an earlier task. See docs/guides/outcomes.md.
+// A handler learns from the refusal of an earlier task. See docs/guides/rehearsal.md.
 import { setTimeout } from 'node:timers/promises';
 import { agent, capability, connect, describeOutcomes } from 'muster';
 

@@ -1,4 +1,4 @@
-// Three agents investigate a slow checkout together. See docs/guides/sessions.md.
+// Three agents investigate a slow checkout together. See docs/guides/collaboration.md.
 import { agent, capability, connect } from 'muster';
 
 let queries = 0;

@@ -1,4 +1,4 @@
-// A handler that waits for subtasks, an approval and a timer. See docs/guides/waiting.md.
+// A handler that waits for subtasks, an approval and a timer. See docs/guides/workflows.md.
 import { agent, capability, connect } from 'muster';
 
 const measure = capability('measure').handle(({ file }) => file.length);

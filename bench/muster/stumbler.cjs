@@ -9,7 +9,7 @@ const { Instance } = require('../../dist/app/instance.js');
 
 const DRAWN = 0.999;
 const AT_ONCE = 500;
-/** The guaranteed accuracy of a backoff (docs/reference/retries.md). */
+/** The guaranteed accuracy of a backoff (docs/guides/retries.md). */
 const SHARE = 0.15;
 const SPARE_MS = 100;
 

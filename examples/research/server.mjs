@@ -1,4 +1,4 @@
-// The web server of the research example. It keeps no state. See docs/start/research.md.
+// The web server of the research example. It keeps no state. See docs/guides/reference-workflows.md.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';

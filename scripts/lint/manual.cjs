@@ -8,12 +8,15 @@ const NAMED_FILE = /`((?:src|test|scripts|deploy|bench|examples)\/[^`\s]*)`/g;
 const CITED_TEST = /`(test\/[^`\s]+)` "(.+?)"(?=<br>| \||$)/gm;
 
 const anchors = (text) =>
-  captures(text, /^#+ (.*)$/gm).map((heading) =>
+  captures(text.replace(/```[\s\S]*?```/g, ''), /^#+ (.*)$/gm).map((heading) =>
     heading
       .toLowerCase()
       .replace(/[^\p{L}\p{N} _-]/gu, '')
       .replaceAll(' ', '-'),
   );
+
+const resolves = (tree, target, anchor) =>
+  tree.exists(target) && (!anchor || anchors(tree.read(target)).includes(anchor));
 
 function localLinks(tree, page) {
   return captures(tree.read(page).replace(/```[\s\S]*?```/g, ''), /\]\((?!https?:)([^)\s]+)\)/g).map((link) => {
@@ -38,9 +41,7 @@ module.exports = function lintManual(tree) {
   return {
     'Links must resolve': inPages((page) =>
       localLinks(tree, page)
-        .filter(
-          ({ target, anchor }) => !tree.exists(target) || (anchor && !anchors(tree.read(target)).includes(anchor)),
-        )
+        .filter(({ target, anchor }) => !resolves(tree, target, anchor))
         .map(({ link }) => link),
     ),
     'Files that a page names must exist': inPages((page) =>
@@ -61,3 +62,5 @@ module.exports = function lintManual(tree) {
     ),
   };
 };
+
+module.exports.resolves = resolves;

@@ -1,5 +1,5 @@
-// The table of roles in docs/reference/access.md is true for every method of the client: with each login, a call either
-// succeeds, or fails permanently without an effect. Redis denies nothing in either case.
+// The table of roles in docs/operations/security.md is true for every method of the client: with each login, a call
+// either succeeds, or fails permanently without an effect. Redis denies nothing in either case.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { OFFERS, sdkCalls } from './sdk-calls.js';
 
 jest.setTimeout(300_000);
 
-const page = readFileSync(join(__dirname, '../../docs/reference/access.md'), 'utf8');
+const page = readFileSync(join(__dirname, '../../docs/operations/security.md'), 'utf8');
 const table = /### Roles of SDK methods(.*?)###/s.exec(page)![1]!;
 const ROLES = new Map(
   [...table.matchAll(/^\| (`.*) \| (.*) \|$/gm)].flatMap(([, methods, roles]) =>

@@ -36,7 +36,7 @@ it('every page of the reading path links to the next one', () => {
     const [link = ''] = captures(read(page), /^Next: \[[^\]]+\]\(([^)]+)\)/gm);
     return posix.join(posix.dirname(page), link);
   });
-  expect(path).toHaveLength(11);
+  expect(path).toHaveLength(15);
   expect(next).toEqual(path.slice(1));
 });
 

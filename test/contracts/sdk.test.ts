@@ -37,7 +37,7 @@ describe('the guides to tasks and agents', () => {
   it('have examples that run', async () => {
     const examples = [...text.matchAll(/^```js\n([\s\S]*?)^```$/gm)]
       .map(([, code]) => code!)
-      .filter((code) => !code.startsWith('import'));
+      .filter((code) => !/^import /m.test(code));
     expect(examples.length).toBeGreaterThan(7);
     const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
     const offers = ['review', 'summarise', 'build', 'deploy'].map((name) => capability(name).handle(() => name));
@@ -67,9 +67,9 @@ describe('the guides to tasks and agents', () => {
     await client.close();
   });
 
-  it('quote the worker and the client in full', () => {
+  it('quote their programs in full', () => {
     const quoted = [...text.matchAll(/<!-- file: (\S+) -->\n```js\n([\s\S]*?)```/g)];
-    expect(quoted.length).toBe(2);
+    expect(quoted.length).toBe(3);
     for (const [, file, code] of quoted) expect(code).toBe(read(file!));
   });
 });

@@ -27,7 +27,7 @@ async function main() {
     transport: new DefaultChatTransport({ api }),
     onError(error) {
       errors.push(error.message);
-      // As in docs/integrations/browsers.md.
+      // As in docs/guides/streaming.md.
       if (error.message.includes('STREAM_INTERRUPTED')) requests.push(chat.resumeStream());
     },
   });

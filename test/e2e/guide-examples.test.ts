@@ -235,17 +235,28 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
-  'a2a-remote': 'integrations/a2a-remote',
+  'a2a-remote': 'integrations/a2a',
   adapter: 'integrations/writing-an-adapter',
   'ai-sdk': 'integrations/ai-sdk',
-  browsers: 'integrations/browsers',
-  'cancel-tree': 'guides/cancellation',
+  artifacts: 'guides/large-values',
+  browsers: 'guides/streaming',
+  'cancel-tree': 'guides/tasks',
+  cost: 'guides/budgets',
+  handoffs: 'guides/collaboration',
+  labels: 'guides/task-trees',
   langgraph: 'integrations/langgraph',
-  'mcp-client': 'integrations/mcp-client',
+  logs: 'guides/task-trees',
+  'mcp-client': 'integrations/mcp',
   'inter-agent-events': 'guides/requests',
+  outcomes: 'guides/rehearsal',
+  'provider-errors': 'guides/models',
+  sessions: 'guides/collaboration',
+  threads: 'guides/collaboration',
+  votes: 'guides/collaboration',
+  waiting: 'guides/workflows',
 };
 
-/** These make calls that docs/reference/access.md reserves for operators, or start a manager. */
+/** These make calls that docs/operations/security.md reserves for operators, or start a manager. */
 const CLIENT_LOGINS: Record<string, string> = {
   autonomy: 'operator',
   locks: 'operator',

@@ -1,12 +1,12 @@
-// The scenario of docs/guides/incident.md: three agents and an MCP client resolve an incident in a git repository, on
-// RabbitMQ and Redis.
+// The scenario of docs/guides/reference-workflows.md: three agents and an MCP client resolve an incident in a git
+// repository, on RabbitMQ and Redis.
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Foreign } from '../protocol/foreign.js';
 import { run } from '../support/muster-program.js';
 
 const root = path.resolve(__dirname, '../..');
-const page = readFileSync(path.join(root, 'docs/guides/incident.md'), 'utf8');
+const page = readFileSync(path.join(root, 'docs/guides/reference-workflows.md'), 'utf8');
 const file = path.join(root, 'examples/incident.mjs');
 const part = (what: string): string | undefined =>
   new RegExp(`<!-- ${what}: examples/incident.mjs -->\\n\`\`\`.*\\n([\\s\\S]*?)\`\`\``).exec(page)?.[1];

@@ -46,7 +46,7 @@ test('the tests in clients/python/tests pass, and the quick start prints what it
     const examples = { cwd: join(ROOT, 'examples/python'), api: api.url };
     await spawnPython(['reviewer.py'], examples);
     const shown = await runPython(['ask_reviewer.py'], examples);
-    expect(readFileSync(join(ROOT, 'docs/start/python.md'), 'utf8')).toContain(`\`\`\`text\n${shown}\`\`\``);
+    expect(readFileSync(join(ROOT, 'docs/integrations/python.md'), 'utf8')).toContain(`\`\`\`text\n${shown}\`\`\``);
   } finally {
     await killPythons();
     await stop();

@@ -1,17 +1,17 @@
-// The examples in docs/guides/simulation.md and testing.md are tests that run.
+// The examples in docs/guides/testing.md are tests that run.
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { FAULT_KINDS } from '../../src/interfaces/testing/simulation/faults.js';
 
 const read = (file: string): string => readFileSync(path.resolve(__dirname, '../..', file), 'utf8');
-const page = read('docs/guides/simulation.md');
+const page = read('docs/guides/testing.md');
 
 it('the example is one of our tests', () => {
-  expect(/```ts\n([\s\S]*?)```/.exec(page)![1]).toBe(read('test/sim/example.test.ts'));
+  expect(/```ts\n([\s\S]*?)```/.exec(page.split('## Simulating')[1]!)![1]).toBe(read('test/sim/example.test.ts'));
 });
 
 it("the testing guide quotes the worker template's test", () => {
-  const [, quoted] = /```ts\n([\s\S]*?)```/.exec(read('docs/guides/testing.md'))!;
+  const [, quoted] = /```ts\n([\s\S]*?)```/.exec(page)!;
   expect(read('templates/worker/test/tickets.test.ts')).toContain(quoted);
 });
 

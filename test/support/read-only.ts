@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const PAGE = readFileSync(join(__dirname, '../../docs/reference/workflow-export.md'), 'utf8');
+const PAGE = readFileSync(join(__dirname, '../../docs/reference/formats.md'), 'utf8');
 export const READER_PASSWORD = 'only-reads';
 
 function blocksOf(language: string, prefix: string, user: string): string[] {

@@ -72,7 +72,7 @@ const isIdle = (client: unknown): boolean =>
   has(client, 'getTransactionStatus') && (client as { getTransactionStatus(): unknown }).getTransactionStatus() === 'I';
 
 const RECIPES =
-  'For Kysely, Knex, postgres.js, TypeORM and Sequelize, copy the adapter from docs/reference/database.md#adapters';
+  'For Kysely, Knex, postgres.js, TypeORM and Sequelize, copy the adapter from docs/guides/database.md#adapters';
 
 export const wrongAdapter = (problem: string, cause?: unknown): Error =>
   InvalidInput('The transaction', `${problem}. ${RECIPES}`, { cause });

@@ -485,7 +485,7 @@ export const settings = z.object({
   }),
   MUSTER_FEED_LENGTH: number(100_000, 0, 10_000_000).meta({
     description:
-      'Approximate number of events kept for clients that reconnect (docs/integrations/live-events.md). 0 disables live events.',
+      'Approximate number of events kept for clients that reconnect (docs/integrations/http.md). 0 disables live events.',
   }),
   MUSTER_EVENT_ALIASES: z.enum(['on', 'off']).default('on').meta({
     description:

@@ -74,5 +74,5 @@ export function s3Login(config: Config): S3Login {
 const noLogin = () =>
   InvalidConfig(
     'MUSTER_BLOBS names a bucket, which needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither of them and ' +
-      'the settings of a role (docs/operations/blob-store.md)',
+      'the settings of a role (docs/guides/large-values.md)',
   );

@@ -22,7 +22,7 @@ export interface LogMethod {
   (this: void, fields: unknown, message?: string, ...values: unknown[]): void;
 }
 
-/** A handler's log. Lines of `info` and above are stored with the task; see docs/guides/logs.md. */
+/** A handler's log. Lines of `info` and above are stored with the task; see docs/guides/task-trees.md. */
 export type Log = Readonly<Record<Severity, LogMethod>>;
 
 /** The context of a log line, such as the task. `traceparent` becomes the field `trace_id`. */

@@ -26,7 +26,7 @@ const MAX_SUBSCRIBES = 60;
 const MAX_REFUSED_SUBSCRIBES = 60;
 /** How long a client may take to acknowledge a close. An open socket would block the API's shutdown. */
 const CLOSE_TIMEOUT_MS = 2000;
-/** Close codes: docs/integrations/live-events.md explains them. */
+/** Close codes: docs/integrations/http.md explains them. */
 const CLOSE = { stopping: 1001, invalid: 1008, tryLater: 1013, unauthenticated: 4401, tooManyRequests: 4429 } as const;
 
 const subscribeMessage = socketQuery.extend({ type: z.literal('subscribe') });

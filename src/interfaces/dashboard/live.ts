@@ -18,7 +18,7 @@ const EVERY_MS = 1000;
 const POLL_MS = 5000;
 /** Reload even while live, to catch changes without an event, such as a missed heartbeat. */
 const QUIET_MS = 30_000;
-/** The API's close codes, see docs/integrations/live-events.md. */
+/** The API's close codes, see docs/integrations/http.md. */
 const CLOSED = { unavailable: 1008, signedOut: 4401 };
 
 /**

@@ -1,5 +1,5 @@
 // The operations with which HTTP agents receive events, thread messages and votes, publish events and respond to
-// requests; see docs/integrations/http-messaging.md. Requests are claimed in api/routes/claim-requests.ts.
+// requests; see docs/integrations/http-agents.md. Requests are claimed in api/routes/claim-requests.ts.
 
 import { z } from 'zod';
 import { eventRecord } from '../../app/contracts.js';

@@ -122,7 +122,7 @@ it('names the steps of a plain handler after their keys', async () => {
 });
 
 it("sends spans with LangSmith's documented settings", async () => {
-  const manual = readFileSync(join(__dirname, '../../../docs/operations/observability.md'), 'utf8');
+  const manual = readFileSync(join(__dirname, '../../../docs/operations/tracing.md'), 'utf8');
   for (const [, name, value] of manual.split('### LangSmith')[1]!.matchAll(/^export (\w+)='?(.*?)'?$/gm))
     process.env[name!] = value!.replace(/^https:\/\/[^/]+/, collector.url);
   expect(process.env.OTEL_EXPORTER_OTLP_ENDPOINT).toBe(`${collector.url}/otel`);

@@ -126,8 +126,10 @@ describeUnless(!isInstalled && 'no package registry is reachable')('version 7 of
     try {
       await w.manager();
       w.note('helpdesk', ['support']);
-      const page = readFileSync(join(root, `docs/integrations/${name}.md`), 'utf8');
-      const [file, output] = [...page.matchAll(/<!-- (?:file|output): .* -->\n```.*\n([\s\S]*?)```/g)];
+      const page = readFileSync(join(root, 'docs/integrations/ai-sdk.md'), 'utf8');
+      const [file, output] = [...page.matchAll(/<!-- (?:file|output): .* -->\n```.*\n([\s\S]*?)```/g)].filter(
+        ([block]) => block.includes(`examples/${name}.mjs -->`),
+      );
       expect(file![1]).toBe(readFileSync(join(root, `examples/${name}.mjs`), 'utf8'));
       expect(await run(`examples/${name}.mjs`)).toBe(output![1]);
     } finally {

@@ -337,7 +337,7 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
 
   it('serves the example of the guide', async () => {
     const read = (file: string) => readFileSync(join(__dirname, '../../..', file), 'utf8');
-    const [source, page] = [read('examples/mcp-tools.mjs'), read('docs/integrations/mcp-tools.md')];
+    const [source, page] = [read('examples/mcp-tools.mjs'), read('docs/integrations/mcp.md')];
     expect(page).toContain(source);
     const code = source.replace(/^import .*/gm, '').replace('export default', 'return');
     const running = await new Function('agent', 'capability', 'z', code)(agent, capability, z).start(client);

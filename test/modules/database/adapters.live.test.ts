@@ -43,7 +43,7 @@ const TYPESCRIPT: Record<string, [setup: string, write: string]> = {
 const PYTHON = ['SQLAlchemy', 'SQLAlchemy with asyncpg', 'Django', 'asyncpg'];
 
 function recipe(comment: string): string {
-  const blocks = readFileSync(join(root, 'docs/reference/database.md'), 'utf8').split(/^```.*\n/m);
+  const blocks = readFileSync(join(root, 'docs/guides/database.md'), 'utf8').split(/^```.*\n/m);
   return blocks.find((block) => block.startsWith(`${comment}\n`))!;
 }
 

@@ -9,7 +9,7 @@ from typing import Any, Literal, Protocol
 
 from .errors import InvalidConfig, InvalidInput, MusterError
 
-RECIPES = "For SQLAlchemy, Django and asyncpg, copy the adapter from docs/reference/database.md#adapters."
+RECIPES = "For SQLAlchemy, Django and asyncpg, copy the adapter from docs/guides/database.md#adapters."
 
 
 class Transaction(Protocol):
@@ -20,7 +20,7 @@ class Transaction(Protocol):
 
 @dataclass(frozen=True)
 class DatabaseAdapter:
-    """An open transaction of a library other than psycopg. See docs/reference/database.md#adapters."""
+    """An open transaction of a library other than psycopg. See docs/guides/database.md#adapters."""
 
     handle: Any
     """What the function of a transactional step receives, such as a session."""

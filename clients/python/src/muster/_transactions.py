@@ -182,7 +182,7 @@ class KeyedTransaction:
     def _unusable(self, error: Exception) -> MusterError:
         return setup_error(error, "transactions") or not_supported(
             f"Transaction '{self._code.name}' cannot begin in the application's database: {error}",
-            "correct the address of that database, or its adapter (docs/reference/database.md#adapters)",
+            "correct the address of that database, or its adapter (docs/guides/database.md#adapters)",
         )
 
     def _unknown(self, error: Exception) -> MusterError:

@@ -5,13 +5,13 @@ export const NoBlobStore = defineError(
   'NO_BLOB_STORE',
   { status: 501, retryable: false },
   () =>
-    'This installation has no blob store, which large values and artifacts need. Next: set MUSTER_BLOBS to file:///directory or s3://bucket/prefix for every process (docs/operations/blob-store.md).',
+    'This installation has no blob store, which large values and artifacts need. Next: set MUSTER_BLOBS to file:///directory or s3://bucket/prefix for every process (docs/guides/large-values.md).',
 );
 export const BlobStoreMismatch = defineError(
   'BLOB_STORE_MISMATCH',
   { status: 503, retryable: true },
   (theirs: string, problem: string) =>
-    `This installation stores its blobs in ${theirs}, but ${problem}. Nothing was written. Next: give this process access to the same directory or bucket, and set MUSTER_BLOBS to it (docs/operations/blob-store.md).`,
+    `This installation stores its blobs in ${theirs}, but ${problem}. Nothing was written. Next: give this process access to the same directory or bucket, and set MUSTER_BLOBS to it (docs/guides/large-values.md).`,
 );
 export const BlobStoreNotChosen = defineError(
   'STORE_UNAVAILABLE',

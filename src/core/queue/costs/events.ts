@@ -4,7 +4,7 @@ import { event } from '../../../base/telemetry/define-event.js';
 export const costEvents = {
   /**
    * A handler reported usage. `used`: amounts by unit. `saved`: what a cached answer would have cost. `estimated`: the
-   * call ended without reporting it. `replaces`: the estimate that this late report replaces. See docs/guides/cost.md.
+   * call ended without reporting it. `replaces`: the estimate that this late report replaces. See docs/guides/budgets.md.
    */
   'cost.recorded': event<{
     readonly task: string;

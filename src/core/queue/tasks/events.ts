@@ -127,7 +127,7 @@ export const taskEvents = {
   }),
   /**
    * A provider's rate limit, an open circuit breaker, a pause or a deadlock deferred the task, without using up an
-   * attempt. See docs/guides/provider-errors.md and docs/guides/breakers.md.
+   * attempt. See docs/guides/models.md and docs/guides/breakers.md.
    */
   'task.put_off': event<
     OfTask & InTree & { readonly attempt: number; readonly after_ms: number; readonly error: string }
@@ -136,7 +136,7 @@ export const taskEvents = {
     message: (e) =>
       `attempt ${e.attempt} of task ${e.task} was deferred by a rate limit, an open circuit breaker, a pause or a deadlock, next attempt in ${e.after_ms} ms`,
   }),
-  /** The handler is waiting for tasks, an approval or a timer. This is not a failure. See docs/guides/waiting.md. */
+  /** The handler is waiting for tasks, an approval or a timer. This is not a failure. See docs/guides/workflows.md. */
   'task.suspended': event<
     OfTask &
       InTree & {
@@ -180,7 +180,7 @@ export const taskEvents = {
     level: 'info',
     message: (e) => `${e.by} moved task ${e.task} from ${e.previous} to ${e.capability}`,
   }),
-  /** A caller cancelled the task or run `top` with its descendants. See docs/guides/cancellation.md. */
+  /** A caller cancelled the task or run `top` with its descendants. See docs/guides/tasks.md. */
   'tree.cancelled': event<{ readonly root: string; readonly top: string; readonly by?: string }>({
     level: 'info',
     message: (e) => `${e.top} cancelled with its descendants${e.by === undefined ? '' : ` by ${e.by}`}`,

@@ -21,7 +21,7 @@ export async function listArtifacts(tasks: EffectStore, task: TaskRef): Promise<
   return [...new Map(records.map((artifact) => [artifact.name, artifact])).values()];
 }
 
-/** The files that tasks have stored, as `client.artifacts`. See docs/guides/artifacts.md. */
+/** The files that tasks have stored, as `client.artifacts`. See docs/guides/large-values.md. */
 export class Artifacts {
   readonly #tasks: EffectStore;
   readonly #blobs: Blobs;

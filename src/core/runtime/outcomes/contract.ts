@@ -1,4 +1,4 @@
-// Schemas of the recent outcomes that a handler reads. See docs/guides/outcomes.md.
+// Schemas of the recent outcomes that a handler reads. See docs/guides/rehearsal.md.
 import { z } from 'zod';
 import { name, taskId } from '../../../base/names.js';
 import { untrusted } from '../../queue/tasks/untrusted/contract.js';

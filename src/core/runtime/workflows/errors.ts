@@ -123,7 +123,7 @@ export const WorkspaceLost = defineError(
   'WORKSPACE_LOST',
   { status: 410, retryable: false },
   (task: string, path: string, why: string) =>
-    `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise submit it again (docs/guides/workspace.md).`,
+    `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise submit it again (docs/guides/large-values.md).`,
 );
 export const UnreadableExport = defineError(
   'INVALID_INPUT',

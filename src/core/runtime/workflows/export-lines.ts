@@ -1,5 +1,5 @@
 // Writes and reads the lines of an export: a header, one record per line, and an end line. An export that has its
-// header and lacks its end line was interrupted. docs/reference/workflow-export.md specifies them.
+// header and lacks its end line was interrupted. docs/reference/formats.md specifies them.
 
 import { z } from 'zod';
 import { defaultsLevel } from '../../../base/defaults.js';

@@ -1,5 +1,5 @@
 // A record: one workflow with everything that its code needs to run again elsewhere. It is plain JSON without references
-// to a blob store, and an export has one per line. docs/reference/workflow-export.md specifies it.
+// to a blob store, and an export has one per line. docs/reference/formats.md specifies it.
 
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';

@@ -1,4 +1,4 @@
-// The long-polling route through which HTTP agents claim requests. See docs/integrations/http-messaging.md.
+// The long-polling route through which HTTP agents claim requests. See docs/integrations/http-agents.md.
 
 import { z } from 'zod';
 import { agentName } from '../../../base/names.js';

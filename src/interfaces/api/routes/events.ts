@@ -1,4 +1,4 @@
-// Routes for live events; see docs/integrations/live-events.md. websocket-server.ts serves the WebSocket itself.
+// Routes for live events; see docs/integrations/http.md. websocket-server.ts serves the WebSocket itself.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { UpgradeRequired } from '../../../base/errors/http-errors.js';
@@ -42,7 +42,7 @@ export const eventRoutes: readonly Route[] = [
     id: 'socketOfEvents',
     summary: 'Stream events over a WebSocket',
     description:
-      'Requires the WebSocket upgrade headers. Each message is a JSON document; see docs/integrations/live-events.md.',
+      'Requires the WebSocket upgrade headers. Each message is a JSON document; see docs/integrations/http.md.',
     responses: { 101: { description: 'The connection was upgraded to a WebSocket.' } },
     errors: ['UPGRADE_REQUIRED'],
     async handle() {

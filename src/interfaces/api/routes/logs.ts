@@ -1,4 +1,4 @@
-// The route that follows the log of a task; see docs/guides/logs.md.
+// The route that follows the log of a task; see docs/guides/task-trees.md.
 
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';

@@ -1,4 +1,4 @@
-// The route at which exposed capabilities are MCP tools; see docs/integrations/mcp-tools.md.
+// The route at which exposed capabilities are MCP tools; see docs/integrations/mcp.md.
 
 import { z } from 'zod';
 import { RouteNotFound } from '../../../base/errors/http-errors.js';

@@ -1,4 +1,4 @@
-// The route that follows the stream of a task; see docs/integrations/browsers.md.
+// The route that follows the stream of a task; see docs/guides/streaming.md.
 
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';

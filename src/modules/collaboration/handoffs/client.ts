@@ -55,7 +55,7 @@ export interface HandoffAsked {
   readonly message: string;
 }
 
-/** Transfers of running tasks, as `client.handoffs`. See docs/guides/handoffs.md. */
+/** Transfers of running tasks, as `client.handoffs`. See docs/guides/collaboration.md. */
 export class Handoffs {
   readonly #instance: HandoffHost;
   readonly #identity: string;

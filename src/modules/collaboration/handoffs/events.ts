@@ -3,7 +3,7 @@ import { event } from '../../../base/telemetry/define-event.js';
 import type { OfTask } from '../../../core/queue/tasks/events.js';
 
 export const handoffEvents = {
-  /** An agent asked to hand off a running task. See docs/guides/handoffs.md. */
+  /** An agent asked to hand off a running task. See docs/guides/collaboration.md. */
   'agent.handoff.requested': event<
     OfTask & { readonly handoff: string; readonly from: string; readonly agent?: string; readonly reason: string }
   >({

@@ -74,7 +74,7 @@ const DEFAULT_CLAIM_MS = 600_000;
 /** The actor that the journal records for a decision. Default: this client. */
 type JournalOptions = Partial<Decider>;
 
-/** Joint investigations, as `client.sessions`. See docs/guides/sessions.md. */
+/** Joint investigations, as `client.sessions`. See docs/guides/collaboration.md. */
 export class Sessions {
   readonly #instance: SessionHost;
   readonly #participant: Participant;

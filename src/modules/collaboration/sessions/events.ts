@@ -6,7 +6,7 @@ const placeOf = ({ session, thread }: { readonly session: string; readonly threa
   `${thread === undefined ? 'session' : 'thread'} ${session}`;
 
 export const sessionEvents = {
-  /** A session started. In session events, `agent` is the acting agent or client. See docs/guides/sessions.md. */
+  /** A session started. In session events, `agent` is the acting agent or client. See docs/guides/collaboration.md. */
   'session.started': event<{ readonly session: string; readonly agent: string; readonly topic: string }>({
     level: 'info',
     message: (e) => `session ${e.session} started by ${e.agent}`,

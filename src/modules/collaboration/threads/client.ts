@@ -107,7 +107,7 @@ interface ThreadsDeps {
   readonly callerContext: CallerContext;
 }
 
-/** Conversations between agents and people, as `client.threads`. See docs/guides/threads.md. */
+/** Conversations between agents and people, as `client.threads`. See docs/guides/collaboration.md. */
 export class Threads {
   readonly #instance: ThreadHost;
   readonly #deps: ThreadsDeps;

@@ -3,7 +3,7 @@ import { event } from '../../../base/telemetry/define-event.js';
 import type { ThreadState } from './contract.js';
 
 export const threadEvents = {
-  /** A thread was opened. See docs/guides/threads.md. */
+  /** A thread was opened. See docs/guides/collaboration.md. */
   'thread.opened': event<{ readonly thread: string; readonly participants: readonly string[] }>({
     level: 'info',
     message: (e) => `thread ${e.thread} opened with ${e.participants.length} participants`,

@@ -54,7 +54,7 @@ interface VotesDeps extends Participant {
   readonly wait: LimitedAwait;
 }
 
-/** Decisions by several agents or people, as `client.votes`. See docs/guides/votes.md. */
+/** Decisions by several agents or people, as `client.votes`. See docs/guides/collaboration.md. */
 export class Votes {
   readonly #instance: VoteHost;
   readonly #deps: VotesDeps;

@@ -3,7 +3,7 @@ import { event } from '../../../base/telemetry/define-event.js';
 import type { Decision, Quorum } from '../../../core/ports/votes/contract.js';
 
 export const voteEvents = {
-  /** A vote was opened. See docs/guides/votes.md. */
+  /** A vote was opened. See docs/guides/collaboration.md. */
   'vote.opened': event<{
     readonly vote: string;
     readonly voters: readonly string[];

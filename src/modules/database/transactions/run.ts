@@ -141,7 +141,7 @@ class KeyedTransaction {
       setupError(error, this.#schema, 'transactions') ??
       NotSupported(
         `Transaction '${this.#name.key}' cannot begin in the application's database: ${reasonOf(error)}`,
-        'Correct the address of that database, or its adapter (docs/reference/database.md#adapters)',
+        'Correct the address of that database, or its adapter (docs/guides/database.md#adapters)',
         { cause: error },
       )
     );

@@ -1,4 +1,4 @@
-// The tables of the archive, for one partition. docs/reference/archive.md describes their columns.
+// The tables of the archive, for one partition. docs/reference/formats.md describes their columns.
 
 import type { Postgres, Query } from '../../../base/postgres/client.js';
 import type { Feature, Tables, Version } from '../../../base/postgres/tables.js';

@@ -1,4 +1,4 @@
-// The record of an archived tree. docs/reference/archive.md describes the format for other programs.
+// The record of an archived tree. docs/reference/formats.md describes the format for other programs.
 
 import { NotSupported } from '../../../base/errors/errors.js';
 import type { Field, Values } from '../../../base/redis/fields.js';

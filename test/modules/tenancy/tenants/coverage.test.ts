@@ -42,7 +42,7 @@ const REDIS = {
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
     'subscriptions subscriptionLeader memory unscraped addresses delivered backlogCaps backlogOverflows',
   ),
-  /** docs/reference/tenants.md names these. */
+  /** docs/guides/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),
 };
 

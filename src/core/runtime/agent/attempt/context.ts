@@ -30,7 +30,7 @@ import type { Stored } from '../durable/values.js';
 
 /**
  * The second argument of a handler. Its waits, such as subtask(), sleep() and approval(), can suspend the task, after
- * which the handler runs again from the start. Read docs/guides/waiting.md before you use them.
+ * which the handler runs again from the start. Read docs/guides/workflows.md before you use them.
  */
 export interface Context {
   /** 'task': stored, and retried on failure. 'request': not stored, and the caller waits for the response. */
@@ -76,7 +76,7 @@ export interface Context {
   readonly signal: AbortSignal;
   /**
    * A private directory, created on first access and removed after the attempt. The files that a step or once() writes
-   * are saved with its result, and restored in later attempts. See docs/guides/workspace.md.
+   * are saved with its result, and restored in later attempts. See docs/guides/large-values.md.
    */
   readonly workspace: string;
   /**
@@ -216,7 +216,7 @@ export interface Context {
   /**
    * The recent failures, refusals and approval comments of this capability, newest first, for describeOutcomes(). They
    * come only from tasks of the same tenant, outside caller and chat. The list is recorded, so a replay gets the same
-   * one. See docs/guides/outcomes.md.
+   * one. See docs/guides/rehearsal.md.
    */
   recentOutcomes(this: void, options?: OutcomeOptions): Promise<readonly RecentOutcome[]>;
   /**

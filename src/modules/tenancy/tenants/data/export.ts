@@ -1,4 +1,4 @@
-// Exports a tenant's data as lines. docs/reference/tenant-export.md describes them.
+// Exports a tenant's data as lines. docs/reference/formats.md describes them.
 import type { TenantHost } from '../ports.js';
 import { type Counts, noCounts, type Problem } from './contract.js';
 import { walkTenant } from './walk.js';
