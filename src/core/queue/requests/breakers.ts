@@ -36,7 +36,7 @@ export class RequestBreakers {
     judge: (reply: R) => CountedResult,
   ): Promise<R | 'blocked'> {
     const { breakers } = this.#deps;
-    const of = { ...target, release: this.#deps.releaseOf(target.agent) };
+    const of = { capability: target.capability, agent: target.agent, release: this.#deps.releaseOf(target.agent) };
     const probes = openOf(breakers, of).length === 0 ? [] : await reserveProbes(breakers, of);
     if (probes instanceof Error) return 'blocked';
     if (probes.length > 0) return this.#probe(of, probes, ask, judge);

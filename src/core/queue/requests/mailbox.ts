@@ -28,6 +28,7 @@ import {
   requestEvent,
   responseEvent,
 } from './contract.js';
+import { RESPONSE_PACK } from './response-packs.js';
 
 const receivedResponse = responseEvent.extend({ error: responseEvent.shape.error.or(errorInText).optional() });
 
@@ -130,12 +131,12 @@ export class Mailbox {
       // Other programs may name the type only in the body.
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
       switch (isResponse ? 'agent_response' : message.type) {
-        case 'agent_response': {
-          const response = readBody(isUsualResponse, receivedResponse, body, 'The response');
-          this.#checkReply(response.source_agent, message);
-          for (const handlers of this.#handlers) handlers.onResponse?.(response);
+        case 'agent_response':
+          this.#receiveResponse(body, message);
           break;
-        }
+        case RESPONSE_PACK:
+          for (const response of [body].flat()) this.#receiveResponse(response, message);
+          break;
         case 'control':
           for (const handlers of this.#handlers) handlers.onControl?.(body as ControlCommand);
           break;
@@ -147,9 +148,24 @@ export class Mailbox {
         }
       }
     } catch (error) {
-      // Transient messages have no dead-letter queue. The sender times out, and this event informs the operator.
-      if (!isCopy) this.#deps.emitter.emit('message.malformed', { queue: 'instance', problem: errorMessage(error) });
+      if (!isCopy) this.#reportMalformed(error);
     }
+  }
+
+  /** Never throws, so that an invalid response does not affect the others in its pack. */
+  #receiveResponse(body: unknown, message: IncomingMessage): void {
+    try {
+      const response = readBody(isUsualResponse, receivedResponse, body, 'The response');
+      this.#checkReply(response.source_agent, message);
+      for (const handlers of this.#handlers) handlers.onResponse?.(response);
+    } catch (error) {
+      this.#reportMalformed(error);
+    }
+  }
+
+  /** Transient messages have no dead-letter queue. The sender times out, and this event informs the operator. */
+  #reportMalformed(error: unknown): void {
+    this.#deps.emitter.emit('message.malformed', { queue: 'instance', problem: errorMessage(error) });
   }
 
   #checkReply(agent: string, { userId: user, headers }: IncomingMessage): void {

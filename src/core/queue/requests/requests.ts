@@ -22,6 +22,7 @@ import type { RequestEvent, ResponseEvent } from './contract.js';
 import { NoAgentAvailable, RequestFailed, RequestTimeout } from './errors.js';
 import { isPersistent, persist } from './persistence.js';
 import { BUSY, type Candidate, countedResult, isUnanswered, LOST, type Reply, type SentRequest } from './reply.js';
+import { ACCEPTS_PACKS } from './response-packs.js';
 import type { Strategy } from './rules.js';
 import { addTerms, EXPIRED, type Terms } from './terms.js';
 
@@ -289,6 +290,9 @@ export class Requests {
         if (result instanceof MusterError) reject(result);
         else resolve(result);
       };
+      const headers = addTerms(headersOf(options), { deadline: agentNow + timeoutMs, ...terms });
+      // A header costs time, and a single request has nothing to share a pack with.
+      if (this.inFlight(candidate.agentId) > 1) headers[ACCEPTS_PACKS] = true;
       const messageTo = (routingKey: string) => ({
         exchange: exchangeName(prefix, 'request'),
         routingKey,
@@ -298,7 +302,7 @@ export class Requests {
         type: REQUEST,
         messageId: id,
         replyTo: instanceKey(instance),
-        headers: addTerms(headersOf(options), { deadline: agentNow + timeoutMs, ...terms }),
+        headers,
       });
       const keys = candidate.isPushed ? [pushKey(candidate.instance)] : requestKeys(candidate.instance);
       let tried = 0;

@@ -21,7 +21,7 @@ export interface ReplyLimits {
  * the caller reconnects. Rejects with an error of Bus.publish.
  */
 export async function sendReply(
-  { bus, clock }: { readonly bus: Bus; readonly clock: Clock },
+  { bus, clock }: { readonly bus: Pick<Bus, 'publish'>; readonly clock: Clock },
   reply: OutgoingMessage,
   { leftMs, awaitsCaller, signal }: ReplyLimits,
 ): Promise<void> {

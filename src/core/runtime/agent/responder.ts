@@ -5,6 +5,7 @@
 import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { isDirectReply, replyExchange } from '../../../base/bus/names.js';
+import { Packer } from '../../../base/bus/packer.js';
 import type { Bus, IncomingMessage } from '../../../base/bus/port.js';
 import { exchangeName } from '../../../base/bus/topology.js';
 import { within } from '../../../base/bus/within.js';
@@ -21,6 +22,7 @@ import { runAs } from '../../context/running-work.js';
 import type { Losses } from '../../queue/events/losses.js';
 import type { RequestEvent, ResponseEvent } from '../../queue/requests/contract.js';
 import { BUSY, LOST, refusesForCallback } from '../../queue/requests/reply.js';
+import { ACCEPTS_PACKS, RESPONSE_PACKS } from '../../queue/requests/response-packs.js';
 import { sendReply } from '../../queue/requests/send-reply.js';
 import { RequestSlots, type Waiter } from '../../queue/requests/slots.js';
 import { EXPIRED, type Terms, termsIn } from '../../queue/requests/terms.js';
@@ -71,6 +73,7 @@ export class Responder {
   readonly handlers = new RunningHandlers();
   readonly #deps: ResponderDeps;
   readonly #slots: RequestSlots;
+  readonly #packer: Packer;
   /** Each ends a running request with this outcome. */
   readonly #interrupts = new Set<(error: Error, outcome: Outcome) => void>();
   readonly #closed = new AbortController();
@@ -79,6 +82,7 @@ export class Responder {
   constructor(deps: ResponderDeps) {
     this.#deps = deps;
     this.#slots = new RequestSlots(deps.clock, deps.maxConcurrent, deps.reserveP0);
+    this.#packer = new Packer(deps.bus, RESPONSE_PACKS);
   }
 
   answer(event: RequestEvent, message: IncomingMessage): void {
@@ -258,7 +262,12 @@ export class Responder {
         correlationId: (isDirectReply(replyTo) && message.correlationId) || event.event_id,
       };
       const awaitsCaller = (): boolean => terms.deadline !== undefined && !this.#stopped;
-      await sendReply(this.#deps, reply, { leftMs: this.#leftMs(request), awaitsCaller, signal: this.#closed.signal });
+      const bus = message.headers[ACCEPTS_PACKS] === true ? this.#packer : this.#deps.bus;
+      await sendReply({ bus, clock }, reply, {
+        leftMs: this.#leftMs(request),
+        awaitsCaller,
+        signal: this.#closed.signal,
+      });
     } catch (error) {
       reportFailure(emitter, 'reply', error);
       // The result is too large or is not JSON. Reply with that error, so that the caller does not wait for its

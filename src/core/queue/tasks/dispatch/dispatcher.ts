@@ -6,6 +6,7 @@ import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
+import { Packer } from '../../../../base/bus/packer.js';
 import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
 import {
   agentKey,
@@ -37,7 +38,7 @@ import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import { LossWatch } from './loss-watch.js';
-import { Packer } from './packs/packer.js';
+import { TASK_PACKS } from './packs/message.js';
 import { type RelayOutlet, relay } from './relay.js';
 import { takersOf } from './takers.js';
 
@@ -104,7 +105,7 @@ export class Dispatcher {
     this.#deps = deps;
     this.#confirmations = new Confirmations(deps);
     this.#lossWatch = new LossWatch(deps, this.#confirmations, (id) => this.replaceMessage(id));
-    this.#packer = new Packer(deps.bus);
+    this.#packer = new Packer(deps.bus, TASK_PACKS);
   }
 
   /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */

@@ -2,6 +2,7 @@
 // headers and length of each task; the bodies follow.
 import { z } from 'zod';
 import { STORED_HEADER } from '../../../../../base/bus/names.js';
+import type { PackFormat } from '../../../../../base/bus/packer.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../../../base/bus/port.js';
 import { readJson } from '../../../../../base/json/parse.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../../../base/names.js';
@@ -38,6 +39,8 @@ export function pack(messages: readonly OutgoingMessage[]): OutgoingMessage {
     contentType: 'application/vnd.muster.pack',
   };
 }
+
+export const TASK_PACKS: PackFormat = { maxMessages: PACK_TASKS, pack };
 
 /**
  * The messages in a pack. Returns undefined for other messages and for a corrupt pack, which is then dead-lettered as

@@ -6,6 +6,7 @@ import { inBackground, reportFailure } from '../../../../../base/async/service.j
 import { consumeOnce } from '../../../../../base/bus/consume-once.js';
 import { LADDER_UNIT_MS } from '../../../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../../../base/bus/names.js';
+import { Packer } from '../../../../../base/bus/packer.js';
 import type {
   Bus,
   ConsumeOptions,
@@ -20,8 +21,7 @@ import { type Clock, sleep } from '../../../../../base/time/clock.js';
 import type { Emitter } from '../../../../emitter.js';
 import { PackBuffer } from './buffer.js';
 import { deliveriesOf, type Republish, type Settling } from './delivery.js';
-import { PACK_TASKS, unpack } from './message.js';
-import { Packer } from './packer.js';
+import { PACK_TASKS, TASK_PACKS, unpack } from './message.js';
 
 /** Up to RabbitMQ 4.2, each requeue counts towards the delivery limit of 20. */
 const MAX_REQUEUES = 10;
@@ -78,7 +78,7 @@ export class Unpacker implements TaskQueues {
 
   constructor(deps: UnpackerDeps) {
     this.#deps = deps;
-    this.#packer = new Packer(deps.bus);
+    this.#packer = new Packer(deps.bus, TASK_PACKS);
   }
 
   async get(queue: string): Promise<Delivery | undefined> {
