@@ -61,7 +61,7 @@ export function quoteLongNumbers(text: string): string {
     if (code === QUOTE) {
       at = endOfString(text, at);
       if (at < 0) break;
-    } else if (code === 0x2d || (code >= 0x30 && code <= 0x39)) {
+    } else if (code === 0x2d || isDigit(code)) {
       const from = at;
       while (isOfNumber(text.charCodeAt(at + 1))) at++;
       const written = text.slice(from, at + 1);
@@ -102,6 +102,8 @@ function digitsOf(number: string): string {
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
+const isDigit = (code: number): boolean => code >= 0x30 && code <= 0x39;
+
 /** The position of the closing quote of the string that begins at `from`, or -1. */
 function endOfString(text: string, from: number): number {
   let end = from;
@@ -131,12 +133,14 @@ function scan(text: string): { members: number; suspect: boolean } {
     else if (code === 0x7b || code === 0x5b) {
       if (++levels > MAX_LEVELS) return { members, suspect: true };
     } else if (code === 0x7d || code === 0x5d) levels--;
-    else if (code >= 0x30 && code <= 0x39) {
+    else if (isDigit(code)) {
       const from = at;
-      let exponent = false;
+      while (isDigit(text.charCodeAt(at + 1))) at++;
+      // Without an exponent, 15 digits before the point are always safe.
+      let mayChange = at - from >= 15;
       for (let next = text.charCodeAt(at + 1); isOfNumber(next); next = text.charCodeAt(++at + 1))
-        exponent ||= next > 0x39;
-      if ((exponent || at - from >= 15) && changesNumber(text.slice(from, at + 1))) return { members, suspect: true };
+        mayChange ||= next > 0x39;
+      if (mayChange && changesNumber(text.slice(from, at + 1))) return { members, suspect: true };
     }
   }
   return { members, suspect: false };
