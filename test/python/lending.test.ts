@@ -13,6 +13,8 @@ let proxy: Server;
 let manual: HttpAgent;
 /** Emits each response to the Python agent's `lend` requests, under its body. */
 const loans = new EventEmitter();
+/** Emits the status of each `extend` request, under the id of its task. */
+const extensions = new EventEmitter();
 let lacksRoute = false;
 
 const NO_ROUTE = JSON.stringify({ code: 'ROUTE_NOT_FOUND', detail: 'No route matches.', retryable: false });
@@ -28,6 +30,7 @@ function openProxy(): Server {
     const { method, headers } = incoming;
     const forwarded = request(http.api.url + incoming.url, { method, headers }, (response) => {
       if (isLoan) response.on('data', (body) => loans.emit(JSON.stringify(JSON.parse(body))));
+      if (incoming.url!.endsWith('/extend')) extensions.emit(incoming.url!.split('/').at(-2)!, response.statusCode);
       response.pipe(outgoing.writeHead(response.statusCode!, response.headers));
     });
     outgoing.on('close', () => forwarded.destroy());
@@ -70,6 +73,14 @@ test.each([
 ])('parents that share one slot with their subtasks complete: %s', async (capability, limits) => {
   for (const id of await Promise.all([1, 2].map(() => submit(capability, {}, limits))))
     expect(await fleet.client.outcome(id)).toMatchObject(completion(['page', 'page']));
+});
+
+test('a handler that waits for a task keeps showing that it is not hung', async () => {
+  const task = await submit('unlimited');
+  const id = await submit('awaits', { task });
+  for (const _ of [1, 2]) expect((await once(extensions, id))[0]).toBeLessThan(300);
+  await manual.one();
+  for (const each of [id, task]) await fleet.client.cancel(each);
 });
 
 test('an awaited task that is not a subtask gets the slot', async () => {

@@ -313,15 +313,24 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
 /** Larger slot counts are shown as numbers. */
 const DRAWN_SLOTS = 24;
 
-function Slots({ state: { paused, agents, slots, busy } }: { readonly state: CapabilityState }) {
+function Slots({ state }: { readonly state: CapabilityState }) {
+  const { paused, agents, slots, busy, busy_with_others: others = 0 } = state;
   if (paused) return <State kind="hold">paused</State>;
   if (agents === 0) return <State kind="alert">no agent</State>;
-  const words = `${Math.min(busy, slots)} of ${slots} busy`;
+  const words = `${Math.min(busy, slots)} of ${slots} busy${others > 0 ? `, and ${others} with other work` : ''}`;
   if (slots > DRAWN_SLOTS) return <>{words}</>;
   return (
     <svg class="slots" role="img" aria-label={words} width={slots * 11} height="10">
       {Array.from({ length: slots }, (_, i) => (
-        <rect key={i} x={i * 11 + 0.5} y="0.5" width="9" height="9" rx="1.5" class={i < busy ? 'busy' : ''} />
+        <rect
+          key={i}
+          x={i * 11 + 0.5}
+          y="0.5"
+          width="9"
+          height="9"
+          rx="1.5"
+          class={i < busy ? 'busy' : i < busy + others ? 'other' : ''}
+        />
       ))}
     </svg>
   );

@@ -3,8 +3,10 @@
 import asyncio
 from contextlib import suppress
 
-from muster import Agent, AsyncClient, Context, SyncContext
+from muster import Agent, AsyncClient, Context, SyncContext, _attempt
 from muster.errors import WaitTimeout
+
+_attempt._ACTIVITY_INTERVAL = 0.5
 
 agent = Agent("lender", drain_timeout=0)
 

@@ -17,9 +17,11 @@ from ._output import Output
 from ._pools import metering
 from ._session import Session
 from ._settings import Endpoint
-from ._transport import Transport, awaited_outage, segment
+from ._transport import Transport, awaited_outage, log, segment
 from ._untrusted import Mark, current_work, passed_on, tenant_headers
 from .errors import LeaseLost, MusterError, Suspended, TaskTimeout
+
+_ACTIVITY_INTERVAL = 60
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
 before_handler: list[Callable[["Attempt"], object]] = []
@@ -181,11 +183,35 @@ class Attempt:
     @asynccontextmanager
     async def waiting_for(self, task: str) -> AsyncIterator[None]:
         """Lends its limit slots during the wait of any client."""
-        if self.loan is None or self.has_ended:
+        with self.staying_active():
+            if self.loan is None or self.has_ended:
+                yield
+                return
+            loan = self.loan if asyncio.get_running_loop() is self.loop else self._loan_on_this_loop()
+            async with loan.during(task):
+                yield
+
+    @contextmanager
+    def staying_active(self) -> Iterator[None]:
+        """Wraps a wait for a task or a lock, which `muster status` would otherwise report as a hung handler."""
+        with unobserved():
+            reporting = asyncio.create_task(self._report_activity())
+        try:
             yield
-            return
-        async with (self.loan if asyncio.get_running_loop() is self.loop else self._loan_on_this_loop()).during(task):
-            yield
+        finally:
+            reporting.cancel()
+
+    async def _report_activity(self) -> None:
+        await asyncio.sleep(_ACTIVITY_INTERVAL)
+        while self.requester is None and not self.has_ended:
+            try:
+                # An extension counts as activity, and never shortens the time limit.
+                await self.call("extend", {"seconds": 0.001}, even_if_ended=True)
+            except (LeaseLost, Suspended):
+                return  # The call has aborted the attempt.
+            except MusterError as error:
+                log.warning("The wait of task '%s' was not reported: %s", self.id, error)
+            await asyncio.sleep(_ACTIVITY_INTERVAL)
 
     def _loan_on_this_loop(self) -> Loan:
         async def send(body: Mapping[str, Any]) -> Any:

@@ -123,10 +123,11 @@ class _Acquisition:
         # Concurrent requests could overtake each other, so they join the wait queue one at a time.
         async with self._steps.effects[f"#lock {self._lock}"]:
             token = await self._join(min(timeout, _JOIN))
-        while token is None:
-            if (left := give_up_at - now()) <= 0:
-                raise LockHeld(f"Lock '{self._lock}' is held by another holder. Next: wait longer, or retry later.")
-            token = await self._ask(min(_MAX_WAIT, left))
+        with self._attempt.staying_active():
+            while token is None:
+                if (left := give_up_at - now()) <= 0:
+                    raise LockHeld(f"Lock '{self._lock}' is held by another holder. Next: wait longer, or retry later.")
+                token = await self._ask(min(_MAX_WAIT, left))
         self._renewal = self._steps.spawn(self._renew(token))
         return token
 

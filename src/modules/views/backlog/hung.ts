@@ -52,7 +52,7 @@ export class HungAttempts {
   async find(stores: Stores, seen: Seen): Promise<Hung[]> {
     const { nowMs, running } = seen;
     const overdue = await this.#overdue(stores, seen).catch((error) => {
-      // Histories and finished tasks may be in PostgreSQL, whose outage is reported by itself.
+      // Histories and finished tasks may be in PostgreSQL, whose outage is reported separately.
       if (!isStoreOutage(error)) throw error;
       return [];
     });

@@ -94,7 +94,7 @@ function causeOf(group: BacklogGroup, situation: Situation): WaitCause {
     ...splitByFit(task, agents, ranks),
     paused: paused.has(capability),
     breaker: openBreaker(group, situation),
-    // An outage of RabbitMQ is reported by itself.
+    // An outage of RabbitMQ is reported separately.
     broker: 'ready',
     ahead: { byClass: [0, 0, 0, 0], atLeast: false },
     plain: true,

@@ -93,6 +93,10 @@ export const capabilityState = z.strictObject({
   agents: z.int().meta({ description: 'The number of online agents that offer the capability.' }),
   slots: z.int().meta({ description: 'The total slots of these agents, shared with their other capabilities.' }),
   busy: z.int().meta({ description: 'The number of running tasks.' }),
+  busy_with_others: z
+    .int()
+    .optional()
+    .meta({ description: 'The slots that other work occupies. Absent if there are none.' }),
   completed: z.array(z.int()).meta({
     description: 'Tasks completed in each of the last 20 minutes, oldest first. The last minute is partial.',
   }),

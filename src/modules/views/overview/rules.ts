@@ -108,13 +108,19 @@ export interface Fleet extends Work {
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
 
+type Offered = Readonly<Record<'agents' | 'slots' | 'occupied', number>>;
+
 /** The online agents that offer each capability. */
-function offersOf(agents: readonly AgentRecord[]): ReadonlyMap<string, { agents: number; slots: number }> {
-  const offers = new Map<string, { agents: number; slots: number }>();
-  for (const { capabilities, capacity } of agents.filter(({ status }) => status !== 'offline')) {
-    for (const { name } of capabilities) {
-      const offer = offers.get(name) ?? { agents: 0, slots: 0 };
-      offers.set(name, { agents: offer.agents + 1, slots: offer.slots + capacity });
+function offersOf(agents: readonly AgentRecord[]): ReadonlyMap<string, Offered> {
+  const offers = new Map<string, Offered>();
+  for (const agent of agents.filter(({ status }) => status !== 'offline')) {
+    for (const { name } of agent.capabilities) {
+      const offer = offers.get(name) ?? { agents: 0, slots: 0, occupied: 0 };
+      offers.set(name, {
+        agents: offer.agents + 1,
+        slots: offer.slots + agent.capacity,
+        occupied: offer.occupied + busySlots(agent),
+      });
     }
   }
   return offers;
@@ -425,7 +431,8 @@ function capabilitiesOf(
   const ready = groupBy(waits.filter(isReady), ({ capability }) => capability);
   const stateOf = (capability: string): CapabilityState => {
     const times = ready.get(capability)?.map(({ since }) => since);
-    const { agents = 0, slots = 0 } = offers.get(capability) ?? {};
+    const { agents = 0, slots = 0, occupied = 0 } = offers.get(capability) ?? {};
+    const busy = running.get(capability) ?? 0;
     return {
       capability,
       waiting: waiting.get(capability) ?? 0,
@@ -437,7 +444,8 @@ function capabilitiesOf(
       paused: paused.has(capability),
       agents,
       slots,
-      busy: running.get(capability) ?? 0,
+      busy,
+      ...(occupied > busy && { busy_with_others: occupied - busy }),
       ...numbersOf(minutes, capability),
     };
   };

@@ -36,6 +36,7 @@ it.each<[string, Given, minutes: number, isHung: boolean]>([
   ['usually takes two minutes', { usualMs: 2 * MINUTE, behind: 'P0' }, 5.5, false],
   ['usually takes two minutes', { usualMs: 2 * MINUTE, behind: 'P2' }, 6.5, true],
   ['reports progress', { ...FAST, does: (context) => context.progress(0.5) }, 6, false],
+  ['extends its time limit', { ...FAST, does: (context) => context.extend(1) }, 6, false],
   ['records effects', { ...FAST, does: (context, n) => context.once(`effect ${n}`, () => n) }, 6, false],
   ['runs steps', { ...FAST, isWorkflow: true }, 6, false],
   ['emits chunks', { ...FAST, does: (context) => context.emit('text') }, 6, false],
@@ -80,3 +81,17 @@ it.each<[string, Given, minutes: number, isHung: boolean]>([
   },
   60_000,
 );
+
+it('shows that another capability occupies the slots for which a task waits', async () => {
+  const world = await ManualWorld.open();
+  const offers = ['first', 'second'].map((name) => capability(name).handle(() => sleep(world.clock, 10_000)));
+  const worker = await agent('ann', offers, { concurrency: 1 }).start(world.client);
+  for (const { name } of offers) await world.until(world.client.submit(name));
+  await world.advance(6000);
+  const { capabilities } = overviewOf(await new FleetReader().read(storeReader(world.client.instance)));
+  expect(
+    Object.fromEntries(capabilities.map((state) => [state.capability, [state.busy, state.busy_with_others]])),
+  ).toEqual({ first: [1, undefined], second: [0, 1] });
+  await world.until(worker.stop());
+  await world.close();
+});

@@ -46,6 +46,7 @@ export function extend(model: TaskModel, id: string, token: number, ms: number):
   const ended = model.tasks.get(id);
   if (ms === 0 && ended?.finishedAt !== undefined && ended.token === token) cutGraceShort(model, ended);
   if (record === undefined) return false;
+  record.activeAt = model.now;
   const { timeoutMs, deadlineAt = Number.POSITIVE_INFINITY } = record.task;
   if (timeoutMs === undefined) return true;
   const at = Math.min(model.now + Math.round(ms), deadlineAt);

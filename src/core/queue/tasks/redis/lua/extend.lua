@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
--- Extends a running attempt's timeout. The task's deadline is unchanged. For a cancelled attempt, 0 ms ends its grace
--- period.
+-- Extends a running attempt's timeout, and records that it is active. The task's deadline is unchanged. For a cancelled
+-- attempt, 0 ms ends its grace period.
 --
 -- ARGV[4..]: id, token, ms from now
 -- Reply: 1 | 0 if the token is stale
@@ -22,6 +22,7 @@ if task.state ~= 'running' or task.token ~= token then
   if ms == '0' and task.finished_at and task.token == token then module(load_grace).cut_short(id, task) end
   return 0
 end
+redis.call('HSET', key_of('task', id), TASK.active_at, NOW)
 if task.timeout then
   local ends = now + tonumber(ms)
   if task.deadline_at then ends = math.min(ends, tonumber(task.deadline_at)) end
