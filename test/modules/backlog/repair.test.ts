@@ -64,6 +64,20 @@ describe.each(['cancel', 'move'] as const)('%s', (repair) => {
     await world.advance(60_000);
     expect(runs).toEqual(repair === 'move' ? ['new 1'] : []);
   });
+
+  it('holds after an earlier move, when both old messages outlast the record', async () => {
+    await submit(1, {}, 'older');
+    await world.advance(1000);
+    await world.until(client.backlog.move({ capability: 'older' }, 'old'));
+    await world.advance(1);
+    for (const name of ['older', 'old']) await client.queues.pause(name);
+    await join(offer('older'), offer('old'), offer('new'));
+    await REPAIRS[repair]();
+    await world.advance(10 * 24 * HOUR_MS);
+    for (const name of ['older', 'old']) await world.until(client.queues.resume(name));
+    await world.advance(60_000);
+    expect(runs).toEqual(repair === 'move' ? ['new 1'] : []);
+  });
 });
 
 it('continues an interrupted repair up to its cutoff', async () => {

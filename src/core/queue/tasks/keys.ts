@@ -70,7 +70,7 @@ export const taskKeys = {
   ),
   spare: key(
     'waiters:#spare',
-    'zset; "<task id> <attempt>" -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
+    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
   ),
   expiring: key(
     'waiters:#expiring',

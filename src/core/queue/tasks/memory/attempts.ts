@@ -44,6 +44,7 @@ import {
   placeReady,
   runOf,
 } from './moves.js';
+import { spareEntry } from './old-messages.js';
 import { enlist } from './pick-lists.js';
 import { keepVersion, pinToHolder } from './pins.js';
 import { routeOfTask } from './routes.js';
@@ -119,8 +120,12 @@ function recordDelivery(model: TaskModel, record: TaskRecord, { queue, copy = 0 
 }
 
 /** Whether this is the message of an attempt that was picked ahead of it. Forgets that message. */
-function isSpare(model: TaskModel, record: TaskRecord | undefined, { id, attempt }: ClaimRequest): boolean {
-  return attempt !== undefined && attempt <= (record?.attempt ?? attempt) && model.spare.delete(`${id} ${attempt}`);
+function isSpare(model: TaskModel, record: TaskRecord | undefined, { id, attempt, deaths }: ClaimRequest): boolean {
+  return (
+    attempt !== undefined &&
+    attempt <= (record?.attempt ?? attempt) &&
+    model.spare.delete(spareEntry(id, attempt, deaths))
+  );
 }
 
 /** A message can also start a task that is not stored as ready. Makes such a task ready. */

@@ -14,8 +14,11 @@ export const mayGetEagerAgent = (model: TaskModel, capability: string): boolean 
   (agentsOf(model).offers(capability).length === 0 &&
     (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now);
 
+export const spareEntry = (id: string, attempt: number, deaths = 0): string =>
+  attempt === 1 && deaths > 0 ? `${id} ${attempt} ${deaths}` : `${id} ${attempt}`;
+
 export function markSpare(model: TaskModel, id: string, attempt: number): void {
-  const entry = `${id} ${attempt}`;
+  const entry = spareEntry(id, attempt, model.tasks.get(id)?.deaths);
   // The map is kept in the order of time.
   model.spare.delete(entry);
   model.spare.set(entry, model.now);

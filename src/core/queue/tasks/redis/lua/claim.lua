@@ -23,6 +23,7 @@
 
 -- @include prelude
 -- @include cancel-gate
+-- @include old-messages
 -- @include core/queue/admission/start
 
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
@@ -112,9 +113,9 @@ local function has_old_priority(id, task, class)
 end
 
 -- Whether this is the message of an attempt that was picked ahead of it (pick.lua). Forgets that message.
-local function is_spare(id, task, attempt)
+local function is_spare(id, task, attempt, deaths)
   if attempt == '' or task.state and tonumber(attempt) > (tonumber(task.attempt) or 0) then return false end
-  return redis.call('ZREM', SPARE, id .. ' ' .. attempt) == 1
+  return redis.call('ZREM', SPARE, spare_entry(id, attempt, deaths)) == 1
 end
 
 -- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
@@ -152,7 +153,9 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
     return { 'unknown' }
   end
-  if is_spare(id, task, attempt) and not (is_bus_only(holder) and nonce == '') then return { 'obsolete', 'picked' } end
+  if is_spare(id, task, attempt, deaths) and not (is_bus_only(holder) and nonce == '') then
+    return { 'obsolete', 'picked' }
+  end
   if not task.state then return { 'unknown' } end
   if queue ~= '' then record_delivery(queue, task, copy) end
   -- The task was redriven or moved since, possibly with another payload, capability or agent.

@@ -5,9 +5,15 @@
 
 local SPARE_MS = 30 * 86400000
 
+-- Identifies a message. Each move leaves another one for the first attempt, with its own number of deaths.
+local function spare_entry(id, attempt, deaths)
+  local is_moved = tonumber(attempt) == 1 and (tonumber(deaths) or 0) > 0
+  return id .. ' ' .. attempt .. (is_moved and ' ' .. deaths or '')
+end
+
 -- The record of the task may be deleted before its message arrives, which would then store and run the task again.
 local function mark_spare(id, task)
-  redis.call('ZADD', SPARE, NOW, id .. ' ' .. ((tonumber(task.attempt) or 0) + 1))
+  redis.call('ZADD', SPARE, NOW, spare_entry(id, (tonumber(task.attempt) or 0) + 1, task.deaths))
   redis.call('ZREMRANGEBYSCORE', SPARE, '-inf', digits(now - SPARE_MS))
   redis.call('PEXPIRE', SPARE, digits(SPARE_MS))
 end
