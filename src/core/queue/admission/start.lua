@@ -48,6 +48,9 @@ local function begin_attempt(id, task, holder, level, unsaved)
     task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
   end
   if has_releases() then unsaved = { TASK.ran_on, pins().started(id, task, holder), unpack(unsaved or {}) } end
+  if (task.counted_in or loaded[load_backlog]) and backlog().started(id, task) then
+    unsaved = { TASK.counted_in, '', unpack(unsaved or {}) }
+  end
   redis.call(
     'HSET',
     key,
@@ -65,7 +68,6 @@ local function begin_attempt(id, task, holder, level, unsaved)
     task.ready_at,
     unpack(unsaved or {})
   )
-  if task.counted_in or loaded[load_backlog] then backlog().started(id, task) end
   if task.listed_in then unlist(id, task) end
   release_reservation(id, task)
   if task.unique and string.sub(task.unique, 1, 1) == 's' then release_unique(id, task.unique) end

@@ -1,6 +1,6 @@
 -- Maintains the backlog index. A lazy module of the task scripts, used as backlog().
 --
--- Invariant: after a script has changed anything that group_of reads, it calls `update` or `started`.
+-- Invariant: after a script has changed anything that group_of reads, it calls `update`, `enter` or `started`.
 
 -- @include groups
 
@@ -8,21 +8,32 @@
 local is_listed, has_start = {}, {}
 -- By id: the groups that this call has set, which a record that was read earlier lacks.
 local changed = {}
+-- By group: the ids of started tasks that have yet to be removed. See write_after.
+local unwritten_starts = {}
 
 local function add(group, id, since)
   redis.call('ZADD', group_key(group), since, id)
   is_listed[group] = is_listed[group] or redis.call('ZADD', GROUPS, 0, group)
 end
 
--- -> whether the group still has tasks
-local function remove(group, id)
+-- `...`: ids. -> whether the group still has tasks
+local function remove(group, ...)
   local key = group_key(group)
-  redis.call('ZREM', key, id)
+  redis.call('ZREM', key, ...)
   if redis.call('EXISTS', key) == 1 then return true end
   redis.call('ZREM', GROUPS, group)
   redis.call('HDEL', LAST_STARTS, group)
   is_listed[group], has_start[group] = nil, nil
   return false
+end
+
+local function write_starts()
+  for group, ids in pairs(unwritten_starts) do
+    unwritten_starts[group] = nil
+    if remove(group, unpack(ids)) then
+      has_start[group] = has_start[group] or redis.call('HSET', LAST_STARTS, group, NOW)
+    end
+  end
 end
 
 local function since_of(id, task)
@@ -31,13 +42,20 @@ local function since_of(id, task)
   return redis.call('ZSCORE', PREFIX .. ':timers', id)
 end
 
+-- Adds a task to its group. The caller stores the group in TASK.counted_in. -> the group | nil
+local function enter(id, task)
+  write_starts()
+  local group = group_of(task)
+  if group then add(group, id, since_of(id, task) or NOW) end
+  if group and task.tenant then add('~' .. task.tenant, id, 0) end
+  return group
+end
+
 -- Puts a task into the group that its stored record calls for.
 -- -> the group | nil, and the record
 local function update(id)
   local task = read_task(id)
-  local group, before = group_of(task), task.counted_in ~= '' and task.counted_in or nil
-  if group then add(group, id, since_of(id, task) or NOW) end
-  if group and task.tenant then add('~' .. task.tenant, id, 0) end
+  local group, before = enter(id, task), task.counted_in ~= '' and task.counted_in or nil
   if group ~= before then
     if before then remove(before, id) end
     if task.tenant and not group then remove('~' .. task.tenant, id) end
@@ -47,14 +65,16 @@ local function update(id)
   return group, task
 end
 
--- Like `update` for a task that has started, but without reading it again.
+-- Like `update` for a task that starts, but without reading it again.
+-- -> whether it was counted. The caller then sets TASK.counted_in to ''.
 local function started(id, task)
   local group = changed[id] or task.counted_in or ''
-  if group == '' then return end
+  if group == '' then return false end
   changed[id] = ''
-  redis.call('HSET', key_of('task', id), TASK.counted_in, '')
-  if remove(group, id) then has_start[group] = has_start[group] or redis.call('HSET', LAST_STARTS, group, NOW) end
+  collect(unwritten_starts, group, id)
+  if not is_buffering then write_starts() end
   if task.tenant then remove('~' .. task.tenant, id) end
+  return true
 end
 
 -- Call before deleting a task that has not ended.
@@ -63,4 +83,11 @@ local function discard(id)
   update(id)
 end
 
-return { discard = discard, update = update, started = started, remove = remove }
+return {
+  discard = discard,
+  enter = enter,
+  update = update,
+  write_starts = write_starts,
+  started = started,
+  remove = remove,
+}

@@ -48,6 +48,25 @@ local function must_wait(submission, release)
   return not limits().invite_or_wait(id, task)
 end
 
+local function store_ready(id, fields)
+  -- Gates and releases store fields of their own, so the index must read the record.
+  if has_gates() or has_releases() then return store_waiting(id, 'ready', TASK.ready_at, NOW, unpack(fields)) end
+  local task = to_task(fields)
+  task.state, task.ready_at = 'ready', NOW
+  local group = backlog().enter(id, task)
+  redis.call(
+    'HSET',
+    key_of('task', id),
+    TASK.state,
+    'ready',
+    TASK.ready_at,
+    NOW,
+    TASK.counted_in,
+    group,
+    unpack(fields)
+  )
+end
+
 -- `submission`: a result of decode_submission.
 -- -> one of the following:
 --   "ready" | "routed": ready, see routes.lua | "waits" |
@@ -172,7 +191,7 @@ local function accept(submission, watermark, lineage)
     -- The fraction marks a confirmed message (rules/outbox.ts).
     local check_at = not options.recheck_ms and digits(now + DISPATCH_MS) or digits(now + options.recheck_ms) .. '.5'
     collect(into_sorted_sets, ready_key(class), check_at, id)
-    store_waiting(id, 'ready', TASK.ready_at, NOW, unpack(fields))
+    store_ready(id, fields)
     -- The caller already has the task's data, so the reply omits it.
     return is_routed and 'routed' or 'ready'
   end

@@ -158,7 +158,7 @@ end
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents, load_routes, load_pins
 local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace, load_suspects
-local load_agents
+local load_agents, load_backlog
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()
@@ -174,6 +174,7 @@ local function gates() return module(load_gates) end
 local function suspects() return module(load_suspects) end
 local function routes() return module(load_routes) end
 local function pins() return module(load_pins) end
+local function backlog() return module(load_backlog) end
 
 -- Whether the installation has none of the keys that restrict a task. The usual case takes one command.
 local restrictions, gate_keys, release_keys
@@ -225,6 +226,7 @@ local function write_after(act, write)
   local is_done, problem = pcall(act)
   is_buffering = false
   if loaded[load_limits] then limits().write_hashes() end
+  if loaded[load_backlog] then backlog().write_starts() end
   write()
   -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
   if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
@@ -239,9 +241,6 @@ local function route_for(id, task)
 end
 
 -- @include ready-task
-
-local load_backlog
-local function backlog() return module(load_backlog) end
 
 -- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
 local function store_waiting(id, state, ...)

@@ -19,7 +19,8 @@
 local function read_to_confirm(key) return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at) end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
-local lists = {}
+-- `scores`: by the number of checks, because formatting a number costs as much as a command.
+local lists, scores = {}, {}
 -- Whether the task expects the message for this attempt and number of deaths.
 local function waits_for(task, attempt, deaths)
   return (tonumber(task.attempt) or 0) + 1 == tonumber(attempt) and (tonumber(task.deaths) or 0) == tonumber(deaths)
@@ -42,7 +43,8 @@ local function confirm(class, id, attempt, deaths, kind, checks)
       list = {}
       lists[class] = list
     end
-    list[#list + 1] = next_check + tonumber(checks) / 2048
+    scores[checks] = scores[checks] or string.format('%.17g', next_check + tonumber(checks) / 2048)
+    list[#list + 1] = scores[checks]
     list[#list + 1] = id
   end
 end
