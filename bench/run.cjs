@@ -21,6 +21,7 @@ const figures = {
   ...require('./figures/outbox.cjs'),
   ...require('./figures/arrivals.cjs'),
   ...require('./figures/published.cjs'),
+  ...require('./figures/drain.cjs'),
   ...require('./figures/slots.cjs'),
   ...require('./figures/releases.cjs'),
   ...require('./figures/limits.cjs'),

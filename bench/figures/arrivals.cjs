@@ -1,4 +1,5 @@
 // When tasks start, compared with BullMQ: in a backlog, at a fixed arrival rate, and after a delay.
+const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
 const { median, percentile } = require('../measure.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
@@ -64,25 +65,30 @@ function lateness({ figure, muster, bullmq, others, extra }) {
 }
 
 /** Four agents join and drain an existing backlog. */
-async function backlog(world, figure, settings) {
+async function backlog(world, figure, target, settings) {
   const count = world.quick ? 10_000 : 100_000;
-  const { stage, muster, bullmq } = await openBoth(world, `bench-${figure}`, 4, settings);
+  // Muster removes queues that no agent needs, but the backlog must wait in its queue.
+  const kept = { ...settings, MUSTER_KEEP_QUEUES: 'bench-mark' };
+  const { stage, muster, bullmq } = await openBoth(world, `bench-${figure}`, 4, kept);
+  await muster.join();
+  await muster.leave();
   const drained = (side) => async () => {
-    // Muster removes queues that no agent needs, but the backlog must wait in its queue.
-    await side.join();
-    await side.leave();
     await side.client.ask('backlog', count);
-    await side.join();
-    const begun = await begunOf(side, count);
+    const measured = await withCpu(stage, { warmMs: 0, ms: 1 }, async () => {
+      await side.join();
+      return { count, rate: drainRate(await begunOf(side, count)) };
+    });
     await side.leave();
-    return drainRate(begun);
+    return measured;
   };
-  const { others, ...rates } = await inTurn(world.quick ? 2 : 3, stage, {
-    muster: drained(muster),
+  const { others, ours, raw } = await inTurn(world.quick ? 2 : 3, stage, {
+    ours: drained(muster),
     raw: drained(bullmq),
   });
-  const about = { figure, unit: 'tasks/s', target: 1.2, better: 'higher', of: 'BullMQ jobs' };
-  return [compared({ ...about, ...rates, others, extra: { tasks: count, agents: 4 } })];
+  const rates = { muster: ours.map(({ rate }) => rate), raw: raw.map(({ rate }) => rate) };
+  const cpu_us = { muster: cpuOf(ours), raw: cpuOf(raw) };
+  const extra = { tasks: count, agents: 4, cpu_ratio: cpuRatio(ours, raw), cpu_us };
+  return [compared({ figure, unit: 'tasks/s', ...rates, target, better: 'higher', of: 'BullMQ jobs', others, extra })];
 }
 
 /**
@@ -122,8 +128,8 @@ async function delayed(world) {
 }
 
 module.exports = {
-  'backlog-bullmq': (world) => backlog(world, 'backlog-bullmq'),
-  'backlog-packs': (world) => backlog(world, 'backlog-packs', { MUSTER_PACK: '*' }),
+  'backlog-bullmq': (world) => backlog(world, 'backlog-bullmq', 1.2),
+  'backlog-packs': (world) => backlog(world, 'backlog-packs', 2, { MUSTER_PACK: '*' }),
   'pick-up': pickUp,
   'delayed-bullmq': delayed,
 };

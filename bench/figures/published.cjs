@@ -1,54 +1,16 @@
 // Tasks that another program publishes to the exchange, beside BullMQ, raw amqplib and release 0.4.0. Muster and BullMQ
 // both keep their finished work.
-const { join } = require('node:path');
-const { setTimeout: pause } = require('node:timers/promises');
-const { Redis } = require('ioredis');
-const { ingestQueue } = require('../../dist/base/bus/names.js');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
 const { now } = require('../measure.cjs');
+const { openPublished, SLOTS } = require('../publishing.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
 const RELEASE = '2c92d97cd';
-const SLOTS = 100;
 const UNCONFIRMED = 100;
-const GIVE_UP_MS = 120_000;
 /** For withCpu(): the whole measurement counts. */
 const NO_WARM_UP = { warmMs: 0, ms: 1 };
-
-/** Waits until the manager has emptied the ingest queue, and the publisher's last task is stored. */
-async function untilStored({ redisUrl }, prefix, publisher) {
-  const redis = new Redis(redisUrl);
-  const giveUpAt = now() + GIVE_UP_MS;
-  try {
-    const last = `${prefix}:task:{${await publisher.ask('lastId')}}`;
-    while ((await publisher.ask('depth', ingestQueue(prefix))) > 0 || !(await redis.exists(last))) {
-      if (now() > giveUpAt) throw new Error(`${prefix}: the manager did not store the tasks within ${GIVE_UP_MS} ms`);
-      await pause(50);
-    }
-  } finally {
-    redis.disconnect();
-  }
-}
-
-async function openMuster(world, stage, figure, name, root) {
-  const prefix = `${figure}-${name}`;
-  // Otherwise the manager deletes the queues while the other sides run, and the next backlog takes a different path.
-  const settings = { ...world.settings(prefix), MUSTER_KEEP_QUEUES: 'bench-mark' };
-  const start = (role) => stage.start(`${name}-${role}`, join(root, `bench/muster/${role}.cjs`), settings);
-  await start('manager');
-  const agent = await start('agent');
-  const publisher = await stage.start(`${name}-publisher`, 'raw/published.cjs', { amqpUrl: world.amqpUrl, prefix });
-  return {
-    name,
-    publisher,
-    agents: [agent],
-    join: () => agent.ask('join', 'marker', ['bench-mark'], { concurrency: SLOTS }),
-    leave: () => agent.ask('leave'),
-    untilStored: () => untilStored(world, prefix, publisher),
-  };
-}
 
 async function openBaseline(stage, name, file, options) {
   const agent = await stage.start(`${name}-agent`, file, { ...options, role: 'agent' });
@@ -93,8 +55,8 @@ async function published(world, figure, measure, releaseTarget) {
   const count = world.quick ? 1000 : 10_000;
   const stage = world.stage();
   const sides = [
-    await openMuster(world, stage, figure, 'muster', join(__dirname, '../..')),
-    await openMuster(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
+    await openPublished(world, stage, figure, 'muster'),
+    await openPublished(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
     await openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true }),
     await openBaseline(stage, 'raw', 'raw/published.cjs', { amqpUrl, prefix: `${figure}-raw` }),
   ];

@@ -95,20 +95,6 @@ async function backlog(world) {
   return [memory, slower('backlog-submit', 'submit'), slower('backlog-claim', 'claim')];
 }
 
-async function statusOfBacklog(world) {
-  const stage = world.stage();
-  const sides = {};
-  for (const [side, tasks] of Object.entries({ raw: 1000, muster: world.quick ? BACKLOG : 10 * BACKLOG })) {
-    const { client } = await openIdle(world, stage, `bench-status-${side}`);
-    await client.ask('fill', tasks, 500);
-    sides[side] = () => client.ask('status', 100);
-  }
-  const measured = await inTurn(world.rounds, stage, sides);
-  return [
-    compared({ figure: 'status-backlog', unit: 'ms', ...measured, target: 1.2, better: 'lower', of: '1,000 tasks' }),
-  ];
-}
-
 async function registryLookup(world) {
   const stage = world.stage();
   const client = await stage.start('client', 'muster/client.cjs', world.settings('bench-registry'));
@@ -119,6 +105,5 @@ async function registryLookup(world) {
 module.exports = {
   'agent-start': startToConsuming,
   backlog,
-  'status-backlog': statusOfBacklog,
   'registry-lookup': registryLookup,
 };

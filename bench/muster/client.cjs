@@ -143,7 +143,6 @@ actor({
   },
   payloadBytes: () => JSON.stringify(body).length,
 
-  /** Registers `count` agents directly in the registry's store, and then looks agents up as any client does. */
   /** The median time in ms to compute what `muster status` shows. */
   async status(times) {
     const { storeReader } = require('../../dist/app/stores.js');
@@ -157,6 +156,7 @@ actor({
     return median(durations);
   },
 
+  /** Registers `count` agents directly in the registry's store, and then looks agents up as any client does. */
   async lookups(count, times) {
     const { agents } = client.instance.ports;
     const card = (i) => ({

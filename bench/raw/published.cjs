@@ -13,13 +13,13 @@ let consumer;
 let exchange;
 let lastId;
 
-function publish(parameters) {
+function publish(parameters, key = KEY) {
   const id = randomUUID();
   lastId = id;
   const body = Buffer.from(JSON.stringify({ id, capability: CAPABILITY, parameters }));
   const properties = { messageId: id, contentType: 'application/json', persistent: true };
   return new Promise((resolve, reject) =>
-    publisher.publish(exchange, KEY, body, properties, (error) => (error ? reject(error) : resolve())),
+    publisher.publish(exchange, key, body, properties, (error) => (error ? reject(error) : resolve())),
   );
 }
 
@@ -29,7 +29,14 @@ actor({
     publisher = await connection.createConfirmChannel();
     exchange = `${prefix}.task`;
   },
-  ...submitting(publish),
+  ...submitting((input) => publish(input)),
+  /** Publishes the tasks with the numbers from `from` to before `to`. */
+  range(from, to, window, priority) {
+    const { backlog } = submitting((input) =>
+      publish({ ...input, n: from + input.n }, `task.${CAPABILITY}.${priority}`),
+    );
+    return backlog(to - from, Math.min(window, to - from));
+  },
   ...marks.commands,
   lastId: () => lastId,
   depth: async (queue) => (await publisher.checkQueue(queue)).messageCount,
