@@ -4,10 +4,10 @@
 -- ARGV[4..]: the longest deferral in ms, maximum number of tasks to scan among timers and among ready tasks, the codes
 -- Reply: 1 if tasks were left out | 0, then for each group: {capability, count, one of its tasks, JSON of its error}
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/backlog/groups
 
 local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
-local codes, groups, in_order = {}, {}, {}
+local codes, groups, in_order, is_seen = {}, {}, {}, {}
 for i = 6, #ARGV do
   local deferral_code = ARGV[i]
   codes[deferral_code] = true
@@ -16,7 +16,8 @@ end
 local function count(ids, state)
   for _, id in ipairs(ids) do
     local task = HMGET(key_of('task', id), TASK.error, TASK.state, TASK.capability, TASK.due_at, TASK.suspended_at)
-    local code = task.error and task.state == state and string.match(task.error, '"code":"([^"]*)"')
+    local code = task.error and task.state == state and not is_seen[id] and string.match(task.error, '"code":"([^"]*)"')
+    is_seen[id] = true
     -- A task keeps its error when it continues, and is ready again after each later suspension.
     if codes[code] and (state == 'retrying' or tonumber(task.due_at or 0) > tonumber(task.suspended_at or 0)) then
       local name = task.capability .. ' ' .. code .. ' ' .. (string.match(task.error, "by version '([^']*)'") or '')
@@ -31,11 +32,30 @@ end
 
 local timed = redis.call('ZRANGEBYSCORE', PREFIX .. ':timers', '-inf', horizon, 'LIMIT', 0, limit)
 count(timed, 'retrying')
-local left = limit
-for class = 0, 3 do
-  local ids = left > 0 and redis.call('ZRANGE', ready_key(class), 0, left - 1) or {}
+
+local left, is_read = limit, {}
+local function count_ready(key, min, max)
+  if left == 0 or is_read[key .. min] then return end
+  is_read[key .. min] = true
+  local ids = redis.call('ZRANGEBYSCORE', key, min, max, 'LIMIT', 0, left)
   count(ids, 'ready')
   left = left - #ids
+end
+
+local function count_started(list, class)
+  count_ready(pick_list(list), digits(pick_band(class, true)), '(' .. digits(pick_band(class, false)))
+end
+
+-- A deferred task has started, so it is in a pick list unless a gate withholds it. A backlog of new tasks is not read.
+for _, name in ipairs(redis.call('ZRANGE', GROUPS, '-', '(~', 'BYLEX', 'LIMIT', 0, limit)) do
+  local capability, agent, class, kind = string.match(name, '^([^?]*).*;(%S*) (%d) (%a+)$')
+  if kind == 'ready' then count_started(agent == '' and capability or '@' .. agent, class) end
+  if kind == 'withheld' then count_ready(group_key(name), '-inf', '+inf') end
+end
+for _, route in ipairs(redis.call('ZRANGE', PREFIX .. ':waiters:#routes', 0, limit - 1)) do
+  for class = 0, 3 do
+    count_started(route, class)
+  end
 end
 local is_more = #timed == limit or left == 0
 local reply = { is_more and 1 or 0 }

@@ -57,7 +57,8 @@ it.each([
   [{}, ['agent_response', 'agent_response']],
   [{ 'x-muster-packs': true }, ['agent_response_pack']],
 ])('answers a program that sends the headers %j with %j', async (headers, expected) => {
-  const { fleet, connection, callers } = await open();
+  const { fleet, callers } = await open();
+  const [ann] = await callers[0]!.agents();
   const { bus } = callers[0]!.instance.ports;
   const types: unknown[] = [];
   await bus.declare(instanceTopology('muster', 'program'));
@@ -78,7 +79,7 @@ it.each([
     };
     bus.send({
       exchange: 'muster.request',
-      routingKey: requestKeys(connection.instance.id)[0]!,
+      routingKey: requestKeys(ann!.instance)[0]!,
       replyTo: instanceKey('program'),
       headers,
       body: Buffer.from(JSON.stringify(request)),

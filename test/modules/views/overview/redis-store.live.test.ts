@@ -1,6 +1,7 @@
 // Runs the OverviewStore contract tests on Redis.
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import { RedisLimitStore } from '../../../../src/core/queue/limits/redis-store.js';
+import { MAX_SCANNED } from '../../../../src/modules/views/overview/deferred.js';
 import { RedisOverviewStore } from '../../../../src/modules/views/overview/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { Stage } from '../../../support/task-stage.js';
@@ -20,6 +21,28 @@ testOverviewStore(async () => {
     stored: live.storedKeys,
     close: live.close,
   };
+});
+
+it('finds a deferred task behind a backlog of new ones, without reading them', async () => {
+  const live = await liveTasks();
+  try {
+    const stage = new Stage({
+      ...live,
+      now: () => live.clock.now(),
+      pass: (ms) => live.clock.advance(ms),
+      stored: live.storedKeys,
+    });
+    await live.register('ann-1');
+    await stage.submit('held');
+    await stage.run('held', { do: 'put_off', afterMs: 1000, error: { code: 'WORKFLOW_HELD', message: 'a new step' } });
+    await Promise.all(Array.from({ length: MAX_SCANNED }, (_, n) => stage.submit(`new-${n}`)));
+    live.clock.advance(10_000);
+    await stage.releaseAll();
+    const overviews = new RedisOverviewStore(await live.connect('overview'), live.keys);
+    expect(await overviews.countDeferred()).toMatchObject({ groups: [{ example: 'held', count: 1 }], isMore: false });
+  } finally {
+    await live.close();
+  }
 });
 
 it('counts withheld tasks, and bounds the count of limited tasks without hiding a small limit', async () => {
