@@ -5,6 +5,7 @@
 const { execFileSync } = require('node:child_process');
 
 const ACTOR = 'helm-chart';
+const NEVER_STARTED = 'it was replaced before its first pod started';
 const pools = JSON.parse(process.env.SETUP_POOLS);
 
 function muster(...args) {
@@ -24,6 +25,17 @@ function isReplacedIn(pool, service) {
   return !isListed && (service.percent === 100 || service.rolled_back !== undefined);
 }
 
+/** Otherwise an old release whose first pod starts late would become the newest. */
+function rollBackUnstarted(pool, known) {
+  const wanted = poolsOf(pool).map(({ release }) => release);
+  for (const name of pool.old) {
+    if (name === '' || wanted.includes(name) || known.some((service) => service.name === name)) continue;
+    // Only a promotion creates the record of a release.
+    muster('promote', name, '--capability', pool.capabilities[0], '--percent', '0');
+    muster('rollback', name, '--capability', pool.capabilities[0], '--reason', NEVER_STARTED);
+  }
+}
+
 const services = muster('list').items.flatMap((release) => release.services ?? release);
 
 for (const pool of pools) {
@@ -31,11 +43,14 @@ for (const pool of pools) {
   const replaced = own.filter((service) => isReplacedIn(pool, service));
   const named = (service) => [service.name, '--capability', sharedCapability(pool, service)];
   for (const service of own.filter(({ name }) => name === pool.release)) {
-    const isOutranked = replaced.some(({ rank }) => rank > service.rank);
+    const isOutranked = replaced.some((old) => old.rank > service.rank && old.rolled_back?.reason !== NEVER_STARTED);
     if (isOutranked || service.rolled_back?.by === ACTOR) muster('promote', ...named(service));
   }
+  // If no release has started, the old one may be the only one that works.
+  if (own.length > 0 || pool.release === '') rollBackUnstarted(pool, own);
   if (pool.release !== '') continue;
-  for (const service of replaced)
+  // The current release comes last, so that it keeps the new work until a pod without a release is ready.
+  for (const service of replaced.toSorted((a, b) => a.percent - b.percent || a.rank - b.rank))
     if (service.percent > 0 && !poolsOf(service).some(({ release }) => release === service.name))
       muster('rollback', ...named(service), '--reason', 'its pool no longer has a release');
 }
