@@ -11,7 +11,8 @@ import {
   takesNewWork,
 } from '../releases/rules.js';
 import type { ReleaseRecord } from '../releases/store.js';
-import { writeTags } from './names.js';
+import { type Needs, readTags } from './names.js';
+import { hasRejected } from './rules.js';
 
 export interface Requirements {
   readonly capability: string;
@@ -42,18 +43,21 @@ export function fittingAgents(
 
 /**
  * The percentage of new work that each release gets. The key undefined stands for agents without a release. If no agent
- * is ready for the work, the result names the releases whose agents should be started.
+ * is ready for the work, the result names those of `dormant` whose agents should be started, or else no release.
  */
 export function sharesOfNewWork(
-  { capability, requires = [] }: Omit<Requirements, 'pinnedTo'>,
+  needs: Needs,
   agents: readonly AgentRecord[],
-  releases: readonly ReleaseRecord[],
+  releases: readonly Ranked[],
+  dormant: readonly ReleaseRecord[] = [],
 ): Map<string | undefined, number> {
-  const tagged = agents.filter(({ tags }) => requires.every((tag) => tags.includes(tag)));
-  const ready = takersOf(capability, tagged, releases);
-  const able = releases.filter(
-    (each) => couldRun(each, capability, writeTags(requires)) && takesNewWork(each, capability),
+  const { capability, tags = '' } = needs;
+  const requires = readTags(tags);
+  const candidates = agents.filter(
+    (agent) => requires.every((tag) => agent.tags.includes(tag)) && !hasRejected(releaseOf(agent), needs),
   );
+  const ready = takersOf(capability, candidates, releases);
+  const able = dormant.filter((each) => couldRun(each, capability, tags) && takesNewWork(each, capability));
   const { current, canary } = standingAmong(ready.length > 0 ? ready : able);
   const shares = new Map([[current, 100 - (canary?.percent ?? 0)]]);
   return canary === undefined ? shares : shares.set(canary.name, canary.percent);

@@ -5,7 +5,6 @@ import { type AgentRecord, isProcessOf } from '../../../core/queue/registry/cont
 import { couldRun, isReady, recordOf, releaseOf } from '../../../core/queue/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { sharesOfNewWork } from '../../../core/queue/routes/fitting.js';
-import { readTags } from '../../../core/queue/routes/names.js';
 import { hasRejected } from '../../../core/queue/routes/rules.js';
 import type { TaskCursor } from '../../../core/queue/tasks/store-types.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
@@ -35,14 +34,14 @@ export async function awaitedServices(stores: Source, fleet: Fleet): Promise<Set
 }
 
 async function releasesFor(stores: Source, group: BacklogGroup, fleet: Fleet): Promise<(string | undefined)[]> {
-  const { capability, tags = '', agent: address } = group;
+  const { agent: address } = group;
   if (address !== undefined) {
     const own = fleet.agents.filter((agent) => isProcessOf(agent, address)).map(releaseOf);
     return [fleet.records.find(({ name }) => own.includes(name))?.name];
   }
   const agents = fleet.agents.filter(({ release }) => !hasRejected(release, group));
   const records = fleet.records.filter(({ name }) => !hasRejected(name, group));
-  const takers = [...sharesOfNewWork({ capability, requires: readTags(tags) }, agents, records).keys()];
+  const takers = [...sharesOfNewWork(group, agents, fleet.records, records).keys()];
   return [...takers, ...(await acceptingOthers(stores, group, { agents, records }, takers[0]))];
 }
 

@@ -1,7 +1,7 @@
 // Reads the backlog for the gauges of metrics.ts.
 
 import type { Bus } from '../../../base/bus/port.js';
-import { standingOf } from '../../../core/queue/releases/rules.js';
+import { sharesOfNewWork } from '../../../core/queue/routes/fitting.js';
 import { readTags } from '../../../core/queue/routes/names.js';
 import { brokerStateOf } from '../../../core/runtime/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
@@ -11,18 +11,16 @@ import { stuckNeeds } from './stuck.js';
 import type { Wait } from './waits.js';
 
 /** Each task is drawn when it is dispatched. Until some wait for the canary, its share is estimated. */
-function startableByRelease({ capability, release, version, tags = '', startable }: Wait, load: Load): Startable[] {
-  const requires = readTags(tags);
-  const row = (name: string, tasks: number) => ({ capability, release: name, tags: requires.join(','), tasks });
-  if (release !== undefined) return [row(release, startable)];
-  const tagged = load.agents.filter((agent) => requires.every((tag) => agent.tags.includes(tag)));
-  const { current = '', canary } = standingOf(capability, tagged, load.ranks);
-  const isDrawn = load.waits.some(
-    (wait) => wait.isDrawn && wait.capability === capability && wait.release === canary?.name,
-  );
-  if (canary === undefined || version !== undefined || isDrawn) return [row(current, startable)];
-  const share = (startable * canary.percent) / 100;
-  return [row(current, startable - share), row(canary.name, share)];
+function startableByRelease(wait: Wait, load: Load): Startable[] {
+  const { capability, release, version, tags = '', startable } = wait;
+  const row = (tasks: number, name = '') => ({ capability, release: name, tags: readTags(tags).join(','), tasks });
+  if (release !== undefined) return [row(startable, release)];
+  // Without a ready agent, no release is named: the newest one may have no Deployment any more.
+  const shares = sharesOfNewWork(wait, load.agents, load.ranks);
+  const [current, canary] = shares.keys();
+  const isDrawn = load.waits.some((each) => each.isDrawn && each.capability === capability && each.release === canary);
+  if (version !== undefined || isDrawn) return [row(startable, current)];
+  return [...shares].map(([name, percent]) => row((startable * percent) / 100, name));
 }
 
 /** Stuck work is a source of its own, because it may need PostgreSQL, and autoscalers must not. */
