@@ -77,7 +77,7 @@ const serviceState = z.strictObject({
   name: z.string(),
   status: z.enum(['current', 'canary', 'standby', 'draining', 'stranded', 'retired']).meta({
     description:
-      'current: it takes the new work of a capability. canary: it takes a share. standby: it would take new work if it had a ready agent. draining: it only finishes its pinned tasks. stranded: it has pinned tasks, but no agent. retired: it has no work, and receives none.',
+      'current: it takes the new work of a capability. canary: it takes a share. standby: it would take new work if it had a ready agent, or is held until its promotion. draining: it only finishes its pinned tasks. stranded: it has pinned tasks, but no agent. retired: it has no work, and receives none.',
   }),
   can_shut_down: z.boolean().meta({ description: 'Whether no work needs its agents.' }),
   percent: z.int().meta({ description: 'As it was promoted. 0: it is held or was rolled back.' }),

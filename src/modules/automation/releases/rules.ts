@@ -34,6 +34,7 @@ export function statesOf(
   return records.map((record) => {
     const { name, percent, capabilities } = record;
     const { pinned, hasRuns } = work.get(record)!;
+    const { rollbackIf, rolledBack } = noteOf(record);
     const online = onlineOf(record);
     const mayCall = (other: ReleaseRecord): boolean =>
       other.name === name && apartSince(records, name, other.capabilities[0]!, capabilities[0]!) === undefined;
@@ -48,10 +49,11 @@ export function statesOf(
       // Every one, or a capability that later releases have dropped would keep the release forever.
       if (percent > 0 && capabilities.every((each) => isIntended(intended.get(each)!))) return 'standby';
       if (awaited.has(record)) return online.length === 0 ? 'standby' : 'draining';
-      return records.filter(mayCall).some(isBusy) ? 'draining' : 'retired';
+      if (records.filter(mayCall).some(isBusy)) return 'draining';
+      const isHeld = percent === 0 && rolledBack === undefined;
+      return isHeld && successorsOf(record, records).length === 0 ? 'standby' : 'retired';
     };
     const status = statusOf();
-    const { rollbackIf, rolledBack } = noteOf(record);
     return {
       name,
       status,
@@ -106,13 +108,16 @@ function tagsOfOwnPools(
   return [...new Set(needed.flatMap(({ tags }) => tags))].sort();
 }
 
+const successorsOf = (record: ReleaseRecord, records: readonly ReleaseRecord[]): ReleaseRecord[] =>
+  records.filter(
+    ({ rank, percent, capabilities }) =>
+      rank > record.rank && percent === 100 && capabilities.some((name) => record.capabilities.includes(name)),
+  );
+
 const changedAt = (record: ReleaseRecord): number => noteOf(record).since ?? record.firstSeenAt;
 
 /** When a release stopped receiving new work, at the latest: it was rolled back, or its first successor arrived. */
 export function supersededAt(record: ReleaseRecord, records: readonly ReleaseRecord[]): number {
-  const successors = records.filter(
-    ({ rank, percent, capabilities }) =>
-      rank > record.rank && percent === 100 && capabilities.some((name) => record.capabilities.includes(name)),
-  );
+  const successors = successorsOf(record, records);
   return Math.max(changedAt(record), successors.length === 0 ? 0 : Math.min(...successors.map(changedAt)));
 }

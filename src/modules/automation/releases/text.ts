@@ -11,6 +11,7 @@ function roleText({
   capabilities,
   current_for: own,
   current_for_tags: tags,
+  rolled_back: back,
 }: Release): string {
   switch (status) {
     case 'current':
@@ -20,6 +21,7 @@ function roleText({
     case 'canary':
       return `takes ${percent}% of new work`;
     case 'standby':
+      if (percent === 0 && back === undefined) return 'takes new work once it is promoted';
       return `takes ${percent === 100 ? '' : `${percent}% of `}new work once it has a ready agent`;
     case 'draining':
       return 'finishes its work';
@@ -36,6 +38,16 @@ export function releaseText(release: Release): string {
     return `${roleText(release)}; rolled back by ${back.by}${back.reason ? `: ${back.reason}` : ''}`;
   return percent === 0 ? `${roleText(release)}; held back` : roleText(release);
 }
+
+/** The releases that take over from one that was rolled back. */
+export const replacementsOf = (all: readonly Release[], { name, capabilities }: Release): ReleaseRow[] =>
+  all
+    .filter((other) => other.name !== name)
+    .flatMap(rowsOf)
+    .filter((other) => {
+      const isNext = other.status === 'standby' && other.percent > 0;
+      return (isNext ? other.capabilities : other.current_for).some((each) => capabilities.includes(each));
+    });
 
 export interface ReleaseRow extends Release {
   readonly label: string;

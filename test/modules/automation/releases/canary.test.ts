@@ -1,5 +1,6 @@
 // Canaries, rollbacks and the end of a release, on virtual time.
 import { agent, type Context, capability, NonRetryableError, workflow } from 'muster';
+import { replacementsOf } from '../../../../src/modules/automation/releases/text.js';
 import { DAY, delay, HOUR, start, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
 
 useManualWorld();
@@ -80,6 +81,22 @@ it('needs the earlier release again after a rollback', async () => {
   expect(await statuses()).toEqual({ r1: 'standby', r2: 'current' });
   await deploy('r1');
   expect(await statuses()).toEqual({ r1: 'current', r2: 'retired' });
+});
+
+it('names the release that takes over, even if it has no agent', async () => {
+  for (const release of ['r1', 'r2', 'r3']) await deploy(release);
+  for (const release of ['r1', 'r2']) await stop(release);
+  const rolledBack = await world.client.releases.rollback('r3');
+  expect(replacementsOf(await world.client.releases.list(), rolledBack)).toMatchObject([{ name: 'r2' }]);
+});
+
+it('needs a held release until a newer one is current', async () => {
+  await deploy('r1');
+  await world.client.releases.promote('r2', { percent: 0 });
+  await deploy('r2');
+  expect(await statuses()).toEqual({ r1: 'current', r2: 'standby' });
+  await deploy('r3');
+  expect(await statuses()).toEqual({ r1: 'retired', r2: 'retired', r3: 'current' });
 });
 
 it('needs a release until a newer one has a pool with its tags', async () => {

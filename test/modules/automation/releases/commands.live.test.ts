@@ -73,7 +73,9 @@ it('runs a canary, and records each change', async () => {
   expect((await run('release promote r2 --percent 50 --max-cost-ratio 1.5')).out).toContain('takes 50% of new work');
   await Promise.all(Array.from({ length: 20 }, async () => w.client.result(await w.client.submit('work', {}))));
   expect((await run('release show r2')).out).toMatch(/max cost ratio 1.5.*work +r2 +\d+ +0 \(0%\).*r1 +\d+ +0 \(0%\)/s);
-  expect((await run('release rollback r2 --reason slow')).out).toMatch(/can be shut down; rolled back by .*: slow/);
+  expect((await run('release rollback r2 --reason slow')).out).toMatch(
+    /can be shut down; rolled back by .*: slow\nr1 \(current\): takes new work/,
+  );
   expect((await run('journal')).out).toMatch(/release\.promote +r2/);
 
   await w.client.submit('work', {}, { requires: ['gpu'] });

@@ -10,6 +10,7 @@ import {
   failuresText,
   moveText,
   releaseText,
+  replacementsOf,
   rowsOf,
   stayGroups,
 } from '../../../../modules/automation/releases/text.js';
@@ -130,12 +131,17 @@ export function releaseRollback(output: Output, [release]: Args, options: Option
     { release, capability: text(options, 'capability'), reason: text(options, 'reason') },
     'The rollback',
   );
-  return withClient(async (client) => report(output, await perform(rollBackRelease, cliCaller(client), given)));
+  return withClient(async (client) => {
+    const rolledBack = await perform(rollBackRelease, cliCaller(client), given);
+    return report(output, rolledBack, replacementsOf(await client.releases.list(), rolledBack));
+  });
 }
 
-function report(output: Output, release: Release): number {
+function report(output: Output, release: Release, replacements: readonly Release[] = []): number {
   const { name, status, percent, pinned } = release;
-  output.result(release, () => `${name} (${status}): ${releaseText(release)}`);
+  output.result(release, () =>
+    [release, ...replacements].map((each) => `${each.name} (${each.status}): ${releaseText(each)}`),
+  );
   if (status === 'canary') output.note(`'muster release show ${name}' compares it with the current release.`);
   else if (status === 'current' && percent < 100)
     output.note('Start an agent of an earlier release, which then takes over.');
