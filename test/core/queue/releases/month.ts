@@ -45,6 +45,8 @@ export class Month {
   readonly #stage: MonthStage;
   readonly #versions = { price: 0, mail: 0 };
   readonly #current = { price: '', mail: '' };
+  /** The processes of the releases that were held since the last deployment. */
+  readonly #held: Record<Service, string[]> = { price: [], mail: [] };
   /** By '<service> <release>'. */
   readonly #processes = new Map<string, Process>();
   #waiting: { readonly id: string; readonly isRun: boolean; expected: string[] }[] = [];
@@ -69,12 +71,14 @@ export class Month {
     await this.#approve(this.#waiting.length);
     await this.#stage.until(async () => (await this.#services()).every(({ status }) => status !== 'draining'));
     await this.#stopRetired();
-    expect([...this.#processes.keys()].sort()).toEqual([`mail ${this.#current.mail}`, `price ${this.#current.price}`]);
+    const needed = [`mail ${this.#current.mail}`, `price ${this.#current.price}`, ...Object.values(this.#held).flat()];
+    expect([...this.#processes.keys()].sort()).toEqual(needed.sort());
     for (const key of this.#processes.keys()) await this.#stop(key);
   }
 
   async deploy(service: Service): Promise<void> {
     this.#current[service] = this.#nextRelease(service);
+    this.#held[service] = [];
     await this.#start(service, this.#current[service]);
   }
 
@@ -97,6 +101,7 @@ export class Month {
     const { client, until } = this.#stage;
     const release = this.#nextRelease(service);
     await until(client.releases.promote(release, { percent: 0, capability: service }));
+    this.#held[service].push(`${service} ${release}`);
     await this.#start(service, release);
     await this.restart(service);
   }
