@@ -58,7 +58,7 @@ it.each([
   [{ 'x-muster-packs': true }, ['agent_response_pack']],
 ])('answers a program that sends the headers %j with %j', async (headers, expected) => {
   const { fleet, callers } = await open();
-  const [ann] = await callers[0]!.agents();
+  const ann = await callers[0]!.instance.ports.agents.find('ann');
   const { bus } = callers[0]!.instance.ports;
   const types: unknown[] = [];
   await bus.declare(instanceTopology('muster', 'program'));
