@@ -4,6 +4,7 @@ const { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } = require
 const { tmpdir } = require('node:os');
 const { join, relative } = require('node:path');
 const { stripVTControlCharacters } = require('node:util');
+const { HEAP_FLAGS } = require('../test/support/runner/heap.cjs');
 const { root, run, say } = require('./prepare.cjs');
 
 const JEST = join(root, 'node_modules/jest/bin/jest.js');
@@ -53,7 +54,7 @@ function runJest(args) {
   try {
     for (const log of [startLog, cpuLog]) writeFileSync(log, '');
     const env = { ...process.env, MUSTER_TEST_START_LOG: startLog, MUSTER_TEST_CPU_LOG: cpuLog };
-    const code = run(process.execPath, [JEST, '--json', `--outputFile=${report}`, ...args], { env });
+    const code = run(process.execPath, [...HEAP_FLAGS, JEST, '--json', `--outputFile=${report}`, ...args], { env });
     // There is no report if Jest ended early. Its exit code may still be 0, as when a global hook never settles.
     const { testResults = [] } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
     const starts = readFileSync(startLog, 'utf8').split('\n');

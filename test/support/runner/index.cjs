@@ -9,11 +9,14 @@ const { default: runCircus } = require('jest-circus/runner');
 const { ModuleMocker } = require('jest-mock');
 const { logCpuTime } = require('./cpu-time.cjs');
 const { loadFramework } = require('./framework.cjs');
+const { hideHeapFlags } = require('./heap.cjs');
 const { mapFailure } = require('./source-positions.cjs');
 
 const SHARED_FOLDERS = [`${join(__dirname, '../../../src')}${sep}`, `${sep}node_modules${sep}`];
 /** Where jest-circus expects the runtime to store the argument of jest.setTimeout(). */
 const TEST_TIMEOUT = Symbol.for('TEST_TIMEOUT_SYMBOL');
+
+hideHeapFlags();
 
 module.exports = (globalConfig, config, environment, runtime, testPath, sendMessage) =>
   logCpuTime(testPath, () => runFile(globalConfig, config, environment, runtime, testPath, sendMessage));
