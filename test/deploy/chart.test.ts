@@ -476,6 +476,18 @@ describe('the chart', () => {
     );
   });
 
+  withHelm('refuses to scale a subscriber to zero', () => {
+    const autoscaling = { minReplicas: 0, maxReplicas: 9 };
+    expect(() => render(pool({ subscriptions: ['billing'], autoscaling }))).toThrow(/events do not start a pod/);
+  });
+
+  withHelm('scales an old release on a capability that the new one has dropped', () => {
+    const oldReleases = [{ release: '1', image: 'a:1', capabilities: ['dropped'] }];
+    const all = render(pool({ release: '2', oldReleases, autoscaling: { maxReplicas: 9, capabilities: ['b'] } }));
+    const scaled = all.filter(({ kind }) => kind === 'ScaledObject');
+    expect(scaled.map(({ spec }) => JSON.stringify(spec.triggers).includes('dropped'))).toEqual([false, true]);
+  });
+
   withHelm('labels the monitors and rules', () => {
     const monitored = render(production()).filter(({ apiVersion }) => apiVersion.startsWith('monitoring'));
     expect(monitored.map(({ metadata }) => metadata.labels!.release)).toEqual(Array(3).fill('kube-prometheus-stack'));

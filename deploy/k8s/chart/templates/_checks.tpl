@@ -85,6 +85,9 @@
         {{- fail (printf "%s cannot scale on '%s', which it does not offer. Add it to the pool's capabilities." $path .) }}
       {{- end }}
     {{- end }}
+    {{- if and $.pool.subscriptions (eq (dig "minReplicas" 1 . | int) 0) }}
+      {{- fail (printf "%s has subscriptions, whose events do not start a pod. Set its autoscaling.minReplicas to 1 or more." $path) }}
+    {{- end }}
     {{- if gt (int .minReplicas) (int .maxReplicas) }}
       {{- fail (printf "%s.autoscaling.minReplicas exceeds maxReplicas. Lower it." $path) }}
     {{- end }}
