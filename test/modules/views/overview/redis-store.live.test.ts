@@ -65,6 +65,9 @@ it('counts withheld tasks, and bounds the count of limited tasks without hiding 
       { kind: 'ready' },
       { kind: 'withheld', capability: 'docs', count: 1 },
     ]);
+    // A late confirm must not make the audit expect a message.
+    await live.store.dispatched([{ id: 'held', priority: 2, attempt: 1, isNew: true }], 1000);
+    expect(await stage.status('held')).toBe('ready');
 
     for (const key of ['large', 'small']) await limits.set(key, { concurrency: 0 });
     await Promise.all(Array.from({ length: 1001 }, (_, i) => stage.submit(`t${i}`, { limit: 'large' })));

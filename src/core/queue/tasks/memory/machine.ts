@@ -224,6 +224,8 @@ function dispatched(
       if (record?.state === 'retrying' && record.dueAt !== undefined) record.confirmedDueAt = record.dueAt;
       continue;
     }
+    // The claim that met the gate has used up the message.
+    if (record?.withheldBy !== undefined) continue;
     if (isNew && record?.state === 'ready') record.sentAt = model.now;
     // A task missing from the index was claimed in the meantime.
     if (index.has(id)) index.set(id, model.now + recheckMs + confirmedPart(checks));

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- Records that the broker confirmed task messages. Managers recheck these tasks after a delay, in case a message was
--- lost. Ignores tasks that were claimed in the meantime, and tasks that expect a newer message (a later attempt, or
--- after a redrive).
+-- lost. Ignores tasks that were claimed or withheld in the meantime, and tasks that expect a newer message (a later
+-- attempt, or after a redrive).
 --
 -- ARGV[4]: ms until the recheck
 -- ARGV[5..], per message:
@@ -16,7 +16,9 @@
 
 -- @include prelude
 
-local function read_to_confirm(key) return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at) end
+local function read_to_confirm(key)
+  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at, TASK.withheld_by)
+end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
 -- `scores`: by the number of checks, because formatting a number costs as much as a command.
@@ -28,7 +30,7 @@ end
 
 local function confirm(class, id, attempt, deaths, kind, checks)
   local key = key_of('task', id)
-  local task = (attempt ~= '' or kind ~= '') and read_to_confirm(key)
+  local task = read_to_confirm(key)
   -- The message that the task expects is not confirmed yet.
   if attempt ~= '' and not waits_for(task, attempt, deaths) then return end
   if kind == 'gone' then
@@ -36,7 +38,7 @@ local function confirm(class, id, attempt, deaths, kind, checks)
     redis.call('ZADD', ready_key(class), 'XX', NOW, id)
   elseif kind == 'waits' then
     if task.state == 'retrying' and task.due_at then redis.call('HSET', key, TASK.confirmed_due_at, task.due_at) end
-  else
+  elseif not task.withheld_by then
     if kind == 'new' and task.state == 'ready' then redis.call('HSET', key, TASK.sent_at, NOW) end
     local list = lists[class]
     if not list then
