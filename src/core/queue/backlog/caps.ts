@@ -14,6 +14,13 @@ export interface Cap {
 /** `waiting`: in the partition that has the most. */
 export type CapState = Cap & { readonly waiting: number };
 
+/** A new task, as far as caps concern it. Its id selects the partition. */
+export interface CapSubject {
+  readonly id: string;
+  readonly capability: string;
+  readonly tenant?: string | undefined;
+}
+
 /** Nothing was stored. */
 export interface Capped {
   readonly outcome: 'capped';

@@ -1,7 +1,6 @@
 // The methods of TaskStore for the backlog index.
 
-import type { NewTask } from '../tasks/store-types.js';
-import type { Cap, Capped, CapState } from './caps.js';
+import type { Cap, Capped, CapState, CapSubject } from './caps.js';
 import type { Backlog } from './groups.js';
 
 export interface BacklogStore {
@@ -15,7 +14,7 @@ export interface BacklogStore {
   caps(): Promise<readonly Cap[]>;
   capStates(): Promise<readonly CapState[]>;
   /** The cap that would refuse these tasks of one run now. */
-  fullCap(tasks: readonly NewTask[]): Promise<Capped | undefined>;
+  fullCap(tasks: readonly CapSubject[]): Promise<Capped | undefined>;
   /** By capability: about how many published tasks a cap has left in RabbitMQ. */
   overflows(): Promise<ReadonlyMap<string, number>>;
   /** Counts one more. */

@@ -10,6 +10,7 @@ import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { backlogFull } from '../../../core/queue/backlog/caps.js';
 import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
@@ -22,7 +23,7 @@ import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './pla
 import type { TriggerHost } from './ports.js';
 import { labelsOf, loopProblem } from './rules.js';
 import type { Receipts, StoredTrigger } from './store.js';
-import { submitOnce } from './submit.js';
+import { idOfKey, submitOnce } from './submit.js';
 
 export interface Incoming extends Arrival {
   readonly receipts: Receipts;
@@ -156,6 +157,11 @@ async function start(
   { receipts, untrusted, cause, isAccepted, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
 ): Promise<Acted> {
   const refusal = await admit(instance, trigger, receipts);
+  // A delivery that is stored for its rate counts as accepted, so no cap would refuse its work later.
+  if (refusal !== undefined && 'obstacle' in refusal && isAccepted !== true) {
+    const capped = await instance.ports.tasks.fullCap([{ ...task, id: idOfKey(trigger.name, receipts.keys[0]) }]);
+    if (capped !== undefined) throw backlogFull(capped);
+  }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
   const origin = { traceparent, untrusted, isAccepted };

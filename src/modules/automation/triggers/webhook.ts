@@ -9,6 +9,7 @@ import { isStoreFull } from '../../../base/redis/memory.js';
 import type { WebhookCondition } from './contract.js';
 import { type Delivered, entryOf, markOfWebhook, tryDelivery } from './deliver.js';
 import { DeliveryRefused, DeliveryTooLarge, HookFailed, HookLimited, HookNotFound, HookNotReady } from './errors.js';
+import { tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { hasEvents } from './rules.js';
 import { challengeOf, digest, type Header, jsonIn, receiptsOf, SENDERS } from './senders.js';
@@ -28,7 +29,8 @@ export interface Webhook {
 
 /**
  * Once this resolves, or rejects with DELIVERY_FAILED, a delivery that matches is stored. Also rejects with
- * TRIGGER_NOT_FOUND, PAYLOAD_TOO_LARGE, DELIVERY_REFUSED, SECRET_UNAVAILABLE, UNREADABLE_REQUEST or RATE_LIMITED.
+ * TRIGGER_NOT_FOUND, PAYLOAD_TOO_LARGE, DELIVERY_REFUSED, SECRET_UNAVAILABLE, UNREADABLE_REQUEST, RATE_LIMITED or
+ * BACKLOG_FULL.
  */
 export async function receiveWebhook(
   instance: TriggerHost,
@@ -57,7 +59,11 @@ export async function receiveWebhook(
   const tried = await tryDelivery(instance, trigger, incoming);
   if (!('obstacle' in tried)) return { ...tried, challenge: challengeOf(when, arrival) };
   // Stored for later, the delivery would take the memory that the cap protects.
-  if (tried.obstacle === 'outage' && propertyOf(tried.error, 'code') === 'BACKLOG_FULL') throw tried.error;
+  if (tried.obstacle === 'outage' && propertyOf(tried.error, 'code') === 'BACKLOG_FULL') {
+    const about = { ...arrival, tenant: tenantOf(trigger.spec, arrival) };
+    await instance.ports.triggers.record(name, entryOf(instance, about, { outcome: 'refused', reason: tried.reason }));
+    throw tried.error;
+  }
   const stored = await storeDelivery(instance, trigger, incoming, tried).catch((error) => {
     if (tried.obstacle !== 'rate' || !isStoreFull(error)) throw error;
     const seconds = Math.ceil(tried.retryInMs / 1000);

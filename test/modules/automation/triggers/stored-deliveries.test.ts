@@ -207,3 +207,26 @@ it('runs no delivery that a caller submits', async () => {
   expect(await inputs()).toEqual([]);
   await world.close();
 });
+
+it.each(['capability:work', 'tenant:acme'])(
+  'refuses and logs a flood at the cap %s, also beyond its rate',
+  async (cap) => {
+    const { world, client, set, post, inputs } = await open();
+    await set({ most_per_minute: 4, task: { capability: 'work', tenant: 'acme' } });
+    await client.instance.ports.tasks.setCap(cap, 2);
+    const answers = [];
+    for (let n = 0; n < 7; n++)
+      answers.push(
+        await post({ n }, `id-${n}`).then(
+          ({ outcome }) => outcome,
+          ({ code }) => code,
+        ),
+      );
+    expect(answers).toEqual(['started', 'started', ...Array(5).fill('BACKLOG_FULL')]);
+    await world.advance(3 * MINUTE_MS);
+    expect(await inputs()).toHaveLength(2);
+    const { deliveries = [] } = (await client.triggers.get('hook'))!;
+    expect(deliveries.filter(({ outcome }) => outcome === 'refused')).toHaveLength(5);
+    await world.close();
+  },
+);

@@ -1,6 +1,6 @@
 // The backlog of the model. It is computed from the records, and so checks the index that the scripts maintain.
 
-import type { Cap, Capped, CapState } from '../../backlog/caps.js';
+import type { Cap, Capped, CapState, CapSubject } from '../../backlog/caps.js';
 import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
 import { chosenRelease, writeRoute } from '../../routes/names.js';
 import type { AboveWatermark, NewTask, SubmitContext } from '../store-types.js';
@@ -45,7 +45,7 @@ export function backlogOf(model: TaskModel): Backlog {
   return { groups, isMore: false, isOutdated: false };
 }
 
-const capsOver = ({ capability, tenant }: NewTask): string[] =>
+const capsOver = ({ capability, tenant }: CapSubject): string[] =>
   tenant === undefined ? [`capability:${capability}`] : [`capability:${capability}`, `tenant:${tenant}`];
 
 const waitingUnder = ({ tasks }: TaskModel, name: string): number =>
@@ -58,7 +58,7 @@ export const capStates = (model: TaskModel): CapState[] =>
   capsOf(model).map((cap) => ({ ...cap, waiting: waitingUnder(model, cap.name) }));
 
 /** The model of caps.lua. */
-export function fullCap(model: TaskModel, tasks: readonly NewTask[]): Capped | undefined {
+export function fullCap(model: TaskModel, tasks: readonly CapSubject[]): Capped | undefined {
   if (model.caps.size === 0) return undefined;
   for (const name of new Set(tasks.flatMap(capsOver))) {
     const max = model.caps.get(name);

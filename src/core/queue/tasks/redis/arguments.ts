@@ -3,6 +3,7 @@
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { hashArguments } from '../../../../base/redis/fields.js';
 import type { Argument } from '../../../../base/redis/script.js';
+import type { CapSubject } from '../../backlog/caps.js';
 import { isRefusable } from '../cancellation/rules.js';
 import type { FailureRule } from '../contract.js';
 import { TASK } from '../keys.js';
@@ -223,7 +224,7 @@ export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string 
 }
 
 /** For caps.lua. */
-export function subjectsOf(tasks: readonly NewTask[]): string {
+export function subjectsOf(tasks: readonly CapSubject[]): string {
   const subjects = tasks.map(({ capability, tenant }) =>
     JSON.stringify(tenant === undefined ? [capability] : [capability, tenant]),
   );
