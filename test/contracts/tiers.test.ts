@@ -85,7 +85,7 @@ describe('a file that fails', () => {
       'a.test.js': `${FAILS_ONCE} it('always fails', () => expect(1).toBe(2));`,
       ...more,
     };
-    const cwd = aProject(files, ['scripts/run-tests.cjs', 'scripts/prepare.cjs']);
+    const cwd = aProject(files, ['scripts/run-tests.cjs', 'test/support/runner/heap.cjs', 'scripts/prepare.cjs']);
     symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
     const mayRerun = `(name) => ${JSON.stringify(rerun)}.includes(name)`;
     const call = `require('./scripts/run-tests.cjs').runTests([], { mayRerun: ${mayRerun} })`;
@@ -146,7 +146,12 @@ describe('the result of a file', () => {
   function resultOf(test: string, variables = {}) {
     const jest = { testRunner: join(root, 'test/support/runner/index.cjs'), transform: {} };
     const files = { 'package.json': JSON.stringify({ jest }), 'a.test.js': test };
-    const cwd = aProject(files, ['scripts/run-tests.cjs', 'scripts/prepare.cjs', 'test/support/skip.ts']);
+    const cwd = aProject(files, [
+      'scripts/run-tests.cjs',
+      'test/support/runner/heap.cjs',
+      'scripts/prepare.cjs',
+      'test/support/skip.ts',
+    ]);
     symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
     const args = ['-p', "JSON.stringify(require('./scripts/run-tests.cjs').runTests([])[0])"];
     const env = { ...process.env, CI: '', MUSTER_TEST_CI: '', ...variables };

@@ -9,6 +9,10 @@ import { Foreign } from '../protocol/foreign.js';
 import { aRepositoryWithPackages, contentsOf } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { aFolder, anAgent, GONE, type Program, printed, root, run, settingsOf } from '../support/muster-program.js';
+import { IS_FULL_RUN } from '../support/seeds.js';
+import { itUnless } from '../support/skip.js';
+
+const inFullRun = itUnless(IS_FULL_RUN ? undefined : 'only in npm run test:full');
 
 function answersAt(url: string): Promise<boolean> {
   return new Promise((done) => {
@@ -80,31 +84,39 @@ describe('muster demo', () => {
     expect(await answersAt(document.tasks.deploy.result.url)).toBe(false);
   }, 300_000);
 
-  it("explains why a user's change is not deployed and how to investigate, exits 1, and leaves the repository unchanged", async () => {
-    const repo = await aRepositoryWithPackages("console.log('it rains'); process.exit(3)");
-    const before = await contentsOf(repo);
-    const running = demo('--repo', repo);
-    await printed(running, 'Ctrl-C stops everything.');
-    expect(running.out()).toContain('Not deployed, since the tests did not pass.');
-    expect(running.out()).toContain('it rains');
-    expect(running.out()).toContain(`npx muster workflow steps ${/^run (\S+)/m.exec(running.out())![1]}`);
-    running.process.kill('SIGINT');
-    expect(await running.ended).toBe(1);
-    expect(await contentsOf(repo)).toEqual(before);
-  }, 300_000);
+  inFullRun(
+    "explains why a user's change is not deployed and how to investigate, exits 1, and leaves the repository unchanged",
+    async () => {
+      const repo = await aRepositoryWithPackages("console.log('it rains'); process.exit(3)");
+      const before = await contentsOf(repo);
+      const running = demo('--repo', repo);
+      await printed(running, 'Ctrl-C stops everything.');
+      expect(running.out()).toContain('Not deployed, since the tests did not pass.');
+      expect(running.out()).toContain('it rains');
+      expect(running.out()).toContain(`npx muster workflow steps ${/^run (\S+)/m.exec(running.out())![1]}`);
+      running.process.kill('SIGINT');
+      expect(await running.ended).toBe(1);
+      expect(await contentsOf(repo)).toEqual(before);
+    },
+    300_000,
+  );
 
-  it('leaves nothing behind when killed mid-run, not even a hung agent', async () => {
-    const folder = aFolder();
-    const running = program(folder, 'demo');
-    await printed(running, 'Workflow ');
-    const processes = descendants(running.process.pid);
-    const settings = settingsOf(folder);
-    process.kill(anAgent(processes).pid, 'SIGSTOP');
-    running.process.kill('SIGKILL');
-    await ended(processes);
-    expect(
-      await Promise.all([settings.AMQP_URL, settings.REDIS_URL, settings.metrics].map((url) => answersAt(`${url}`))),
-    ).toEqual([false, false, false]);
-    await eventually(temporary, (left) => left.length === 0, GONE);
-  }, 300_000);
+  inFullRun(
+    'leaves nothing behind when killed mid-run, not even a hung agent',
+    async () => {
+      const folder = aFolder();
+      const running = program(folder, 'demo');
+      await printed(running, 'Workflow ');
+      const processes = descendants(running.process.pid);
+      const settings = settingsOf(folder);
+      process.kill(anAgent(processes).pid, 'SIGSTOP');
+      running.process.kill('SIGKILL');
+      await ended(processes);
+      expect(
+        await Promise.all([settings.AMQP_URL, settings.REDIS_URL, settings.metrics].map((url) => answersAt(`${url}`))),
+      ).toEqual([false, false, false]);
+      await eventually(temporary, (left) => left.length === 0, GONE);
+    },
+    300_000,
+  );
 });

@@ -25,7 +25,7 @@ test.each([
   `ruff format --check . ${OTHERS} --config pyproject.toml`,
   'ruff check --no-cache ../../templates/python',
   'ruff format --no-cache --check ../../templates/python',
-  'mypy --strict src tests ../../examples/python',
+  IS_FULL_RUN ? 'mypy --strict src tests ../../examples/python' : 'mypy --strict src',
 ])('%s passes', async (command) => {
   await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });
 });

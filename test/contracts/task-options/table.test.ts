@@ -9,6 +9,7 @@ import { scheduledTask } from '../../../src/core/queue/schedules/contract.js';
 import { constraints, publishedTask, singleTaskSpec } from '../../../src/core/queue/tasks/contract.js';
 import { SUBMIT_OPTIONS } from '../../../src/core/queue/tasks/option-fields.js';
 import { submission } from '../../../src/interfaces/operations/tasks.js';
+import { IS_FULL_RUN } from '../../support/seeds.js';
 import { ENTRANCES, sdkName } from './entrances.js';
 import { PROBES, type Probe } from './probes.js';
 import { type Fields, Stage } from './stage.js';
@@ -55,7 +56,13 @@ describe.each(rows)('$option', ({ option, cells }) => {
       expect(await submit('SDK', probe, { omitsOption: true })).not.toMatchObject(probe.effect!);
     });
 
-  it.each(columns.map((entrance, i) => [entrance, cells[i]!]))('%s: %s', async (entrance, cell) => {
+  // Outside a full run, each option is tried at every third entrance, beginning with another one.
+  const offset = rows.findIndex((row) => row.option === option);
+  const tried = columns
+    .map((entrance, i) => [entrance, cells[i]!] as const)
+    .filter((_, i) => IS_FULL_RUN || (i + offset) % 3 === 0);
+
+  it.each(tried)('%s: %s', async (entrance, cell) => {
     if (cell === 'Yes') {
       expect(await submit(entrance, probe)).toMatchObject(probe.effect!);
     } else if (cell === 'No effect') {
