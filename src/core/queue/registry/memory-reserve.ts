@@ -18,27 +18,34 @@ interface Request {
 
 export function reserve(world: MemoryRegistryWorld, random: Random, { capability, id, isLost }: Request): Reservation {
   const placing = world.placing(id);
-  const unansweredBy = world.reservedAt(id);
+  const unansweredBy = world.chosenFor.get(id);
   const demand = { ...(placing?.demand ?? { needs: { capability }, leastConnections: true }), unansweredBy };
   const offers = world.offers(demand.needs.capability);
   const holder = offers.find(({ name }) => name === unansweredBy);
-  if (!isLost && holder !== undefined && isEager(holder.instance, holder.asks)) return { none: 'reserved' };
+  const hasJustExpired = !isLost && placing?.isListed !== true;
+  if (hasJustExpired && holder !== undefined && isEager(holder.instance, holder.asks)) return { none: 'reserved' };
   world.releaseReserved(id);
   if (world.isPastReserving(id)) return { none: 'all_full' };
   const best = placing?.isBehind ? undefined : findAgent(world, random, id, demand);
-  if (best !== undefined) {
+  const hasAgent = (except?: string): boolean =>
+    offers.some(
+      ({ name, instance }) =>
+        name !== except && (refusal(world, instance, demand, 'choice') ?? 'breaker') === 'breaker',
+    );
+  // The agent may be stalled, and the others only briefly full. The list is dispatched again within a second.
+  const isRepeated = hasJustExpired && best?.name === unansweredBy;
+  if (best !== undefined && !(isRepeated && placing?.hasRoute && hasAgent(best.name))) {
     placing?.take(best.name);
+    world.chosenFor.set(id, best.name);
     world.reserved.set(best.name, (world.reserved.get(best.name) ?? new Set<string>()).add(id));
     return { agent: best.name, ...(isEager(best.instance, best.asks) && { isEager: true }) };
   }
   if (placing?.hasRoute) {
-    placing.wait();
+    // It has no slot there, but the next choice ranks that agent lower too.
+    if (placing.wait() && !isLost && unansweredBy !== undefined) world.chosenFor.set(id, unansweredBy);
     return { none: 'listed' };
   }
-  const hasAgent = offers.some(
-    ({ instance }) => (refusal(world, instance, demand, 'choice') ?? 'breaker') === 'breaker',
-  );
-  return { none: hasAgent ? 'all_full' : 'no_agent' };
+  return { none: hasAgent() ? 'all_full' : 'no_agent' };
 }
 
 /** An agent's load relative to its capacity, or undefined if it has no slot for the task. */

@@ -54,9 +54,12 @@ export interface Placing {
   readonly hasRoute: boolean;
   /** Other tasks of its route have waited longer. */
   readonly isBehind: boolean;
+  /** It waits in the list of a route. */
+  readonly isListed: boolean;
   /** Call one of these, once the task has got a slot or not. */
   take(agent: string): void;
-  wait(): void;
+  /** Returns false if the task is withheld, and so stays out of the list. */
+  wait(): boolean;
 }
 
 /** The percentage of tasks to route by cost, and the cost of a task at each agent. */
@@ -95,6 +98,8 @@ export class MemoryRegistryWorld {
   /** Called after a change of `paused`, which the task store enforces. */
   onPaused: () => void = () => undefined;
   readonly reserved = new Map<string, Set<string>>();
+  /** By task: the agent of its last reservation. Unlike the slot, it outlasts a restart and a wait in a list. */
+  readonly chosenFor = new Map<string, string>();
   /** By capability: the learned agent costs, and the choices made since; see reserve.lua. */
   readonly learned = new Map<string, Learned>();
   readonly chosen = new Map<string, Map<string, Choice>>();
@@ -183,6 +188,7 @@ export class MemoryRegistryWorld {
   /** Frees the reserved slot after the task was claimed or has ended. */
   releaseReserved(taskId: string): void {
     for (const tasks of this.reserved.values()) tasks.delete(taskId);
+    this.chosenFor.delete(taskId);
   }
 
   offers(capability: string): Offering[] {

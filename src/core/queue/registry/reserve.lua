@@ -70,9 +70,11 @@ local function find_agent(id, task)
   return agents().choose(fleet.free, id, task, load_at)
 end
 
-local function has_agent(id, task)
+-- Whether an agent, other than the one named `except`, may take the task once it has room.
+local function has_agent(id, task, except)
   for _, agent in ipairs(fleet_of(task.capability).all or agents().offering(task.capability, EXACT)) do
-    if (agents().refusal(agent.instance, id, task, 'choice') or 'breaker') == 'breaker' then return true end
+    local reason = agent.name == except and 'excepted' or agents().refusal(agent.instance, id, task, 'choice')
+    if not reason or reason == 'breaker' then return true end
   end
   return false
 end
@@ -95,8 +97,10 @@ end
 local function reserve(capability, id, is_lost)
   local task = read_task(id)
   if not task.state then task = { capability = capability, least_connections = '1' } end
+  local unanswered_by = is_lost ~= '1' and task.reserved_agent
+  local has_just_expired = unanswered_by and not is_route(task.listed_in)
   if task.reserved_agent then
-    local offer = is_lost ~= '1' and agents().offer_of(task.capability, task.reserved_agent)
+    local offer = has_just_expired and agents().offer_of(task.capability, unanswered_by)
     -- An eager agent would run a second message too.
     if offer and offer.is_eager then return { 'none', 'reserved' } end
     give_up_reservation(id, task)
@@ -105,14 +109,19 @@ local function reserve(capability, id, is_lost)
   if task.state and task.state ~= 'ready' then return { 'none', 'all_full' } end
   local route = task.state and route_for(id, task)
   local best = not (route and is_behind(route, task)) and not is_closed(task.capability) and find_agent(id, task)
-  if best then
+  -- The agent may be stalled, and the others only briefly full. The list is dispatched again within a second.
+  local is_repeated = best and has_just_expired and best.name == unanswered_by
+  if best and not (is_repeated and route and has_agent(id, task, best.name)) then
     occupied[best.name] = occupied[best.name] + redis.call('SADD', PREFIX .. ':reserved:' .. best.name, id)
     if task.state then redis.call('HSET', key_of('task', id), TASK.reserved_agent, best.name) end
     if is_route(task.listed_in) then take_from_list(id, task, best.name) end
     return { best.is_eager and 'eager' or 'agent', best.name }
   end
   if not route then return { 'none', has_agent(id, task) and 'all_full' or 'no_agent' } end
-  if not task.withheld_by then wait_in_list(id, task, route) end
+  if task.withheld_by then return { 'none', 'listed' } end
+  wait_in_list(id, task, route)
+  -- It has no slot there, but the next choice ranks that agent lower too.
+  if unanswered_by then redis.call('HSET', key_of('task', id), TASK.reserved_agent, unanswered_by) end
   return { 'none', 'listed' }
 end
 

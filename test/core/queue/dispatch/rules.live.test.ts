@@ -154,6 +154,49 @@ describe.each(Object.entries(STORES))('in %s', (_, open) => {
     expect(picked?.task.id).toBe('a');
   });
 
+  it.each([
+    ['waits for a full peer', { hasPeer: true }, { none: 'listed' }],
+    ['waits for a full peer, although its agent has restarted', { hasPeer: true, restarts: true }, { none: 'listed' }],
+    ['returns to its agent if the message was lost', { hasPeer: true, isLost: true }, { agent: 'ann' }],
+    ['returns to a sole agent', {}, { agent: 'ann' }],
+  ])('a task whose reservation has expired %s', async (_, given: Record<string, boolean>, expected) => {
+    const stores = await open();
+    const { tasks, agents, close } = stores;
+    const join = (agent: string, instance: string) =>
+      agents.join(aCard(agent, { capabilities: [aCapability('build')], capacity: 1 }), instance, 'full', LEASE_MS);
+    await join('ann', ANN);
+    if (given.hasPeer) {
+      await join('bob', BOB);
+      await start(stores, BOB, aTask('long'));
+    }
+    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
+    const answers = [await agents.reserve('build', 't')];
+    if (given.restarts) {
+      await agents.leave('ann', ANN, 'stopped');
+      await join('ann', 'ann-bbbbbb');
+    }
+    answers.push(await agents.reserve('build', 't', given.isLost));
+    answers.push(await agents.reserve('build', 't', given.isLost));
+    await close();
+    expect(answers).toEqual([{ agent: 'ann' }, expected, { agent: 'ann' }]);
+  });
+
+  it('a listed task prefers a busier agent to the one that let its reservation expire', async () => {
+    const stores = await open();
+    const { tasks, agents, close } = stores;
+    const card = (agent: string) => aCard(agent, { capabilities: [aCapability('build')], capacity: 2 });
+    await agents.join(card('ann'), ANN, 'full', LEASE_MS);
+    await agents.join(card('bob'), BOB, 'full', LEASE_MS);
+    await start(stores, BOB, aTask('long'));
+    const { token } = await start(stores, BOB, aTask('short'));
+    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
+    const answers = [await agents.reserve('build', 't'), await agents.reserve('build', 't')];
+    await tasks.settle({ id: 'short', token, holder: BOB, verdict: { do: 'complete', output: '1' } });
+    answers.push(await agents.reserve('build', 't'));
+    await close();
+    expect(answers).toEqual([{ agent: 'ann' }, { none: 'listed' }, { agent: 'bob' }]);
+  });
+
   it.each(Object.entries(ROWS))('an agent that %s', async (_, row) => {
     const granted: Path[] = [];
     for (const path of ALL) {

@@ -12,6 +12,7 @@ import type { BudgetStore } from '../../budgets/store.js';
 import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Placing } from '../../registry/memory-world.js';
+import { isRoute } from '../../routes/names.js';
 import type { Run, Task } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
@@ -135,10 +136,12 @@ export class MemoryTaskWorld {
       demand: demandOf(model, record),
       hasRoute: route !== undefined,
       isBehind: route !== undefined && isBehind(model, record, route),
+      isListed: record.listedIn !== undefined && isRoute(record.listedIn),
       take: (agent) => takeFromList(model, record, agent),
       wait: () => {
         if (record.withheldBy === undefined) waitInList(model, record, route!);
         this.#deliverNotices();
+        return record.withheldBy === undefined;
       },
     };
   }
