@@ -207,6 +207,24 @@ function testRescue(stage: () => Stage): void {
       expect((await store.overdue(0, 10)).map(({ id }) => id)).toEqual(['u']);
     });
 
+    it('starts the wait for a heartbeat again when a request to start is repeated, but not for another request', async () => {
+      const { store, world } = stage();
+      const ask = (id: string, nonce: number) => store.claim({ id, holder: 'bus:ann', redelivered: false, nonce });
+      const beat = async () =>
+        ready((await store.rescue('bus:ann', 5, 10, false, { holding: [], leaseMs: 30_000 })).rescued);
+      for (const id of ['s', 't']) {
+        await stage().submit(id);
+        await ask(id, 7);
+      }
+      world.pass(29_000);
+      await ask('s', 7);
+      await ask('t', 8);
+      world.pass(1000);
+      expect(await beat()).toEqual(['t']);
+      world.pass(29_000);
+      expect(await beat()).toEqual(['s']);
+    });
+
     it('works in batches', async () => {
       const { store } = stage();
       for (const id of ['s', 't', 'u']) {

@@ -88,11 +88,10 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
   const source = nonce === undefined ? { attempt, copy } : { attempt: grant?.attempt, copy: nonce };
   if (grant === undefined) {
     if (record.state !== 'running') return { outcome: 'obsolete', state: record.state };
-    return {
-      outcome: 'held',
-      by: record.holder!,
-      ...(isSecondCopy(record, { ...request, ...source }) ? { second: true } : {}),
-    };
+    const isSecond = isSecondCopy(record, { ...request, ...source });
+    // A repeated request is granted again. Its agent only starts now, so its heartbeats could not list the task.
+    if (nonce !== undefined && record.holder === holder && !isSecond) record.renewedAt = model.now;
+    return { outcome: 'held', by: record.holder!, ...(isSecond ? { second: true } : {}) };
   }
   if (holder.startsWith(BUS_ONLY)) {
     record.beganWith = source;

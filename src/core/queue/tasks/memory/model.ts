@@ -101,7 +101,7 @@ export interface TaskRecord {
   effects?: Map<string, string>;
   /** The message copy from which a bus-only agent started the attempt, if reported. */
   beganWith?: Pick<ClaimRequest, 'attempt' | 'copy'>;
-  /** When a heartbeat of a bus-only agent last listed it. */
+  /** When a bus-only agent last listed it in a heartbeat, or repeated its request to start it. */
   renewedAt?: number;
   /** The attempt for which RabbitMQ has a message from before the task last became ready. */
   queuedFor?: number | undefined;

@@ -188,7 +188,12 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if not grant then
     if obstacle == 'refused' then return { 'obsolete', 'unfit' } end
     if task.state ~= 'running' then return { 'obsolete', task.state } end
-    return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
+    local is_second = is_second_copy(task, holder, attempt, copy)
+    -- A repeated request is granted again. Its agent only starts now, so its heartbeats could not list the task.
+    if nonce ~= '' and task.holder == holder and not is_second then
+      redis.call('HSET', key_of('task', id), TASK.renewed_at, NOW)
+    end
+    return { 'held', task.holder, is_second and 1 or 0 }
   end
   if is_bus_only(holder) then
     redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
