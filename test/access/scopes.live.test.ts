@@ -128,7 +128,9 @@ describe("another tenant's work", () => {
             `runs/${id}`,
             `workflows/${id}`,
             `workflows/${id}/steps`,
-            `budgets/${id}`,
+            `tasks?parent=${id}`,
+            // The tenants of a run share its budget, so the subtasks of their own tasks change it.
+            ...(id.endsWith('.theirs') ? [] : [`budgets/${id}`]),
           ],
     );
     paths.push('tasks?tenant=acme', 'dead-letters?tenant=acme', 'costs?tenant=acme');

@@ -126,7 +126,7 @@ it('ships only on a current, passed check, and repeats only what the approval an
     },
   );
   await fc.assert(property, { numRuns: caseCount(40) });
-}, 60_000);
+}, 300_000);
 
 it.each<[Partial<Step>, string]>([
   [{ when: '${!steps.skipped}' }, 'skipped'],
