@@ -83,7 +83,19 @@ it('waiters never stall the holder, and running code never exceeds a concurrency
     await world.until(running.stop());
     await world.close();
   });
-  await fc.assert(check, { numRuns: caseCount(32), endOnFailure: true });
+  // The holder wakes up behind a task that its tenant's limit has admitted, and a waiter has the only slot.
+  const behindAdmitted = {
+    jobs: [
+      'works',
+      'works',
+      'sleeps',
+      'awaits a step',
+      'awaits a stranger',
+      'awaits a step',
+    ] as (typeof HOLDERS)[number][],
+    ...({ slots: 1, tenantSlots: 2, fetchMode: 'push', waiting: 2, usesOuterClient: true } as const),
+  };
+  await fc.assert(check, { numRuns: 1 + caseCount(32), endOnFailure: true, examples: [[behindAdmitted]] });
 });
 
 it('waiters keep their slots from a backlog while the holder needs none', async () => {

@@ -67,7 +67,7 @@ export async function readLockNeeds(
     const isRunning = task.status === 'running';
     const targets = isRunning
       ? [...awaitedBy(id), ...(await descendantsOf(stores.tasks, task))]
-      : await targetsOf(stores.tasks, task);
+      : await targetsOf(stores, task);
     const tickets = await stores.locks.waitsOf(id, isRunning ? task.agent : undefined);
     if (isRunning && targets.length > 0) waiting.push(id);
     else if (NEEDS_CAPACITY.includes(task.status))
@@ -95,8 +95,14 @@ async function descendantsOf(tasks: TaskStore, task: Task): Promise<string[]> {
   return members.filter(({ path, status }) => path.includes(task.id) && !isFinal(status)).map(({ id }) => id);
 }
 
-/** The tasks and runs that a blocked or suspended task waits for. */
-async function targetsOf(tasks: TaskStore, { id, run, status, waiting_for: open = [] }: Task): Promise<string[]> {
+/** The tasks and runs that a blocked, suspended or limited task waits for. */
+async function targetsOf({ tasks, limits }: NeedStores, task: Task): Promise<string[]> {
+  const { id, run, status, waiting_for: open = [] } = task;
+  if (status === 'limited') {
+    // Its limit may have room, but has admitted earlier tasks that the same agents must start first.
+    const place = await limits.place(id);
+    return place?.waitsForAgents && place.oldestInvited !== undefined ? [place.oldestInvited] : [];
+  }
   if (status !== 'blocked' && status !== 'suspended') return [];
   const listed = open.map((key) => (status === 'blocked' && !key.startsWith('#') ? joinTaskId(run, key) : key));
   // Only waitOf() names the tasks ahead at an order key, and only `waiting_for` includes waits with a timeout.
