@@ -67,11 +67,14 @@ export async function readLockNeeds(
     const isRunning = task.status === 'running';
     const targets = isRunning
       ? [...awaitedBy(id), ...(await descendantsOf(stores.tasks, task))]
-      : await targetsOf(stores, task);
+      : await targetsOf(stores.tasks, task);
     const tickets = await stores.locks.waitsOf(id, isRunning ? task.agent : undefined);
     if (isRunning && targets.length > 0) waiting.push(id);
     else if (NEEDS_CAPACITY.includes(task.status))
       needs.push({ task, fullLimits: await fullLimitsOf(stores.limits, task) });
+    const ahead = await admittedAheadOf(stores, task);
+    // An agent only has to try that task: if another of its limits is full, it gives up its turn.
+    if (ahead !== undefined) needs.push({ task: ahead, fullLimits: [] });
     await visit(targets, [
       ...tickets.map((ticket) => ticket.lock),
       ...(task.status === 'limited' ? (task.locks ?? []) : []),
@@ -95,14 +98,8 @@ async function descendantsOf(tasks: TaskStore, task: Task): Promise<string[]> {
   return members.filter(({ path, status }) => path.includes(task.id) && !isFinal(status)).map(({ id }) => id);
 }
 
-/** The tasks and runs that a blocked, suspended or limited task waits for. */
-async function targetsOf({ tasks, limits }: NeedStores, task: Task): Promise<string[]> {
-  const { id, run, status, waiting_for: open = [] } = task;
-  if (status === 'limited') {
-    // Its limit may have room, but has admitted earlier tasks that the same agents must start first.
-    const place = await limits.place(id);
-    return place?.waitsForAgents && place.oldestInvited !== undefined ? [place.oldestInvited] : [];
-  }
+/** The tasks and runs that a blocked or suspended task waits for. */
+async function targetsOf(tasks: TaskStore, { id, run, status, waiting_for: open = [] }: Task): Promise<string[]> {
   if (status !== 'blocked' && status !== 'suspended') return [];
   const listed = open.map((key) => (status === 'blocked' && !key.startsWith('#') ? joinTaskId(run, key) : key));
   // Only waitOf() names the tasks ahead at an order key, and only `waiting_for` includes waits with a timeout.
@@ -110,6 +107,12 @@ async function targetsOf({ tasks, limits }: NeedStores, task: Task): Promise<str
   return targets
     .map((target) => (target.startsWith(RUN_TARGET) ? target.slice(RUN_TARGET.length) : target))
     .filter((target) => !target.startsWith('#'));
+}
+
+/** A limit with room may have admitted earlier tasks, which the same agents must take first. Finds the oldest. */
+async function admittedAheadOf({ limits, tasks }: NeedStores, { id, status }: Task): Promise<Task | undefined> {
+  const place = status === 'limited' ? await limits.place(id) : undefined;
+  return place?.waitsForAgents && place.oldestInvited !== undefined ? tasks.find(place.oldestInvited) : undefined;
 }
 
 async function fullLimitsOf(limits: LimitStore, { id, limits: keys = [] }: Task): Promise<LockNeed['fullLimits']> {
