@@ -1,7 +1,8 @@
 -- A cancelled task keeps its locks and its order key while its handler may still be running: until its agent reports
 -- the end, or the grace period is over. limits.lua does the same for slots. A lazy module; the model is memory/grace.ts.
 --
--- An entry includes the order key, because the task may be deleted before its grace period ends.
+-- Retention and purges wait for the end of the period, because a new task with the same id would inherit the tickets. An
+-- entry includes the order key, because the task may still be archived or erased.
 
 -- @include core/queue/tasks/redis/lua/common
 
@@ -35,6 +36,16 @@ local function lasts(id, task)
   return task.limit and limits().is_in_grace(id, task.limit)
 end
 
+-- -> the set of the tasks in their grace period, and of their runs
+local function tasks_and_runs()
+  local ids = {}
+  for _, entry in ipairs(redis.call('ZRANGE', STOPPING, 0, -1)) do
+    local id = string.match(entry, '^%S+')
+    ids[id], ids[(split(id))] = true, true
+  end
+  return ids
+end
+
 -- The handler has returned. A manager passes on what it had.
 local function cut_short(id, task)
   if task.limit then limits().end_grace(id, task.limit) end
@@ -62,6 +73,7 @@ return {
   lock_place = lock_place,
   begin = begin,
   lasts = lasts,
+  tasks_and_runs = tasks_and_runs,
   cut_short = cut_short,
   finish = finish,
   finish_due = finish_due,

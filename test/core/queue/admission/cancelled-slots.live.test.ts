@@ -70,3 +70,39 @@ it.each(CASES)(
     }
   },
 );
+
+// Otherwise a new task could get its id, and with it the locks and the turn that only the end of the period frees.
+it.each(CASES.filter(({ options }) => options.limits === undefined))(
+  '$place, a cancelled task with $options is purged only after its grace period',
+  async ({ place, options }) => {
+    const fleet = await Fleet.open(place);
+    const { client } = fleet;
+    const { tasks } = client.instance.ports;
+    const purge = async () => {
+      const steps = [];
+      for await (const step of tasks.review({ before: Date.now() + 60_000, dryRun: false, drained: ['work'] }))
+        steps.push(step);
+      return steps;
+    };
+    try {
+      const work = capability('work').handle(() => null);
+      await (await fleet.join('ann', work)).stop();
+      const { id } = await client.submit('work', {}, options);
+      const token = await claim(fleet, id);
+      await client.cancel(id);
+      const next = await client.submit('work', {}, options);
+      expect(await purge()).toContainEqual(expect.objectContaining({ kept: expect.objectContaining({ needed: 1 }) }));
+      expect((await client.task(id))?.status).toBe('cancelled');
+      await tasks.extend(id, token, 0);
+      await eventually(
+        () => client.task(next),
+        (task) => task?.status === 'dispatched',
+        { withinMs: 20_000 },
+      );
+      await purge();
+      expect(await client.task(id)).toBeUndefined();
+    } finally {
+      await fleet.close();
+    }
+  },
+);

@@ -130,6 +130,26 @@ it('agree that a compensation task inherits the order key from behind many depen
   expect((await play(repeated(steps)))?.about).toBeUndefined();
 });
 
+it.each<[string, Step]>([
+  ['a purge', { commands: [{ do: 'review', purge: { before: 2e12, dryRun: false, drained: ['build'] } }] }],
+  ['the retention period', { commands: [{ do: 'expire', limit: 100 }] }],
+])('free the locks of a cancelled attempt whose id is submitted again after %s', async (_, deletion) => {
+  const context = { owner: 'client-1', traceparent: '', root: 's1', hops: 0 };
+  const submit = (more: Partial<NewTask>): Step => ({
+    commands: [{ do: 'submit', task: { ...plain(''), id: 's1', ...more }, context, digest: 'd', assigns: false }],
+  });
+  const steps: Step[] = [
+    submit({ locks: ['db:a', 'db:b'], orderKey: 'k' }),
+    { commands: [{ do: 'claim', id: 's1', holder: 'ann-1', defaults: '0.3', redelivered: false }] },
+    { commands: [{ do: 'cancel', id: 's1', how: { state: 'cancelled', reason: 'cancelled_by_request' } }] },
+    { pass: 3_600_001 },
+    deletion,
+    submit({}),
+    { commands: [{ do: 'release', limit: 100 }] },
+  ];
+  expect((await play(repeated(steps)))?.about).toBeUndefined();
+});
+
 function plain(key: string, after: readonly string[] = []): NewTask {
   const dependencies = after.map((dependency) => ({ key: dependency, rule: 'fail' as const }));
   const id = `r0.${key}`;

@@ -1,5 +1,6 @@
 // What a cancelled task keeps while its handler may still be running. The model of grace.lua.
 
+import { splitTaskId } from '../../../../base/names.js';
 import type { LockPlace } from '../../locks/task-locks.js';
 import { locksOf } from '../../tasks/memory/locks.js';
 import { earliest, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
@@ -28,6 +29,12 @@ export function beginGrace(model: TaskModel, record: TaskRecord): boolean {
 /** Whether the task keeps anything for a handler that may still be running. */
 export const isInGrace = (model: TaskModel, record: TaskRecord): boolean =>
   (model.stopping.get(stoppingEntry(record.task)) ?? 0) > model.now || keepsSlots(model, record);
+
+/** The tasks in their grace period, and their runs. */
+export function stoppingTasksAndRuns(model: TaskModel): ReadonlySet<string> {
+  const ids = [...model.stopping.keys()].map((entry) => entry.slice(0, entry.indexOf(' ')));
+  return new Set(ids.flatMap((id) => [id, splitTaskId(id).run]));
+}
 
 /** The handler has returned. A manager passes on what it had. */
 export function cutGraceShort(model: TaskModel, record: TaskRecord): void {

@@ -1,6 +1,7 @@
 // Deletes finished runs. The model of expiry.lua, expire.lua and review.lua.
 import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import type { Purge, Reviewed } from '../../../ports/retention/contract.js';
+import { stoppingTasksAndRuns } from '../../admission/memory/grace.js';
 import { pathOf } from '../lineage.js';
 import { checkMerge, expireMerges } from './merges.js';
 import { earliest, type TaskModel } from './model.js';
@@ -19,6 +20,7 @@ export function expire(model: TaskModel, limit: number): number {
   }
   let visited = 0;
   let checked = 0;
+  const stopping = stoppingTasksAndRuns(model);
   /** The time of the next check. 'undecided': the run is long, and the next call continues. */
   const keptUntil = (id: string): number | 'undecided' | undefined => {
     const run = model.runs.get(id);
@@ -37,6 +39,7 @@ export function expire(model: TaskModel, limit: number): number {
       if (isLong) return 'undecided';
       if (dead !== undefined) return model.burying.has(dead) ? model.now + LATER_MS : nextNeededCheck(model);
     }
+    if (stopping.has(id)) return model.now + Math.min(model.retentionMs, LATER_MS);
     return neededUntil(model, id);
   };
   for (const id of earliest(model.retention, model.now, limit)) {
@@ -55,6 +58,7 @@ export function expire(model: TaskModel, limit: number): number {
 export function review(model: TaskModel, { purge }: { purge?: Purge | undefined }): Reviewed {
   const deleted = { runs: 0, tasks: 0 };
   const kept = { needed: 0, replayable: 0, queued: 0, unfinished: model.submitted.size - model.retention.size };
+  const stopping = stoppingTasksAndRuns(model);
   for (const id of [...model.retention.keys()]) {
     const run = model.runs.get(id);
     const endedAt = endOfRun(model, id);
@@ -70,7 +74,7 @@ export function review(model: TaskModel, { purge }: { purge?: Purge | undefined 
     const isRead = readers.some((reader) => readsUntil(model, id, reader, purge.before - 1) !== undefined);
     const holder = keys.find((key) => withLetter(model, id, [key]) || isQueued(model, joinTaskId(id, key), purge));
     if (holder !== undefined) kept[withLetter(model, id, [holder]) ? 'replayable' : 'queued'] += 1;
-    else if (isRead || isBelowUnfinished(model, id)) kept.needed += 1;
+    else if (isRead || isBelowUnfinished(model, id) || stopping.has(id)) kept.needed += 1;
     else {
       deleted.runs += 1;
       deleted.tasks += keys.length;

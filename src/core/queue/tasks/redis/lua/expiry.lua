@@ -88,6 +88,13 @@ local function needed_until(id)
   return now
 end
 
+-- Whether a task of the run is in its grace period.
+local stopping
+local function has_stopping_task(id)
+  stopping = stopping or module(load_grace).tasks_and_runs()
+  return stopping[id]
+end
+
 local KINDS =
   { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watchers', 'fallen', 'history', 'once', 'handoffs' }
 local function delete(id)
