@@ -427,6 +427,7 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     reviving: await collect('reviving', (key) => redis.lrange(key, 0, -1)),
     burying: await scores(keys.burying),
     pickLists: await collect('waiters:#pick', scores),
+    pinned: await collect('waiters:#pinned', async (key) => (await redis.smembers(key)).sort()),
     spare: await scores(keys.spare),
     leftovers: sorted(Object.entries(await redis.hgetall(keys.leftovers)).map(([name, n]) => [name, Number(n)])),
     effects: await collect('once', async (key) =>
@@ -485,6 +486,7 @@ function indexesOfModel(model: TaskModel): unknown {
     reviving: sorted([...model.reviving]),
     burying: scores(model.burying),
     pickLists: sorted([...model.pickLists].map(([name, list]) => [name, scores(list)])),
+    pinned: sets(pinnedOf(model)),
     spare: scores(model.spare),
     leftovers: sorted([...model.leftovers]),
     effects: sorted(
@@ -495,6 +497,15 @@ function indexesOfModel(model: TaskModel): unknown {
   };
 }
 
+/** By release: its unfinished tasks. */
+function pinnedOf(model: TaskModel): Map<string, Set<string>> {
+  const pinned = new Map<string, Set<string>>();
+  for (const { task, finishedAt } of model.tasks.values())
+    if (task.release !== undefined && finishedAt === undefined)
+      pinned.set(task.release, (pinned.get(task.release) ?? new Set<string>()).add(task.id));
+  return pinned;
+}
+
 /** By target: the suspended tasks that wait for its end. By order key: its tasks. */
 async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): Promise<unknown> {
   const start = keys.waiters('');
@@ -503,7 +514,7 @@ async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): P
       (name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes, keys.seats].includes(name),
     )
     .filter((name) => name !== keys.spare && !name.startsWith(keys.pickList('')))
-    .filter((name) => !name.startsWith(keys.backlogGroups))
+    .filter((name) => !name.startsWith(keys.backlogGroups) && !name.startsWith(keys.pinned('')))
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));

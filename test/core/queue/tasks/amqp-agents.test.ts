@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { sleep } from '../../../../src/base/time/clock.js';
 import { isFinal } from '../../../../src/core/queue/tasks/contract.js';
 import { NO_LIMITS, prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
+import { RECHECK_MS } from '../../../../src/core/queue/tasks/rules/outbox.js';
 import { type AmqpAgentOptions, startAmqpAgent } from '../../../support/amqp-agent.js';
 import { caseCount } from '../../../support/seeds.js';
 import { Fleet } from '../../../support/three-agents.js';
@@ -208,6 +209,40 @@ describe('an eager agent', () => {
       expect(ran()).toEqual(ids.sort());
     });
     await fc.assert(check, { numRuns: caseCount(24), endOnFailure: true });
+  });
+
+  it('gets one message for a task that expires in its inbox during a pause', async () => {
+    const { agents, ran, pass, submit, join, finish } = await open();
+    await join('ann', { asks: false, ms: 3.75 * MINUTE });
+    const ids: string[] = [];
+    for (let n = 0; n < 4; n++) ids.push(await submit({ assignedTo: 'ann' }));
+    await agents.setPaused('work', true);
+    await pass(11 * MINUTE);
+    await agents.setPaused('work', false);
+    await pass(10 * MINUTE);
+    await finish();
+    expect(ran()).toEqual(ids.sort());
+  });
+
+  it('gets one message for a task whose confirm is stored after a pause has withheld it', async () => {
+    const { fleet, client, agents, ran, pass, submit, join, finish } = await open();
+    await join('ann', { asks: false, prefetch: 250, ms: MINUTE });
+    const ids = [await submit()];
+    await pass(5000, 250);
+    // A submitter under load. Its message waits behind the first task.
+    const { tasks, bus } = client.instance.ports;
+    const task = { id: 'late', capability: 'work', priority: 2, body: '{"id":"late","capability":"work"}' } as const;
+    const context = { owner: '', traceparent: '', root: 'late', hops: 0 };
+    await tasks.submit({ ...task, maxAttempts: 3, dependencies: [], requiresApproval: false }, context, 'd', false);
+    const message = { exchange: 'muster.task', routingKey: 'task.work.p2', messageId: 'late', appId: 'muster' };
+    await fleet.until(bus.publish({ ...message, body: Buffer.from(task.body) }));
+    await agents.setPaused('work', true);
+    await pass(5000, 250);
+    await tasks.dispatched([{ id: 'late', priority: 2, attempt: 1, isNew: true }], RECHECK_MS);
+    await agents.setPaused('work', false);
+    await pass(5000, 250);
+    await finish();
+    expect(ran()).toEqual([...ids, 'late'].sort());
   });
 
   it.each([

@@ -208,6 +208,9 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   return { outcome: 'cancelled', state, ...holder, capability, released };
 }
 
+/** The queuedFor of a withheld task for which a sender may still report a confirm. */
+const UNCONFIRMED = 0;
+
 function dispatched(
   model: TaskModel,
   { tasks, recheckMs }: { tasks: Parameters<TaskStore['dispatched']>[0]; recheckMs: number },
@@ -218,7 +221,7 @@ function dispatched(
     if (attempt !== undefined && ((record?.attempt ?? 0) + 1 !== attempt || (record?.deaths ?? 0) !== deaths)) continue;
     const index = model.ready[priority];
     if (isGone) {
-      if (record !== undefined) record.queuedFor = undefined;
+      if (record !== undefined) record.queuedFor = record.withheldBy === undefined ? undefined : UNCONFIRMED;
       if (index.has(id)) index.set(id, model.now);
       continue;
     }
@@ -226,8 +229,14 @@ function dispatched(
       if (record?.state === 'retrying' && record.dueAt !== undefined) record.confirmedDueAt = record.dueAt;
       continue;
     }
-    // The claim that met the gate has used up the message.
-    if (record?.withheldBy !== undefined) continue;
+    if (record?.withheldBy !== undefined) {
+      // Otherwise a claim that met the gate has used up the message.
+      if (isNew && record.queuedFor === UNCONFIRMED) {
+        record.queuedFor = record.attempt + 1;
+        record.sentAt = model.now;
+      }
+      continue;
+    }
     if (isNew && record?.state === 'ready') record.sentAt = model.now;
     // A task missing from the index was claimed in the meantime.
     if (index.has(id)) index.set(id, model.now + recheckMs + confirmedPart(checks));
@@ -245,6 +254,7 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
       if (record.withheldBy !== undefined) continue;
       if (!mayPublish(model, record)) {
         if (isConfirmed(entry)) record.queuedFor = record.attempt + 1;
+        else if (record.queuedFor !== record.attempt + 1) record.queuedFor = UNCONFIRMED;
         continue;
       }
       if (isRoute(record.listedIn ?? '') && routeOfTask(model, record) !== record.listedIn) unlist(model, record);

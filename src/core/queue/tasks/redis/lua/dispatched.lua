@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- Records that the broker confirmed task messages. Managers recheck these tasks after a delay, in case a message was
--- lost. Ignores tasks that were claimed or withheld in the meantime, and tasks that expect a newer message (a later
--- attempt, or after a redrive).
+-- lost. Ignores tasks that were claimed in the meantime, and tasks that expect a newer message (a later attempt, or
+-- after a redrive).
 --
 -- ARGV[4]: ms until the recheck
 -- ARGV[5..], per message:
@@ -17,7 +17,7 @@
 -- @include prelude
 
 local function read_to_confirm(key)
-  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at, TASK.withheld_by)
+  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at, TASK.withheld_by, TASK.queued_for)
 end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
@@ -35,6 +35,8 @@ local function confirm(class, id, attempt, deaths, kind, checks)
   if attempt ~= '' and not waits_for(task, attempt, deaths) then return end
   if kind == 'gone' then
     redis.call('HDEL', key, TASK.queued_for)
+    -- An eager agent gets a replacement even so (rescue-message.ts).
+    if task.withheld_by then redis.call('HSET', key, TASK.queued_for, 0) end
     redis.call('ZADD', ready_key(class), 'XX', NOW, id)
   elseif kind == 'waits' then
     if task.state == 'retrying' and task.due_at then redis.call('HSET', key, TASK.confirmed_due_at, task.due_at) end
@@ -48,6 +50,9 @@ local function confirm(class, id, attempt, deaths, kind, checks)
     scores[checks] = scores[checks] or string.format('%.17g', next_check + tonumber(checks) / 2048)
     list[#list + 1] = scores[checks]
     list[#list + 1] = id
+  elseif kind == 'new' and task.queued_for == '0' then
+    -- The message outlasts the gate. A claim that met the gate would have used it up, and removed the 0.
+    redis.call('HSET', key, TASK.queued_for, (tonumber(task.attempt) or 0) + 1, TASK.sent_at, NOW)
   end
 end
 

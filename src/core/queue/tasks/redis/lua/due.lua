@@ -62,6 +62,9 @@ for class = 0, 3 do
       }
     elseif score % 1 > 0 then
       redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
+    elseif tonumber(task.queued_for) ~= (tonumber(task.attempt) or 0) + 1 then
+      -- Its sender may still report a confirm (dispatched.lua).
+      redis.call('HSET', key_of('task', id), TASK.queued_for, 0)
     end
   end
   if #found >= max then break end
