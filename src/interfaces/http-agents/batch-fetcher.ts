@@ -102,6 +102,7 @@ export class BatchFetcher {
       const found = typeof source === 'string' ? fetched.get(source)?.shift() : source;
       if (found === undefined) return [];
       this.#turnOf.set(found, turn);
+      if (!('kind' in found)) this.#turns.received(turn, found);
       return [found];
     });
   }

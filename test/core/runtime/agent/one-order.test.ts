@@ -315,5 +315,8 @@ it('an HTTP agent is served classes in order, and started work first, for any ba
       await client.close();
     }
   });
-  await fc.assert(property, { numRuns: caseCount(15) });
+  const jobsOf = (length: number, priority: PriorityClass, isAddressed: boolean) =>
+    Array.from({ length }, (): Job => ({ priority, capability: 'a', isAddressed, repeats: 0 }));
+  const behindUrgentOnes = [...jobsOf(20, 2, true), ...jobsOf(1, 3, true), ...jobsOf(90, 0, false)];
+  await fc.assert(property, { numRuns: caseCount(15) + 1, examples: [[behindUrgentOnes]], endOnFailure: true });
 });

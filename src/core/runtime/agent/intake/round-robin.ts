@@ -29,6 +29,8 @@ export class RoundRobin {
   /** By class: the index of the source to poll first. */
   readonly #nextIndex = [0, 0, 0, 0];
   #turns: Turns = NEW_TURNS;
+  /** The turn that a more urgent message in the inbox has taken, until its class has had a pick instead. */
+  #displaced: Turn | undefined;
   /** The turn of the latest result of get(). */
   lastTurn: Turn | undefined;
 
@@ -64,6 +66,18 @@ export class RoundRobin {
   /** For a turn that had no task after all. */
   restore(turn: Turn): void {
     this.#turns = withTurnRestored(this.#turns, turn);
+    if (turn === this.#displaced) this.#displaced = undefined;
+  }
+
+  /** Call it for each message before its claim. A class keeps its turn if the message is more urgent. */
+  received(turn: Turn, delivery: Delivery): void {
+    const priority = classOf(delivery);
+    if (priority >= turn.class) return;
+    const { p0Run } = this.#turns.classes;
+    this.restore(turn);
+    this.#displaced = turn;
+    // A P0 task waits for at most one other.
+    if (priority > 0) this.#turns = { ...this.#turns, classes: { ...this.#turns.classes, p0Run } };
   }
 
   /**
@@ -88,7 +102,9 @@ export class RoundRobin {
       const index = (this.#nextIndex[priority]! + i) % sources.length;
       const source = sources[index]!;
       const isInbox = source.capability === undefined;
-      const isRead = !isInbox || readsInbox(source);
+      const isDisplaced = isInbox && this.#displaced?.class === priority;
+      if (isDisplaced) this.#displaced = undefined;
+      const isRead = !isInbox || (readsInbox(source) && !(isDisplaced && addressed[priority]! > 0));
       const message = isRead ? await getOrSkip(queues, source.queue, skipped) : undefined;
       const mayPick = !isRead || (isInbox && this.#lacksInbox && addressed[priority]! > 0);
       const found = message ?? (mayPick ? queues.pick!('addressed', priority) : undefined);
