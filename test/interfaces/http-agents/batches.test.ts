@@ -16,13 +16,8 @@ test('a batch has the messages that one get after another would return, and no o
     maxLength: sources.length,
   });
   const property = fc.asyncProperty(depths, fc.integer({ min: 1, max: 100 }), async (counts, max) => {
-    const messagesOf = ({ queue, priority }: (typeof sources)[number], i: number) =>
-      Array.from({ length: counts[i]! }, (_, n) => ({
-        queue,
-        n,
-        message: { headers: { 'x-muster-priority': `P${priority}` } },
-      }));
-    const filled = () => new Map(sources.map((source, i) => [source.queue, messagesOf(source, i)]));
+    const filled = () =>
+      new Map(sources.map(({ queue }, i) => [queue, Array.from({ length: counts[i]! }, (_, n) => ({ queue, n }))]));
     const [model, queues] = [filled(), filled()];
     const turns = new RoundRobin(sources);
     const expected: object[] = [];

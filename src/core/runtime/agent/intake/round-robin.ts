@@ -29,6 +29,8 @@ export class RoundRobin {
   /** By class: the index of the source to poll first. */
   readonly #nextIndex = [0, 0, 0, 0];
   #turns: Turns = NEW_TURNS;
+  /** The turns in which the inbox is read for a listed task. */
+  readonly #inboxTurns = new WeakSet<Turn>();
   /** The turn that a more urgent message in the inbox has taken, until its class has had a pick instead. */
   #displaced: Turn | undefined;
   /** The turn of the latest result of get(). */
@@ -53,7 +55,7 @@ export class RoundRobin {
       if (turn === undefined) return undefined;
       const found = turn.isStarted
         ? queues.pick!('started', turn.class)
-        : await this.#getOther(queues, turn.class, paused, skipped);
+        : await this.#getOther(queues, turn, paused, skipped);
       if (found !== undefined) {
         this.#turns = turn.after;
         this.lastTurn = turn;
@@ -69,8 +71,9 @@ export class RoundRobin {
     if (turn === this.#displaced) this.#displaced = undefined;
   }
 
-  /** Call it for each message before its claim. A class keeps its turn if the message is more urgent. */
+  /** Call it for each message before its claim. A class keeps its turn if the inbox had a more urgent message. */
   received(turn: Turn, delivery: Delivery): void {
+    if (!this.#inboxTurns.has(turn) || delivery.message.headers['x-muster-priority'] === undefined) return;
     const priority = classOf(delivery);
     if (priority >= turn.class) return;
     const { p0Run } = this.#turns.classes;
@@ -86,10 +89,11 @@ export class RoundRobin {
    */
   async #getOther<T>(
     queues: Getter<T>,
-    priority: PriorityClass,
+    turn: Turn,
     paused: ReadonlySet<string>,
     skipped: MusterError[],
   ): Promise<T | undefined> {
+    const priority = turn.class;
     const { addressed } = queues.picks ?? NO_PICKS;
     const leastUrgent = addressed.findLastIndex((count) => count > 0);
     const readsInbox = (source: Source): boolean => priority === (leastUrgent < 0 ? source.priority : leastUrgent);
@@ -109,6 +113,7 @@ export class RoundRobin {
       const mayPick = !isRead || (isInbox && this.#lacksInbox && addressed[priority]! > 0);
       const found = message ?? (mayPick ? queues.pick!('addressed', priority) : undefined);
       if (found === undefined) continue;
+      if (isInbox && addressed[priority]! > 0) this.#inboxTurns.add(turn);
       this.#nextIndex[priority] = (index + 1) % sources.length;
       return found;
     }
