@@ -72,6 +72,7 @@ export function toOptions(
     mandatory,
     persistent,
     contentType: message.contentType ?? 'application/json',
+    contentEncoding: message.contentEncoding,
     headers: outgoingHeaders(message.headers, sender.returnId),
     messageId: message.messageId,
     correlationId: message.correlationId,
@@ -165,6 +166,7 @@ export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): Incom
     appId: properties.appId,
     userId: properties.userId,
     contentType: properties.contentType,
+    contentEncoding: properties.contentEncoding,
     timestamp: properties.timestamp,
     headers: withExpiry(incomingHeaders(properties.headers), properties.expiration, systemClock),
   };

@@ -18,6 +18,7 @@ export interface OutgoingMessage {
   readonly type?: string;
   readonly appId?: string;
   readonly contentType?: string;
+  readonly contentEncoding?: string;
   readonly timestamp?: number;
   readonly headers?: Readonly<Record<string, HeaderValue>>;
   /**
@@ -55,6 +56,7 @@ export interface IncomingMessage {
   /** The sender's RabbitMQ user, verified by the broker. Absent if the sender omitted user_id. */
   readonly userId?: string;
   readonly contentType?: string;
+  readonly contentEncoding?: string;
   readonly timestamp?: number;
   readonly headers: Readonly<Record<string, HeaderValue>>;
 }

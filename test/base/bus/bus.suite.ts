@@ -103,6 +103,7 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
           type: 'task',
           appId: 'test',
           contentType: 'application/octet-stream',
+          contentEncoding: 'gzip',
           timestamp: 1_700_000_000,
           headers: { text: 'ü', count: 3, ratio: 0.5, big: 2 ** 40, yes: true },
         });
@@ -120,6 +121,7 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
           type: 'task',
           appId: 'test',
           contentType: 'application/octet-stream',
+          contentEncoding: 'gzip',
           timestamp: 1_700_000_000,
           headers: { text: 'ü', count: 3, ratio: 0.5, big: 2 ** 40, yes: true },
         });

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { Bus, Delivery, HeaderValue, IncomingMessage, OutgoingMessage } from '../../../../base/bus/port.js';
 import { exchangeName, malformedKey, taskKey } from '../../../../base/bus/topology.js';
 import { type ErrorRecord, errorRecord, withoutStack } from '../../../../base/errors/record.js';
+import { compressionOf } from '../../../../base/json/body.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import type { Clock, Names } from '../../../../base/time/clock.js';
 import { type PastAttempt, pastAttempt, type Task, type TaskReason } from '../contract.js';
@@ -67,6 +68,8 @@ export function malformedLetter(deps: LetterDeps, message: Received, source: str
 
 /** The dead letter for a message that is no task. */
 function letterOf(deps: LetterDeps, message: Received, source: string, about: Headers) {
+  // As a property, because the header in which kombu declares it may not fit.
+  const contentEncoding = compressionOf(message);
   return {
     exchange: exchangeName(deps.prefix, 'dlx'),
     routingKey: malformedKey(source),
@@ -75,6 +78,7 @@ function letterOf(deps: LetterDeps, message: Received, source: string, about: He
     ...(message.correlationId === undefined ? {} : { correlationId: message.correlationId }),
     ...(message.type === undefined ? {} : { type: message.type }),
     ...(message.contentType === undefined ? {} : { contentType: message.contentType }),
+    ...(contentEncoding === undefined ? {} : { contentEncoding }),
     headers: {
       ...fitting(message.headers),
       'x-muster-letter': `aside-${deps.names.name(16)}`,

@@ -104,8 +104,9 @@ function isAddressed({ message }: Delivery): boolean {
 
 /** A copy of the message for another exchange and routing key. */
 export function copyOf({ message }: Pick<Delivery, 'message'>, exchange: string, routingKey: string): OutgoingMessage {
-  const { body, headers, messageId, correlationId, replyTo, type, appId, contentType, timestamp } = message;
-  const properties = { messageId, correlationId, replyTo, type, appId, contentType, timestamp };
+  const { body, headers, messageId, correlationId, replyTo, type, appId, contentType, contentEncoding, timestamp } =
+    message;
+  const properties = { messageId, correlationId, replyTo, type, appId, contentType, contentEncoding, timestamp };
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
   return { exchange, routingKey, body, headers, ...given };
 }

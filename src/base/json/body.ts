@@ -1,0 +1,80 @@
+// Reads the body of a message or request that another program sent.
+//
+// Invariant: every entrance reads outside JSON here, so the same bytes give the same value or the same problem everywhere.
+// Dead-letter fingerprints hash the problems, so do not reword them.
+import { inflateRawSync, unzipSync } from 'node:zlib';
+import type { IncomingMessage } from '../bus/port.js';
+import { errorMessage, propertyOf } from '../errors/record.js';
+import { type ReadJson, readJson } from './parse.js';
+
+export interface BodyOptions {
+  /** HTTP's Content-Encoding, or AMQP's content_encoding. */
+  readonly contentEncoding?: string | undefined;
+  /** Decompression stops at this size. The caller limits the size of the bytes that it receives. */
+  readonly maxBytes: number;
+}
+
+export type EncodedMessage = Pick<IncomingMessage, 'body' | 'contentEncoding' | 'headers'>;
+
+export type PlainBody = { readonly bytes: Buffer } | { readonly problem: string; readonly isTooLarge?: true };
+
+const SUPPORTED = new Set(['gzip', 'x-gzip', 'deflate', 'zlib']);
+const NO_COMPRESSION = /^(identity|none|binary|[78]bit|(us-)?ascii|(utf|ucs|iso|latin|windows|cp)[-_]?\d.*|)$/;
+
+/** The JSON value of a body, or what is wrong with it. */
+export function readBody(body: Buffer, options: BodyOptions): ReadJson {
+  const plain = decompress(body, options);
+  return 'problem' in plain ? { problem: plain.problem } : readJson(plain.bytes);
+}
+
+/** Like readBody(), with the compression that an AMQP message declares. */
+export function readMessageBody(message: EncodedMessage, maxBytes: number): ReadJson {
+  return readBody(message.body, { contentEncoding: compressionOf(message), maxBytes });
+}
+
+/**
+ * The compression that a message declares, as a content encoding. kombu and Celery declare it in the header
+ * `compression`, where 'application/x-gzip' stands for zlib data.
+ */
+export function compressionOf({ contentEncoding, headers }: Omit<EncodedMessage, 'body'>): string | undefined {
+  const ofKombu = /^application\/(?:x-)?([\w-]{1,32})$/.exec(String(headers.compression ?? ''))?.[1];
+  return compressionIn(contentEncoding) ?? (ofKombu === 'gzip' ? 'deflate' : ofKombu);
+}
+
+/** AMQP clients also put the charset here. Spring writes both, as 'gzip, UTF-8' or 'gzip:UTF-8'. */
+function compressionIn(contentEncoding: string | undefined): string | undefined {
+  if (contentEncoding === undefined) return undefined;
+  const names = contentEncoding.split(/[,:]/).map((name) => name.trim().toLowerCase());
+  return names.filter((name) => !NO_COMPRESSION.test(name)).join(', ') || undefined;
+}
+
+/** The first half of readBody(), for a caller that needs the bytes. */
+export function decompress(body: Buffer, { contentEncoding, maxBytes }: BodyOptions): PlainBody {
+  const compression = compressionIn(contentEncoding);
+  if (compression === undefined)
+    return isGzip(body)
+      ? { problem: "it is compressed with gzip, but does not declare that; set its content encoding to 'gzip'" }
+      : { bytes: body };
+  const plain = SUPPORTED.has(compression)
+    ? inflate(body, compression, maxBytes)
+    : { problem: `its content encoding '${compression.slice(0, 40)}' is not supported; use gzip, deflate or none` };
+  // Plain JSON is accepted under any label, because a proxy may decompress a body and leave the label.
+  return 'problem' in plain && 'value' in readJson(body) ? { bytes: body } : plain;
+}
+
+function inflate(body: Buffer, compression: string, maxBytes: number): PlainBody {
+  // Some clients, such as .NET's DeflateStream, omit the zlib header.
+  const isRaw = compression === 'deflate' && !isGzip(body) && !isZlib(body);
+  try {
+    return { bytes: (isRaw ? inflateRawSync : unzipSync)(body, { maxOutputLength: maxBytes }) };
+  } catch (error) {
+    if (propertyOf(error, 'code') === 'ERR_BUFFER_TOO_LARGE')
+      return { problem: `it has more than ${maxBytes} bytes when decompressed; send less`, isTooLarge: true };
+    return { problem: `it declares ${compression}, but cannot be decompressed (${errorMessage(error)})` };
+  }
+}
+
+const isGzip = (body: Buffer): boolean => body[0] === 0x1f && body[1] === 0x8b;
+
+/** The header of RFC 1950: method 8, and a checksum. */
+const isZlib = (body: Buffer): boolean => body.length > 1 && body[0]! % 16 === 8 && body.readUInt16BE(0) % 31 === 0;
