@@ -3,6 +3,7 @@ const { join } = require('node:path');
 const { setTimeout: pause } = require('node:timers/promises');
 const { Redis } = require('ioredis');
 const { ingestQueue } = require('../dist/base/bus/names.js');
+const { connect } = require('../dist/index.js');
 const { now } = require('./measure.cjs');
 
 const SLOTS = 100;
@@ -42,4 +43,16 @@ async function openPublished(world, stage, figure, name, root = join(__dirname, 
   };
 }
 
-module.exports = { openPublished, SLOTS };
+/** The same fleet, but the program publishes to a queue of its own, which a trigger reads. */
+async function openTriggered(world, stage, figure) {
+  const { untilStored: _, ...side } = await openPublished(world, stage, figure, 'trigger');
+  const queue = `orders-${figure}`;
+  const publisher = await stage.start('trigger-application', 'raw/published.cjs', { amqpUrl: world.amqpUrl, queue });
+  const client = await connect({ settings: side.settings, signals: false });
+  const task = { capability: 'bench-mark', parameters: '${event.parameters}' };
+  await client.triggers.set({ name: 'orders', when: { queue }, task, most_per_minute: 1_000_000 });
+  await client.close();
+  return { ...side, publisher };
+}
+
+module.exports = { openPublished, openTriggered, SLOTS };

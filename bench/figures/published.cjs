@@ -3,7 +3,7 @@
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
 const { now } = require('../measure.cjs');
-const { openPublished, SLOTS } = require('../publishing.cjs');
+const { openPublished, openTriggered, SLOTS } = require('../publishing.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
@@ -50,16 +50,9 @@ async function backlog(stage, side, count) {
   return measured;
 }
 
-async function published(world, figure, measure, releaseTarget) {
-  const { amqpUrl, redisUrl } = world;
+/** Measures the sides in turn. Resolves to a function that compares two of them, by name. */
+async function race(world, stage, figure, sides, measure) {
   const count = world.quick ? 1000 : 10_000;
-  const stage = world.stage();
-  const sides = [
-    await openPublished(world, stage, figure, 'muster'),
-    await openPublished(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
-    await openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true }),
-    await openBaseline(stage, 'raw', 'raw/published.cjs', { amqpUrl, prefix: `${figure}-raw` }),
-  ];
   for (const side of sides) {
     // Declares the queues.
     await side.join();
@@ -68,13 +61,13 @@ async function published(world, figure, measure, releaseTarget) {
     await measure(stage, side, count / 2);
   }
   const rounds = Object.fromEntries(sides.map((side) => [side.name, () => measure(stage, side, count)]));
-  const { others, muster, ...answers } = await inTurn(world.quick ? 2 : 3, stage, rounds);
-  const rates = (measured) => measured.map(({ rate }) => rate);
-  const beside = (baseline, of, target) =>
+  const { others, ...answers } = await inTurn(world.quick ? 2 : 3, stage, rounds);
+  const rates = (name) => answers[name].map(({ rate }) => rate);
+  return (name, baseline, of, target) =>
     compared({
       figure,
       unit: 'tasks/s',
-      muster: rates(muster),
+      muster: rates(name),
       raw: rates(baseline),
       target,
       better: 'higher',
@@ -82,18 +75,39 @@ async function published(world, figure, measure, releaseTarget) {
       others,
       extra: {
         tasks: count,
-        cpu_ratio: cpuRatio(muster, baseline),
-        cpu_us: { muster: cpuOf(muster), raw: cpuOf(baseline) },
+        cpu_ratio: cpuRatio(answers[name], answers[baseline]),
+        cpu_us: { muster: cpuOf(answers[name]), raw: cpuOf(answers[baseline]) },
       },
     });
-  return [
-    beside(answers.bullmq, 'BullMQ jobs', 1),
-    beside(answers.raw, 'raw amqplib', 0.5),
-    beside(answers[RELEASE], RELEASE, releaseTarget),
+}
+
+async function published(world, figure, measure, releaseTarget) {
+  const { amqpUrl, redisUrl } = world;
+  const stage = world.stage();
+  const sides = [
+    await openPublished(world, stage, figure, 'muster'),
+    await openPublished(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
+    await openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true }),
+    await openBaseline(stage, 'raw', 'raw/published.cjs', { amqpUrl, prefix: `${figure}-raw` }),
   ];
+  const compare = await race(world, stage, figure, sides, measure);
+  return [
+    compare('muster', 'bullmq', 'BullMQ jobs', 1),
+    compare('muster', 'raw', 'raw amqplib', 0.5),
+    compare('muster', RELEASE, RELEASE, releaseTarget),
+  ];
+}
+
+async function queueTrigger(world) {
+  const figure = 'queue-trigger';
+  const stage = world.stage();
+  const sides = [await openTriggered(world, stage, figure), await openPublished(world, stage, figure, 'muster')];
+  const compare = await race(world, stage, figure, sides, live);
+  return [compare('trigger', 'muster', 'published-live', 0.8)];
 }
 
 module.exports = {
   'published-live': (world) => published(world, 'published-live', live, 1),
   'published-backlog': (world) => published(world, 'published-backlog', backlog, 2),
+  'queue-trigger': queueTrigger,
 };

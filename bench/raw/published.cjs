@@ -12,8 +12,10 @@ let publisher;
 let consumer;
 let exchange;
 let lastId;
+/** Set if it publishes to a queue of its own, as an application that knows nothing of Muster. */
+let ownQueue;
 
-function publish(parameters, key = KEY) {
+function publish(parameters, key = ownQueue ?? KEY) {
   const id = randomUUID();
   lastId = id;
   const body = Buffer.from(JSON.stringify({ id, capability: CAPABILITY, parameters }));
@@ -24,10 +26,12 @@ function publish(parameters, key = KEY) {
 }
 
 actor({
-  async open({ amqpUrl, prefix }) {
+  async open({ amqpUrl, prefix, queue }) {
     connection = await amqplib.connect(amqpUrl, { noDelay: true });
     publisher = await connection.createConfirmChannel();
-    exchange = `${prefix}.task`;
+    ownQueue = queue;
+    exchange = queue === undefined ? `${prefix}.task` : '';
+    if (queue !== undefined) await publisher.assertQueue(queue, { arguments: { 'x-queue-type': 'quorum' } });
   },
   ...submitting((input) => publish(input)),
   /** Publishes the tasks with the numbers from `from` to before `to`. */

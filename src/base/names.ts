@@ -112,3 +112,9 @@ export const releaseName = z
     /^[A-Za-z0-9][\w.+-]{0,63}$/,
     'a release has 1 to 64 letters, digits and . _ + -, and starts with a letter or digit',
   );
+
+/** The name of another application's queue. RabbitMQ reserves the names that start with 'amq.'. */
+export const foreignQueueName = z
+  .string()
+  .regex(/^(?!amq\.)[^\x00-\x1f\x7f]+$/, "must be a queue's name, without control characters or the prefix 'amq.'")
+  .refine((text) => new TextEncoder().encode(text).length <= 255, 'must have at most 255 bytes');

@@ -82,6 +82,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['webhooks', [['herald', 'announce']]],
+    ['existing-queues', []],
     ['breakers', [['cashier', 'charge']]],
     ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],
@@ -242,6 +243,7 @@ const PAGES: Record<string, string> = {
   browsers: 'guides/streaming',
   'cancel-tree': 'guides/tasks',
   cost: 'guides/budgets',
+  'existing-queues': 'integrations/rabbitmq',
   handoffs: 'guides/collaboration',
   labels: 'guides/task-trees',
   langgraph: 'integrations/langgraph',
@@ -259,6 +261,7 @@ const PAGES: Record<string, string> = {
 /** These make calls that docs/operations/security.md reserves for operators, or start a manager. */
 const CLIENT_LOGINS: Record<string, string> = {
   autonomy: 'operator',
+  'existing-queues': 'operator',
   locks: 'operator',
   notifications: 'manager',
   tenants: 'operator',

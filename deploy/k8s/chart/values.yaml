@@ -57,6 +57,7 @@ pools:
 publishers: []
 
 # Managers also read the Secret muster-notifications, and API servers muster-webhooks, if these exist.
+# `manager.queues` lists the queues of other applications that triggers may read.
 manager:
   replicas: 1
   # Shared with the API servers.

@@ -31,8 +31,8 @@ import { routingTuner } from '../../modules/automation/autonomy/routing/tuner.js
 import { notificationSender } from '../../modules/automation/notifications/sender.js';
 import { notificationWatcher } from '../../modules/automation/notifications/watcher.js';
 import { releaseKeeper } from '../../modules/automation/releases/keeper.js';
+import { triggerListener } from '../../modules/automation/triggers/listener.js';
 import { deliveryWorker } from '../../modules/automation/triggers/stored-delivery.js';
-import { topicListener } from '../../modules/automation/triggers/topic-listener.js';
 import { triggerWatcher } from '../../modules/automation/triggers/watcher.js';
 import { threadArchiver } from '../../modules/collaboration/threads/archiver.js';
 import { voteCloser } from '../../modules/collaboration/votes/closer.js';
@@ -72,7 +72,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     treeSweeper(instance),
     scheduler(instance),
     triggerWatcher(instance),
-    topicListener(instance),
+    triggerListener(instance),
     voteCloser(instance),
     threadArchiver(instance),
     outputSweeper(instance),

@@ -1,8 +1,9 @@
 // /metrics of one process: counts its events, reads gauges at each scrape, and serves its probes.
 
-import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
+import { statesOf } from '../../core/queue/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
+import { backlogDepsOf, readBacklogs } from '../../modules/automation/triggers/backlog.js';
 import { readOutbox } from '../../modules/database/outbox/state.js';
 import { backlogSources } from '../../modules/views/backlog/gauges.js';
 import type { GaugeSources } from '../catalog.js';
@@ -61,13 +62,11 @@ export async function metricsOf(
           },
           deadLetters: () => ports.letters.count(),
           subscriptions: async () => {
-            const inspect = ports.bus.state === 'connecting' ? undefined : inspecting(ports);
-            return statesOf(
-              await ports.subscriptions.list(),
-              instance.config.MUSTER_PREFIX,
-              ports.clock.now(),
-              inspect,
-            );
+            const deps = backlogDepsOf(instance);
+            const stored = await ports.subscriptions.list();
+            const states = await statesOf(stored, instance.config.MUSTER_PREFIX, ports.clock.now(), deps.inspectQueues);
+            const triggers = await readBacklogs(deps, await ports.triggers.list());
+            return [...states, ...triggers.map(({ name, backlog }) => ({ name: `trigger.${name}`, backlog }))];
           },
           stoppedTriggers: async () =>
             (await ports.triggers.list()).filter(({ stoppedAt }) => stoppedAt !== undefined).length,

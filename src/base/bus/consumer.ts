@@ -8,6 +8,7 @@ import type { Connection } from './connection.js';
 import type { Declarer } from './declarer.js';
 import { AmqpDelivery, NoAckDelivery, type SettlementListener } from './delivery.js';
 import type { ChannelPool, DeliveryChannel } from './delivery-channel.js';
+import { originalOf } from './original.js';
 import type { ConsumeOptions, Delivery, Subscription } from './port.js';
 import type { QueueSuspensions } from './suspensions.js';
 
@@ -42,6 +43,7 @@ export class Consumer implements Subscription {
   readonly queue: string;
   readonly #context: ConsumerContext;
   readonly #noAck: boolean;
+  readonly #foreign: ConsumeOptions['foreign'];
   readonly #onDelivery: (delivery: Delivery) => void;
   #prefetch: number;
   #channel: DeliveryChannel | undefined;
@@ -66,6 +68,7 @@ export class Consumer implements Subscription {
     this.queue = queue;
     this.#context = context;
     this.#noAck = options.noAck === true;
+    this.#foreign = options.foreign;
     this.#prefetch = options.prefetch;
     this.#onDelivery = onDelivery;
   }
@@ -109,6 +112,9 @@ export class Consumer implements Subscription {
       if (channel === undefined) return;
       channel.onLost = undefined;
       try {
+        // A quorum queue without a delivery limit puts a requeued message at its end, but not those of a closed channel.
+        if (this.#foreign !== undefined)
+          return await this.#context.connection.rpc('channel.close', this.#context.channels.discard(channel));
         await this.#stop(channel);
         this.#context.channels.release(channel, this.queue);
       } catch (error) {
@@ -267,6 +273,10 @@ export class Consumer implements Subscription {
   #receive(channel: DeliveryChannel, consumer: ConsumerTag, raw: ConsumeMessage | null): void {
     if (raw === null) {
       // The queue was deleted, its node is down, or (from RabbitMQ 4.3 on) a delivery was not settled in time.
+      if (this.#foreign !== undefined) {
+        this.#foreign.onEnd();
+        return;
+      }
       // Unsettled deliveries on this channel are lost; subscribe again on a new channel.
       this.#forget(channel);
       channel.onLost = undefined;
@@ -280,7 +290,8 @@ export class Consumer implements Subscription {
       this.#unwanted.set(channel, unwanted);
       return;
     }
-    const message = fromAmqp(raw, this.queue);
+    const plain = fromAmqp(raw, this.queue);
+    const message = this.#foreign === undefined ? plain : { ...plain, original: originalOf(raw.properties) };
     let delivery: Delivery;
     if (this.#noAck) delivery = new NoAckDelivery(message, channel);
     else {
@@ -303,6 +314,11 @@ export class Consumer implements Subscription {
   #lost(channel: DeliveryChannel): void {
     if (this.#channel !== channel) return;
     this.#forget(channel);
+    if (this.#foreign !== undefined) {
+      this.#isCancelled = true;
+      this.#foreign.onEnd();
+      return;
+    }
     // If the connection is lost too, its reconnect restarts this subscription.
     this.#scheduleRestart(undefined);
   }

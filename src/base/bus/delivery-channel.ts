@@ -218,6 +218,14 @@ export class ChannelPool {
     else this.#close(channel).catch(() => {});
   }
 
+  /** Closes a channel without waiting for its unsettled deliveries, which the broker then takes back. */
+  async discard(channel: DeliveryChannel): Promise<void> {
+    channel.flush();
+    const rest = channel.flushedAt + ACK_MS - this.#clock.monotonic();
+    if (rest > 0) await sleep(this.#clock, rest);
+    await this.#close(channel);
+  }
+
   /** Sends all acks, and waits until the broker has read them. */
   async close(): Promise<void> {
     const now = this.#clock.monotonic();

@@ -1,6 +1,7 @@
 // The message broker interface, and the guarantees that callers rely on. The RabbitMQ (bus.ts) and in-memory
 // implementations pass the same conformance tests.
 import type { Bytes } from '../bytes.js';
+import type { Json } from '../json/value.js';
 import type { Cancel } from '../time/clock.js';
 
 export type HeaderValue = string | number | boolean;
@@ -59,6 +60,14 @@ export interface IncomingMessage {
   readonly contentEncoding?: string;
   readonly timestamp?: number;
   readonly headers: Readonly<Record<string, HeaderValue>>;
+  /** Only for a consumer with the option `foreign`, and only on RabbitMQ. */
+  readonly original?: Original;
+}
+
+/** All headers and properties of a message; see original.ts. */
+export interface Original {
+  readonly headers: Record<string, Json>;
+  readonly properties: Record<string, Json>;
 }
 
 /**
@@ -104,6 +113,11 @@ export interface ConsumeOptions {
   readonly prefetch: number;
   /** The broker forgets each message when it sends it; only for transient messages. */
   readonly noAck?: boolean;
+  /**
+   * For a queue of another application. Messages have `original`. Cancelling returns the unsettled deliveries in their
+   * order. If RabbitMQ ends the consumer, `onEnd` is called, and the consumer is not restarted.
+   */
+  readonly foreign?: { onEnd(): void } | undefined;
 }
 
 export type BusState = 'connecting' | 'ready' | 'blocked' | 'closed';

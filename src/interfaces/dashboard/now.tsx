@@ -43,6 +43,8 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   breaker_open: 'alert',
   lock_wait: 'hold',
   trigger_stopped: 'alert',
+  trigger_unread: 'alert',
+  trigger_waiting: 'hold',
   notification_failing: 'alert',
   no_subscriber: 'alert',
   subscription_failing: 'alert',

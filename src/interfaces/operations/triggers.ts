@@ -40,9 +40,9 @@ export const setTrigger = operation({
   path: 'PUT /api/v1/triggers/{name}',
   command: 'trigger set',
   role: 'operator',
-  summary: 'Start work on failures, webhooks or events; replaces the trigger with this name',
+  summary: 'Start work on failures, webhooks, events or messages; replaces the trigger with this name',
   description:
-    'A trigger on a webhook or a topic starts work once for each matching delivery. A trigger on failures watches either a URL for consecutive failures, or the failure rate of a capability. It submits no task while its previous task is unfinished. After `most_per_hour` tasks in an hour it stops until a person resumes it.',
+    'A trigger on a webhook, a topic or a queue starts work once for each matching delivery. A trigger on failures watches either a URL for consecutive failures, or the failure rate of a capability. It submits no task while its previous task is unfinished. After `most_per_hour` tasks in an hour it stops until a person resumes it.',
   params,
   input: takes('TriggerSpec', triggerSpec),
   output: stored,
@@ -63,7 +63,7 @@ export const listTriggers = storeQuery({
   output: page('TriggerPage', stored),
   answer: 'A page of triggers.',
   errors: [],
-  run: async ({ triggers }, at) => pageByKey('triggers', await allTriggers(triggers), ({ name }) => name, at),
+  run: async (stores, at) => pageByKey('triggers', await allTriggers(stores), ({ name }) => name, at),
 });
 
 export const showTrigger = storeQuery({
@@ -76,8 +76,8 @@ export const showTrigger = storeQuery({
   output: stored,
   answer: 'The trigger.',
   errors: ['TRIGGER_NOT_FOUND'],
-  async run({ triggers }, { name }) {
-    const found = await findTrigger(triggers, name);
+  async run(stores, { name }) {
+    const found = await findTrigger(stores, name);
     if (found === undefined) throw TriggerNotFound(name);
     return found;
   },
@@ -88,7 +88,7 @@ export const testTrigger = storeQuery({
   path: 'POST /api/v1/triggers/{name}/test',
   command: 'trigger test',
   role: 'operator',
-  summary: 'Show what a trigger would do with a webhook or event, and start nothing',
+  summary: 'Show what a trigger would do with a webhook, event or message, and start nothing',
   params,
   input: takes('SampleEvent', sampleEvent),
   output: gives('TriggerPlan', plan),

@@ -14,7 +14,7 @@ import type { subscriptionEvents } from './events.js';
 
 /** Functions that return the current values of gauges. They are called at each scrape. */
 export interface SubscriptionSources {
-  subscriptions?(): Now<readonly SubscriptionState[]>;
+  subscriptions?(): Now<readonly Pick<SubscriptionState, 'name' | 'backlog'>[]>;
 }
 
 const read = readingFrom<SubscriptionSources>();
@@ -31,7 +31,7 @@ export const eventHandleSeconds = histogram(
 );
 export const subscriptionBacklog = gauge(
   'muster_subscription_backlog',
-  'Events that wait for a subscriber of a durable subscription.',
+  'Events that wait for a subscriber of a durable subscription, or in the queue of the trigger `trigger.NAME`.',
   { subscription: many },
   read('subscriptions', (all) =>
     all.flatMap(({ name, backlog }) => (backlog === undefined ? [] : [[{ subscription: name }, backlog] as const])),

@@ -3,8 +3,8 @@ import { show } from '../../../base/names.js';
 import { isPublished } from '../../../core/queue/events/publish.js';
 import { CONDITION, expressionsIn } from '../patterns/template.js';
 import type { EventTrigger } from './contract.js';
-import { type Clause, parseCondition } from './filter.js';
-import { isReadable } from './plan.js';
+import { type Clause, inScope, parseCondition } from './filter.js';
+import { isReadable, readableIn } from './plan.js';
 import { OF_DELIVERIES } from './rules.js';
 
 type When = EventTrigger['when'];
@@ -57,6 +57,9 @@ function pathsProblem(when: When, match: Exclude<When['match'], string | undefin
     if (starts.some((start) => path.startsWith(start)))
       return `paths start inside the event; write ${show(path.slice(path.indexOf('.') + 1))}`;
     if (isKnownSender && path === 'delivery.type') return 'paths start inside the event; use when.types for the type';
+    const read = inScope(when, path);
+    if (read[0] === 'delivery' && (!isReadable({ not: false, paths: [read] }, when) || /[^\w.-]/.test(read.join('.'))))
+      return `${show(path)} must read ${readableIn(when)}; in the name of a header, write _ for punctuation`;
     const expression = [wanted].flat().find((one) => typeof one === 'string' && REGULAR_EXPRESSION.test(one));
     if (expression !== undefined)
       return `${show(expression)} is not read as a regular expression; use * for any text, as in "refs/tags/*"`;
@@ -76,8 +79,8 @@ function conditionProblem(when: When, condition: string): string | undefined {
 function clauseProblem(when: When, clause: Clause | string): string | undefined {
   if (typeof clause === 'string')
     return `${show(clause)} is not valid; write event.draft, !event.draft, event.action == 'opened', event.ref.startsWith('refs/tags/') or event.labels.name.includes('bug'), joined by && or ||`;
-  if (!isReadable(clause))
-    return `${show(clause.paths[0]!.join('.'))} must read event, delivery.type or delivery.id, as in \${event.action}`;
+  if (!isReadable(clause, when))
+    return `${show(clause.paths[0]!.join('.'))} must read ${readableIn(when)}, as in \${event.action}`;
   const [path, wanted] = [clause.paths[0]!.join('.'), clause.compared?.with];
   if (typeof wanted !== 'string') return undefined;
   const prefix = PREFIX.exec(wanted)?.[1];

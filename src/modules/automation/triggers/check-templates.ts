@@ -2,7 +2,7 @@
 import { show } from '../../../base/names.js';
 import { expressionsIn, parseExpression } from '../patterns/template.js';
 import type { EventTrigger } from './contract.js';
-import { isReadable, templatesOf, withNames } from './plan.js';
+import { isReadable, readableIn, templatesOf, withNames } from './plan.js';
 
 const EVALUATED = /^(send\.|task\.(parameters|labels|order_key|tenant|locks|limits|unique\.key)(\.|$))/;
 const OF_EVENT = /\$\{[\s!]*(event|delivery)\b/;
@@ -24,7 +24,7 @@ function* stringsIn(value: unknown, path: string): Generator<{ path: string; tex
 /** `spec` has not been validated. */
 export function misplacedTemplate(spec: unknown): string | undefined {
   const { when, task, send } = Object(spec) as Readonly<Record<string, unknown>>;
-  const hasEvents = 'webhook' in Object(when) || 'topic' in Object(when);
+  const hasEvents = ['webhook', 'topic', 'queue'].some((kind) => kind in Object(when));
   for (const { path, text, isName } of [...stringsIn(task, 'task'), ...stringsIn(send, 'send')]) {
     const foreign = hasEvents && !INPUT.test(path) ? FOREIGN.exec(text) : null;
     if (foreign !== null) return `${path}: ${show(foreign[0])} would stay text; write \${${foreign[1]}}`;
@@ -39,9 +39,12 @@ export function misplacedTemplate(spec: unknown): string | undefined {
 }
 
 export function templateProblem(trigger: EventTrigger): string | undefined {
-  const text = [...expressionsIn(templatesOf(trigger))].find((one) => !isReadable(parseExpression(one)));
+  const { when } = trigger;
+  if ('queue' in when && when.id !== undefined && [...expressionsIn(when.id)].length === 0)
+    return `when.id: ${show(when.id)} would make every message a duplicate; use a template, such as \${event.id}`;
+  const text = [...expressionsIn(templatesOf(trigger))].find((one) => !isReadable(parseExpression(one), when));
   if (text === undefined) return undefined;
-  return `the template ${show(`\${${text}}`)} must read event, delivery.type or delivery.id, as in \${event.action} or \${event.commits.0.id}`;
+  return `the template ${show(`\${${text}}`)} must read ${readableIn(when)}, as in \${event.action} or \${event.commits.0.id}`;
 }
 
 /** A task that the trigger could submit. If it is invalid, the text around a template is at fault. */

@@ -34,7 +34,7 @@ export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): C
   const given = validate(triggerSpec, spec, 'The trigger');
   const { when } = given;
   const checked =
-    'webhook' in when || 'topic' in when ? onEvents(given, when, config) : onFailures(given, when, config, isLocal);
+    'url' in when || 'capability' in when ? onFailures(given, when, config, isLocal) : onEvents(given, when, config);
   const sample = isEventTrigger(checked) ? sampleOf(checked.task) : checked.task;
   const { task } = validate(z.object({ task: plannedTask }), { task: sample }, 'The trigger');
   checkBudgetTerms(task);
@@ -46,7 +46,7 @@ export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): C
 function onFailures(given: Given, when: FailureTrigger['when'], config: Config, isLocal: boolean): FailureTrigger {
   const { name, most_per_hour = DEFAULT_PER_HOUR } = given;
   const other = (['pattern', 'send', 'trusted', 'most_per_minute'] as const).find((one) => given[one] !== undefined);
-  if (other !== undefined) throw invalid(`${other}: only for triggers on a webhook or a topic`);
+  if (other !== undefined) throw invalid(`${other}: only for triggers on a webhook or a topic, or on a queue`);
   const problem = 'url' in when ? urlProblem(when.url, callbackAddressRules(config, isLocal)) : undefined;
   if (problem !== undefined) throw invalid(`url: ${problem}`);
   return { name, when, task: taskOf(given), most_per_hour };
@@ -57,7 +57,9 @@ function onEvents(given: Given, when: EventTrigger['when'], config: Config): Eve
   if (given.most_per_hour !== undefined)
     throw invalid('most_per_hour: only for triggers on failures; use most_per_minute');
   if ('topic' in when && trusted !== undefined)
-    throw invalid('trusted: only for webhooks; a topic trigger passes on the mark of each event');
+    throw invalid('trusted: only for webhooks and queues; a topic trigger passes on the mark of each event');
+  if ('queue' in when && when.queue.startsWith(`${config.MUSTER_PREFIX}.`))
+    throw invalid(`when.queue: the names that start with '${config.MUSTER_PREFIX}.' are those of Muster's own queues`);
   if ('webhook' in when && when.webhook !== 'github' && when.same_body !== undefined)
     throw invalid('when.same_body: only for GitHub; the deliveries of other senders are identified by their id');
   for (const secret of 'webhook' in when ? [when.secret_env].flat() : []) {

@@ -1,10 +1,11 @@
-// client.triggers: work that starts when something fails, a webhook arrives or an event is published.
+// client.triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { isForeign, type Namer, OPERATOR, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
 import {
   type CheckedTrigger,
@@ -20,7 +21,7 @@ import { ownerOf, storedTriggerName } from './owner.js';
 import type { TriggerHost } from './ports.js';
 import { isEventTrigger, isWatched, toTrigger } from './rules.js';
 import { REMOVAL, type StoredTrigger } from './store.js';
-import { allTriggers, findTrigger, tryTrigger } from './views.js';
+import { allTriggers, findTrigger, tryTrigger, type ViewDeps, viewsOf } from './views.js';
 
 const MAX_TRIGGERS = 500;
 /** How long set() waits for a manager to subscribe to a topic, and how often it checks. */
@@ -29,6 +30,18 @@ const POLL_MS = 100;
 
 const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
   spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
+
+/** Throws INVALID_INPUT unless the trigger may read this queue. */
+function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], caller: Namer): void {
+  if (caller.tenant !== undefined)
+    throw InvalidInput('The trigger', "when.queue: a tenant's work may not read a queue, which others may share");
+  const other = all.find(({ spec }) => spec.name !== name && 'queue' in spec.when && spec.when.queue === queue);
+  if (other !== undefined)
+    throw InvalidInput(
+      'The trigger',
+      `when.queue: the trigger ${other.spec.name} reads '${queue}', and each would take messages from the other; let one handler choose the work, or bind a second queue`,
+    );
+}
 
 /** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
 export class Triggers {
@@ -46,7 +59,8 @@ export class Triggers {
   /**
    * Stores or replaces a trigger. A replaced trigger keeps its task count, and resumes if it had stopped. Rejects with
    * INVALID_INPUT, including for a URL that MUSTER_CALLBACK_HOSTS does not allow. A topic trigger receives
-   * the events that are published after this resolves, unless its `problem` says that no manager has subscribed.
+   * the events that are published after this resolves, unless its `problem` says that no manager has subscribed. The `problem`
+   * of a queue trigger names a missing queue or permission.
    */
   async set(spec: TriggerSpec, by = this.#identity): Promise<Trigger> {
     const { config, ports, emitter } = this.#instance;
@@ -60,6 +74,7 @@ export class Triggers {
       const all = await ports.triggers.list();
       const before = all.find((one) => one.spec.name === name);
       requireOwn('trigger', name, before && ownerOf(before.spec), ownerOf(checked));
+      if ('queue' in checked.when) checkQueue(name, checked.when.queue, all, this.#caller);
       if (before === undefined && all.length >= MAX_TRIGGERS)
         throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);
       const continued = before !== undefined && isWatched(before) && !isEventTrigger(checked) ? before : undefined;
@@ -85,30 +100,51 @@ export class Triggers {
       if (!(await ports.triggers.swap(name, before, next))) continue;
       emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });
       if (!isEventTrigger(checked)) return toTrigger(next);
+      if ('queue' in checked.when) return this.#reported(next, checked.when.queue);
       return toTrigger(await this.#subscribed(next), (await ports.triggers.activity()).get(name));
     }
   }
 
   /** Managers declare the queue of a topic, since other users of the broker may lack the permission. */
   async #subscribed(stored: StoredTrigger): Promise<StoredTrigger> {
-    const { triggers, agents, clock } = this.#instance.ports;
     if (stored.queue === undefined || stored.isSubscribed === true) return stored;
+    const { triggers } = this.#instance.ports;
+    const isSubscribed = await this.#untilManager(
+      async () => (await triggers.find(stored.spec.name))?.isSubscribed === true,
+    );
+    return isSubscribed ? { ...stored, isSubscribed } : stored;
+  }
+
+  /** The trigger, once a manager has tried to read its queue. */
+  async #reported(stored: StoredTrigger, queue: string): Promise<Trigger> {
+    const { triggers } = this.#instance.ports;
+    await this.#untilManager(async () => (await triggers.reports())[stored.spec.name]?.queue === queue);
+    return (await viewsOf(this.#viewDeps(), [stored]))[0]!;
+  }
+
+  /** Resolves to false if no manager runs, or none has acted in time. */
+  async #untilManager(hasActed: () => Promise<boolean>): Promise<boolean> {
+    const { agents, clock } = this.#instance.ports;
     for (let waited = 0; waited < SUBSCRIBE_MS; waited += POLL_MS) {
       await sleep(clock, POLL_MS);
-      if ((await triggers.find(stored.spec.name))?.isSubscribed === true) return { ...stored, isSubscribed: true };
+      if (await hasActed()) return true;
       if ([...(await agents.managers())].length === 0) break;
     }
-    return stored;
+    return false;
+  }
+
+  #viewDeps(): ViewDeps {
+    return { ...backlogDepsOf(this.#instance), tasks: this.#instance.ports.tasks };
   }
 
   /** Returns a trigger with its status and latest deliveries, or undefined if it does not exist. */
   async get(name: string): Promise<Trigger | undefined> {
-    return findTrigger(this.#instance.ports.triggers, await this.#storedName(name));
+    return findTrigger(this.#viewDeps(), await this.#storedName(name));
   }
 
   /** All triggers, sorted by name. */
   async list(): Promise<readonly Trigger[]> {
-    const all = await allTriggers(this.#instance.ports.triggers);
+    const all = await allTriggers(this.#viewDeps());
     return all.filter((trigger) => !isForeign(ownerOf(trigger), this.#caller));
   }
 

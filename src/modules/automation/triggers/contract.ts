@@ -1,7 +1,7 @@
-// Schemas of triggers: work that starts when something fails, a webhook arrives or an event is published.
+// Schemas of triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
-import { identity, isTopicPattern, limitKey, name, taskId } from '../../../base/names.js';
+import { foreignQueueName, identity, isTopicPattern, limitKey, name, taskId } from '../../../base/names.js';
 import { secretName } from '../../../base/process/secrets.js';
 import { scheduledTask } from '../../../core/queue/schedules/contract.js';
 import { taskLabels, uniqueness } from '../../../core/queue/tasks/contract.js';
@@ -92,6 +92,27 @@ const whenTopic = z.strictObject({
 
 const template = z.string().min(1).max(1000);
 
+const whenQueue = z.strictObject({
+  queue: foreignQueueName.meta({
+    description:
+      "An existing queue of another application, in Muster's virtual host. The trigger consumes it, and acknowledges the messages that do not match too.",
+  }),
+  id: template.optional().meta({
+    description:
+      "A template that yields the id by which duplicates are recognized. Default: the message's `message_id`.",
+  }),
+  match,
+});
+
+/** What templates and filters see of a message in a queue, besides its body. */
+export const queueMessage = z.strictObject({
+  exchange: z.string(),
+  routing_key: z.string(),
+  headers: z.record(z.string(), json),
+  properties: z.record(z.string(), json).meta({ description: 'By their names in AMQP, such as `message_id`.' }),
+});
+export type QueueMessage = z.output<typeof queueMessage>;
+
 /** The task of a trigger after its templates are evaluated. */
 export const plannedTask = scheduledTask.extend({ unique: uniqueness.optional() });
 
@@ -133,19 +154,19 @@ interface UnionIssue {
 
 /** Reports the error in the kind of condition that the user intended. Zod reports only that no kind matches. */
 function problemOf({ input, errors = [] }: UnionIssue): string {
-  const kind = ['url', 'capability', 'webhook', 'topic'].findIndex((field) => field in Object(input));
+  const kind = ['url', 'capability', 'webhook', 'topic', 'queue'].findIndex((field) => field in Object(input));
   const [first] = errors[kind] ?? [];
   const where = first?.path.map(String).join('.') ?? '';
-  return `give the url of a health check, a capability, a webhook or a topic${first === undefined ? '' : ` (${where === '' ? '' : `${where}: `}${first.message})`}`;
+  return `give the url of a health check, a capability, a webhook, a topic or a queue${first === undefined ? '' : ` (${where === '' ? '' : `${where}: `}${first.message})`}`;
 }
 
 export const triggerSpec = z.strictObject({
   name: triggerName,
-  /** What fires it: a failing URL or capability, a webhook or a topic. See docs/guides/webhooks.md. */
-  when: z.union([whenUrl, whenFailing, whenWebhook, whenTopic], { error: problemOf }),
+  /** What fires it: a failing URL or capability, a webhook, a topic or a queue. See docs/guides/webhooks.md. */
+  when: z.union([whenUrl, whenFailing, whenWebhook, whenTopic, whenQueue], { error: problemOf }),
   task: triggerTask.partial({ capability: true }).meta({
     description:
-      'The task or workflow to submit. For a webhook or topic, `parameters`, `labels`, `order_key`, `tenant`, `locks`, `limits` and `unique.key` may hold templates, and `parameters` defaults to the whole event.',
+      'The task or workflow to submit. For a webhook, topic or queue, `parameters`, `labels`, `order_key`, `tenant`, `locks`, `limits` and `unique.key` may hold templates, and `parameters` defaults to the whole event.',
   }),
   pattern: z
     .union([name, pattern])
@@ -154,14 +175,17 @@ export const triggerSpec = z.strictObject({
   send: send.optional().meta({
     description: 'Sends to a running workflow of `task.capability` instead of starting one. May hold templates.',
   }),
-  trusted: z.boolean().optional().meta({ description: 'If true, the work of a webhook is not marked as untrusted.' }),
+  trusted: z
+    .boolean()
+    .optional()
+    .meta({ description: 'If true, the work of a webhook or queue is not marked as untrusted.' }),
   most_per_hour: z.int().min(1).max(60).optional().meta({
     default: 3,
     description:
       'For triggers on failures: the maximum number of tasks per hour. A trigger that would exceed it stops until an operator resumes it.',
   }),
-  most_per_minute: z.int().min(1).max(100_000).optional().meta({
-    description: 'For webhooks and topics: the rate limit, by default 600. Further deliveries wait.',
+  most_per_minute: z.int().min(1).max(1_000_000).optional().meta({
+    description: 'For webhooks, topics and queues: the rate limit, by default 600. Further deliveries wait.',
   }),
 });
 export type TriggerSpec = z.input<typeof triggerSpec>;
@@ -175,7 +199,7 @@ export interface FailureTrigger {
 
 export interface EventTrigger {
   readonly name: string;
-  readonly when: z.output<typeof whenWebhook | typeof whenTopic>;
+  readonly when: z.output<typeof whenWebhook | typeof whenTopic | typeof whenQueue>;
   readonly task: z.output<typeof triggerTask>;
   readonly pattern?: Pattern;
   readonly send?: z.output<typeof send>;
@@ -188,7 +212,7 @@ export type CheckedTrigger = FailureTrigger | EventTrigger;
 export const triggerDelivery = z.strictObject({
   at: z.string(),
   id: z.string().optional().meta({ description: 'The id of the delivery.' }),
-  type: z.string().optional().meta({ description: 'The event type, or the topic.' }),
+  type: z.string().optional().meta({ description: 'The event type, the topic, or the routing key.' }),
   outcome: z.enum(['started', 'sent', 'duplicate', 'ignored', 'limited', 'waiting', 'failed', 'refused']).meta({
     description:
       'ignored: it does not match. limited: it waits for the rate limit. waiting: for its recipient, or a server. failed: it becomes a dead letter. refused: it could not be verified or read.',
@@ -213,6 +237,12 @@ export const storedDelivery = z.object({
   event: z.unknown().optional(),
   /** Instead of `event`: a body that a task's input cannot hold as JSON. */
   text: z.string().optional(),
+  /** Instead of `text`: a message's body that is compressed or is not UTF-8, in base64. */
+  bytes: z.base64().optional(),
+  /** The compression of `bytes`. */
+  encoding: z.string().optional(),
+  /** Set if it came from another application's queue. */
+  message: queueMessage.optional(),
   /** See trim.ts. */
   partial: z.array(z.array(z.string())).optional(),
   receipts: z.object({
@@ -225,11 +255,15 @@ export const storedDelivery = z.object({
 export type StoredDelivery = z.output<typeof storedDelivery>;
 
 export const sampleEvent = z.strictObject({
-  event: json.meta({ description: 'The body of a webhook, or the data of an event on a topic.' }),
+  event: json.meta({ description: 'The body of a webhook or message, or the data of an event on a topic.' }),
   type: z.string().min(1).max(200).optional().meta({
     description:
       "GitHub's event type, or the topic. Default: the trigger's first. Other senders put the type into the body.",
   }),
+  delivery: queueMessage
+    .partial()
+    .optional()
+    .meta({ description: 'For a trigger on a queue: the rest of the message.' }),
 });
 export type SampleEvent = z.input<typeof sampleEvent>;
 
@@ -240,6 +274,18 @@ export const plan = z.discriminatedUnion('action', [
   z.strictObject({ action: z.literal('send'), send: recipient }),
 ]);
 export type Plan = z.output<typeof plan>;
+
+/** What waits in the queue of a trigger. */
+export const triggerBacklog = z.strictObject({
+  name: triggerName,
+  backlog: z.int().optional().meta({
+    description:
+      "The events or messages that wait in its queue, if RabbitMQ shows them. In a trigger's own views, also up to 1,000 stored deliveries that wait.",
+  }),
+  waiting_for: z.string().optional().meta({ description: 'Why they wait, such as its rate limit or a cap.' }),
+  problem: z.string().optional().meta({ description: 'Why its queue is not read.' }),
+});
+export type TriggerBacklog = z.infer<typeof triggerBacklog>;
 
 export const TRIGGER_STATES = ['watching', 'working', 'stopped'] as const;
 
@@ -262,6 +308,8 @@ export const trigger = z.strictObject({
   last_task: taskId.optional(),
   last_reason: z.string().optional().meta({ description: 'Why it submitted that task.' }),
   problem: z.string().optional().meta({ description: 'Why the health check cannot run, or no events arrive.' }),
+  backlog: triggerBacklog.shape.backlog,
+  waiting_for: triggerBacklog.shape.waiting_for,
   /** When it stopped itself. */
   stopped_at: z.string().optional(),
   /** Who set it. */

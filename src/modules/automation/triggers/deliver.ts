@@ -6,10 +6,11 @@
 // The work is stored first, under a key derived from the delivery, and the receipt afterwards. After a crash between
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
 
+import type { IncomingMessage } from '../../../base/bus/port.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
-import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
 import { backlogFull } from '../../../core/queue/backlog/caps.js';
 import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
@@ -33,6 +34,8 @@ export interface Incoming extends Arrival {
   readonly cause?: { readonly root: string; readonly triggers: readonly string[] } | undefined;
   /** The delivery is stored, so a full Redis does not refuse its work. */
   readonly isAccepted?: boolean;
+  /** Shared by the tries of one delivery, so that it uses the rate limit once. */
+  readonly admission?: { isCounted: boolean };
 }
 
 export type Delivered = Pick<TriggerDelivery, 'outcome' | 'reason' | 'task'>;
@@ -51,10 +54,16 @@ const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
 /** How many workflows with the same labels are searched for one without a tenant. */
 const MAX_RECIPIENTS = 1000;
-const UNFINISHED = TASK_STATES.filter((state) => !isFinalState(state));
+export const UNFINISHED_STATES = TASK_STATES.filter((state) => !isFinalState(state));
 
-export const markOfWebhook = ({ name, trusted }: EventTrigger): Untrusted | undefined =>
-  trusted === true ? undefined : untrustedFrom(`webhook:${name}`);
+/** The source with which a trigger on a webhook or queue marks its work. */
+export const sourceOf = ({ name, when }: EventTrigger): string => `${'queue' in when ? 'queue' : 'webhook'}:${name}`;
+
+export const markOfSender = (trigger: EventTrigger): Untrusted | undefined =>
+  trigger.trusted === true ? undefined : untrustedFrom(sourceOf(trigger));
+
+export const traceparentIn = ({ headers: { traceparent } }: IncomingMessage): string | undefined =>
+  typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined ? traceparent : undefined;
 
 /** An error of a server, such as a refused login, says nothing about the delivery. */
 export const isOutage = (error: unknown): boolean =>
@@ -80,10 +89,15 @@ export async function tryDelivery(
     return { outcome: 'duplicate', task: done.task };
   }
   if (done.outcome === 'started') {
-    const reason = 'topic' in when ? `an event on ${entry.type}` : 'a webhook';
+    const reason = causeOf(when, entry);
     emitter.emit('trigger.fired', { trigger: name, task: done.task!, capability: given.capability, reason });
   }
   return done;
+}
+
+function causeOf(when: EventTrigger['when'], { type }: TriggerDelivery): string {
+  if ('queue' in when) return `a message in ${when.queue}`;
+  return 'topic' in when ? `an event on ${type}` : 'a webhook';
 }
 
 /** A delivery as its trigger's log shows it. The sender chooses the id and type, so their length is limited. */
@@ -143,9 +157,11 @@ function within({ keys: [first, ...rest], unless, keepMs }: Receipts, scope: str
 }
 
 /** Counts the delivery towards the rate limit. undefined: it is admitted. */
-async function admit({ ports }: TriggerHost, trigger: EventTrigger, { keys }: Receipts): Promise<Acted | undefined> {
+async function admit({ ports }: TriggerHost, trigger: EventTrigger, incoming: Incoming): Promise<Acted | undefined> {
+  if (incoming.admission?.isCounted) return undefined;
   const { name, most_per_minute: max } = trigger;
-  const admission = await ports.triggers.admit(name, keys, max);
+  const admission = await ports.triggers.admit(name, incoming.receipts.keys, max);
+  if (incoming.admission !== undefined) incoming.admission.isCounted = admission.outcome === 'admitted';
   if (admission.outcome !== 'limited') return admission.outcome === 'duplicate' ? admission : undefined;
   return { obstacle: 'rate', retryInMs: admission.retryInMs, reason: `the limit of ${max} per minute is reached` };
 }
@@ -154,9 +170,16 @@ async function start(
   instance: TriggerHost,
   trigger: EventTrigger,
   task: Extract<Work, { action: 'start' }>['task'],
-  { receipts, untrusted, cause, isAccepted, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
+  incoming: Incoming,
 ): Promise<Acted> {
-  const refusal = await admit(instance, trigger, receipts);
+  const {
+    receipts,
+    untrusted,
+    cause,
+    isAccepted,
+    traceparent = newTraceparent(instance.ports.random, true),
+  } = incoming;
+  const refusal = await admit(instance, trigger, incoming);
   // A delivery that is stored for its rate counts as accepted, so no cap would refuse its work later.
   if (refusal !== undefined && 'obstacle' in refusal && isAccepted !== true) {
     const capped = await instance.ports.tasks.fullCap([{ ...task, id: idOfKey(trigger.name, receipts.keys[0]) }]);
@@ -178,7 +201,7 @@ async function send(instance: TriggerHost, trigger: EventTrigger, to: Recipient,
   if (task === undefined) return { obstacle: 'recipient', reason: `no unfinished workflow of ${capability} matches` };
   if (cause !== undefined && cause.root === (await findRoot(instance.ports.tasks, task)))
     return { outcome: 'ignored', reason: 'the recipient caused it, so it could loop', task };
-  const refusal = await admit(instance, trigger, receipts);
+  const refusal = await admit(instance, trigger, incoming);
   if (refusal !== undefined) return refusal;
   const isNew = await sendMessage(instance, task, {
     to: to.inbox === undefined ? 'event' : 'inbox',
@@ -204,7 +227,7 @@ async function findRecipient(
 ): Promise<string | undefined> {
   const owner = tenant ?? event.tenant;
   if (workflow === undefined) {
-    const filter = { capability, labels, states: UNFINISHED };
+    const filter = { capability, labels, states: UNFINISHED_STATES };
     const [own] = await findTasks(ports.tasks, { ...filter, tenant: owner, limit: 1 });
     if (own !== undefined || owner === tenant) return own?.id;
     const all = await findTasks(ports.tasks, { ...filter, limit: MAX_RECIPIENTS });

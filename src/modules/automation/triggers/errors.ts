@@ -35,6 +35,12 @@ export const WorkTooLarge = defineError(
   (bytes: number, limit: number) =>
     `The trigger's work has an input of ${bytes} bytes, above the limit of ${limit}. Select fewer fields of the event in its templates.`,
 );
+export const MessageTooLarge = defineError(
+  'PAYLOAD_TOO_LARGE',
+  { status: 413, retryable: false },
+  (bytes: number) =>
+    `A message of ${bytes} bytes can become neither work nor a dead letter, so it stays in its queue. Add a blob store, or raise MUSTER_MAX_PAYLOAD.`,
+);
 export const HookFailed = defineError(
   'DELIVERY_FAILED',
   { status: 422, retryable: false },

@@ -82,6 +82,12 @@ function fits(pattern: string, text: string): boolean {
 const isWanted = (choice: unknown, value: unknown): boolean =>
   typeof choice === 'string' && typeof value === 'string' ? fits(choice, value) : choice === (value ?? null);
 
+const OF_MESSAGE = /^delivery\.(headers\.|properties\.|routing_key$|exchange$)/;
+
+/** The paths of a filter object start inside the event, except those that name the rest of a queue's message. */
+export const inScope = (when: When, path: string): Path =>
+  'queue' in when && OF_MESSAGE.test(path) ? pathOf(path) : ['event', ...pathOf(path)];
+
 /** Why the filter rejects a delivery, if it does. The reason includes no value of the event, since viewers read it. */
 export function mismatch(when: When, type: string | undefined, scope: Scope): string | undefined {
   if ('webhook' in when) {
@@ -99,14 +105,15 @@ export function mismatch(when: When, type: string | undefined, scope: Scope): st
   }
   for (const [path, wanted] of Object.entries(match)) {
     const choices = [wanted].flat();
-    if (!valuesAt(scope.event, pathOf(path)).some((value) => choices.some((choice) => isWanted(choice, value))))
+    if (!valuesAt(scope, inScope(when, path)).some((value) => choices.some((choice) => isWanted(choice, value))))
       return `${path} is not ${choices.map(canonical).join(' or ')}`;
   }
   return undefined;
 }
 
 /** The paths in the scope that a filter reads. */
-export function pathsOfFilter({ match = {} }: When): Path[] {
-  if (typeof match !== 'string') return Object.keys(match).map((path) => ['event', ...pathOf(path)]);
+export function pathsOfFilter(when: When): Path[] {
+  const { match = {} } = when;
+  if (typeof match !== 'string') return Object.keys(match).map((path) => inScope(when, path));
   return parseCondition(match).flatMap((all) => all.flatMap((one) => (typeof one === 'string' ? [] : one.paths)));
 }

@@ -11,9 +11,14 @@ export const triggerKeys = {
     (name: string, kind: string) => `trigger-log:${name}:${kind}`,
     'list; JSON of the latest `deliveries` or `refusals` of a trigger; until it is removed',
   ),
+  // Named like `triggerLog`, so that existing Redis users may access it.
+  triggerReports: key(
+    'trigger-log:#queues:reports',
+    "string; JSON of what waits in each trigger's queue and why, from the leading manager; TTL 15 s",
+  ),
   triggerReceipt: key(
     (name: string, digest: string) => `trigger-receipt:${name}:${digest}`,
-    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events. `removed` marks a removed trigger for 31 days',
+    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events and messages. `removed` marks a removed trigger for 31 days',
   ),
   triggerRate: key(
     (name: string, minute: string) => `trigger-rate:${name}:${minute}`,

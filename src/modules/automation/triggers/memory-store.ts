@@ -8,7 +8,9 @@ import {
   LOG_LENGTHS,
   logOf,
   newestFirst,
+  type QueueReports,
   REMOVAL,
+  REPORTS_KEEP_MS,
   type Receipts,
   type StoredTrigger,
   type TriggerStore,
@@ -22,6 +24,7 @@ export class MemoryTriggerStore implements TriggerStore {
   readonly #receipts = new Map<string, { readonly task: string; readonly until: number }>();
   readonly #rates = new Map<string, { readonly minute: number; readonly used: number }>();
   readonly #clock: Pick<Clock, 'now'>;
+  #reports = { text: '{}', until: 0 };
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock;
@@ -85,6 +88,14 @@ export class MemoryTriggerStore implements TriggerStore {
 
   async activity(): Promise<ReadonlyMap<string, Activity>> {
     return new Map(this.#activity);
+  }
+
+  async setReports(reports: QueueReports): Promise<void> {
+    this.#reports = { text: JSON.stringify(reports), until: this.#clock.now() + REPORTS_KEEP_MS };
+  }
+
+  async reports(): Promise<QueueReports> {
+    return this.#clock.now() < this.#reports.until ? (JSON.parse(this.#reports.text) as QueueReports) : {};
   }
 
   #taskOf(name: string, keys: readonly string[]): string | undefined {

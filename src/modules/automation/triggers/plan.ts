@@ -1,6 +1,7 @@
 // What a trigger does with an event: the work that its templates describe. Pure functions.
 
 import { EVENT_NAMES } from '../../../app/catalog.js';
+import { PROPERTIES } from '../../../base/bus/original.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -8,16 +9,17 @@ import { tenantPassedOn } from '../../../core/queue/events/topics.js';
 import { withKeysOf } from '../../../core/queue/tasks/confine.js';
 import { isForeign, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
-import { type EventTrigger, type Plan, plannedTask, recipient } from './contract.js';
+import { type EventTrigger, type Plan, plannedTask, type QueueMessage, recipient } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
 
-/** A verified webhook, or an event on a topic. */
+/** A verified webhook, an event on a topic, or a message in a queue. */
 export interface Arrival {
   /** The sender's id of the delivery. */
   readonly id?: string | undefined;
-  /** The sender's event type, or the topic. */
+  /** The sender's event type, the topic, or the routing key. */
   readonly type?: string | undefined;
   readonly event: unknown;
+  readonly message?: QueueMessage | undefined;
   /** The tenant whose work has published the event, or whose task it is about. */
   readonly tenant?: string | undefined;
 }
@@ -28,14 +30,29 @@ type Task = EventTrigger['task'];
 const WHOLE_EVENT = '${event}';
 const READABLE = /^(event(\..+)?|delivery(\.(id|type))?)$/;
 
-export const isReadable = (expression: Expression | undefined): boolean =>
-  expression?.paths.every((path) => READABLE.test(path.join('.'))) === true;
+const OF_MESSAGE = new RegExp(
+  `^delivery\\.(exchange|routing_key|headers(\\..+)?|properties(\\.(${Object.keys(PROPERTIES).join('|')}))?)$`,
+);
+
+/** `when`: the condition of its trigger. Only a message in a queue has headers and properties. */
+export const isReadable = (expression: Expression | undefined, when?: EventTrigger['when']): boolean =>
+  expression?.paths.every((path) => {
+    const text = path.join('.');
+    return READABLE.test(text) || ((when === undefined || 'queue' in when) && OF_MESSAGE.test(text));
+  }) === true;
+
+/** What a template or condition of this trigger may read. */
+export const readableIn = (when: EventTrigger['when']): string =>
+  'queue' in when
+    ? 'event, delivery.id, delivery.routing_key, delivery.exchange, delivery.headers.NAME or a property such as delivery.properties.correlation_id'
+    : 'event, delivery.type or delivery.id';
 
 /** The values of a definition that are evaluated. */
-export function templatesOf({ task, send }: EventTrigger): unknown[] {
+export function templatesOf({ when, task, send }: EventTrigger): unknown[] {
+  const id = 'queue' in when ? when.id : undefined;
   const { parameters = WHOLE_EVENT, labels, order_key, tenant, locks, limits, unique } = task;
-  if (send !== undefined) return [tenant, { data: WHOLE_EVENT, ...send }];
-  return [parameters, labels, order_key, tenant, locks, limits, unique?.key];
+  if (send !== undefined) return [id, tenant, { data: WHOLE_EVENT, ...send }];
+  return [id, parameters, labels, order_key, tenant, locks, limits, unique?.key];
 }
 
 /** The paths in an event that the filter and the templates read. */
@@ -60,7 +77,12 @@ export function withNames(task: Task, nameOf: (template: string, field: string) 
   };
 }
 
-const scopeOf = ({ id, type, event }: Arrival): Scope => ({ event, delivery: { id, type } });
+function scopeOf({ id, type, event, message }: Arrival): Scope {
+  if (message === undefined) return { event, delivery: { id, type } };
+  // A path cannot spell a name such as 'cloudEvents:id'.
+  const headers = Object.entries(message.headers).map(([name, value]) => [name.replace(/[^\w-]/g, '_'), value]);
+  return { event, delivery: { id, type, ...message, headers: Object.fromEntries(headers) } };
+}
 
 /** The first template without a value. Unrelated events would share a name that lacks a part. */
 const emptyIn = (template: string, scope: Scope): string | undefined =>
@@ -73,6 +95,18 @@ function nameOf(template: string, field: string, scope: Scope): string {
   if (empty !== undefined) throw InvalidInput('The task', `${field}: the event has no value for ${show(empty)}`);
   return textOf(fill(template, scope));
 }
+
+/** A message with its id: the value of `when.id`, or else its `message_id`. It has none if that is missing. */
+export function identified({ when }: EventTrigger, arrival: Arrival): Arrival {
+  const given = { ...arrival, id: textOf(arrival.message?.properties.message_id) || undefined };
+  if (!('queue' in when) || when.id === undefined) return given;
+  const scope = scopeOf(given);
+  return { ...arrival, id: emptyIn(when.id, scope) === undefined ? textOf(fill(when.id, scope)) : undefined };
+}
+
+/** Deliveries with the same key must become work in their order. Without an order key, all have the same. */
+export const orderKeyOf = ({ task }: EventTrigger, arrival: Arrival): string =>
+  textOf(fill(task.order_key, scopeOf(arrival)));
 
 const inheritedFrom = ({ type, tenant }: Arrival): string | undefined =>
   tenantPassedOn({ event: type, tenant }, EVENT_NAMES);
@@ -91,7 +125,9 @@ export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string 
 }
 
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */
-export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
+export function workOf({ when, task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
+  if ('queue' in when && when.id !== undefined && arrival.id === undefined)
+    throw InvalidInput('The message', `it has no value for when.id, ${show(when.id)}`);
   const scope = scopeOf(arrival);
   const task = withNames(given, (template, field) => nameOf(template, field, scope));
   const text = (template: string): string => textOf(fill(template, scope));

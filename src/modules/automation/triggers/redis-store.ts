@@ -1,5 +1,6 @@
 // The TriggerStore on Redis.
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { TriggerDelivery } from './contract.js';
@@ -10,7 +11,9 @@ import {
   LOG_LENGTHS,
   logOf,
   newestFirst,
+  type QueueReports,
   REMOVAL,
+  REPORTS_KEEP_MS,
   type Receipts,
   type StoredTrigger,
   type TriggerStore,
@@ -69,6 +72,16 @@ export class RedisTriggerStore implements TriggerStore {
   async deliveries(name: string): Promise<TriggerDelivery[]> {
     const read = (log: string) => this.#redis.lrange(this.#keys.triggerLog(name, log), 0, -1);
     return newestFirst(await withStoreErrors(() => Promise.all(Object.keys(LOG_LENGTHS).map(read)), 'triggers'));
+  }
+
+  async setReports(reports: QueueReports): Promise<void> {
+    const { prefix, triggerReports } = this.#keys;
+    await writeAll(this.#redis, prefix, [['SET', triggerReports, JSON.stringify(reports), 'PX', REPORTS_KEEP_MS]]);
+  }
+
+  async reports(): Promise<QueueReports> {
+    const text = await withStoreErrors(() => this.#redis.get(this.#keys.triggerReports), 'triggers');
+    return JSON.parse(text ?? '{}') as QueueReports;
   }
 
   async activity(): Promise<ReadonlyMap<string, Activity>> {

@@ -1,5 +1,7 @@
 // When a trigger submits a task, when it stops, and how loops of triggers end. Pure functions.
 
+import { subscriptionQueue } from '../../../base/bus/topology.js';
+import type { Config } from '../../../base/process/config.js';
 import { formatDuration } from '../../../base/time/duration.js';
 import { withLimitTexts } from '../../../core/queue/limits/uses.js';
 import type { Labels } from '../../../core/queue/tasks/contract.js';
@@ -13,6 +15,19 @@ export const isEventTrigger = (spec: CheckedTrigger): spec is EventTrigger => 'm
 
 export const hasEvents = (trigger: StoredTrigger): trigger is StoredTrigger<EventTrigger> =>
   isEventTrigger(trigger.spec);
+
+export const subscriptionOf = ({ spec, queue }: StoredTrigger): string => `trigger.${spec.name}.${queue}`;
+
+/** The queue that a trigger reads: its own for a topic, or that of another application. */
+export function queueOf(prefix: string, trigger: StoredTrigger): string | undefined {
+  const { when } = trigger.spec;
+  if ('queue' in when) return when.queue;
+  return 'topic' in when ? subscriptionQueue(prefix, subscriptionOf(trigger)) : undefined;
+}
+
+/** GitHub's limit. The limits of tasks apply to the work, which may need only a few fields. */
+const MAX_BODY_BYTES = 25 * 2 ** 20;
+export const maxBodyBytes = ({ MUSTER_MAX_PAYLOAD }: Config): number => Math.max(MAX_BODY_BYTES, MUSTER_MAX_PAYLOAD);
 
 /** A trigger on `#` would otherwise react to its own deliveries. */
 export const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
@@ -114,7 +129,7 @@ export function failing(
   return `${percent} % of ${all} attempts of ${when.capability} failed in ${formatDuration(when.within_ms)}`;
 }
 
-/** `activity`: of a trigger on a webhook or a topic. */
+/** `activity`: of a trigger on a webhook, a topic or a queue. */
 export function toTrigger(stored: StoredTrigger, activity?: Activity): Trigger {
   return isWatched(stored) ? ofFailures(stored) : ofEvents(stored as StoredTrigger<EventTrigger>, activity);
 }

@@ -62,6 +62,22 @@ export const newestFirst = (logs: readonly (readonly string[])[]): TriggerDelive
     .reverse()
     .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
 
+/** What the leading manager knows about the queue of a trigger. */
+export interface QueueReport {
+  readonly queue: string;
+  /** Its ready messages. Only for another application's queue. */
+  readonly ready?: number | undefined;
+  /** While messages wait: how many the manager holds, and why. */
+  readonly held?: number;
+  readonly reason?: string;
+  /** Why it is not read. */
+  readonly problem?: string | undefined;
+}
+
+/** By the name of the trigger. */
+export type QueueReports = Readonly<Record<string, QueueReport>>;
+export const REPORTS_KEEP_MS = 15_000;
+
 /** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
 export interface TriggerStore {
   /** Sorted by name. */
@@ -82,4 +98,7 @@ export interface TriggerStore {
   deliveries(name: string): Promise<TriggerDelivery[]>;
   /** By name. */
   activity(): Promise<ReadonlyMap<string, Activity>>;
+  /** Replaces all reports. They are kept for REPORTS_KEEP_MS. */
+  setReports(reports: QueueReports): Promise<void>;
+  reports(): Promise<QueueReports>;
 }

@@ -5,7 +5,7 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Service } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { jsonLoss } from '../../../base/json/loss.js';
-import { readJson } from '../../../base/json/parse.js';
+import { type ReadJson, readJson } from '../../../base/json/parse.js';
 import type { Json } from '../../../base/json/value.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -19,11 +19,20 @@ import { withInputLoaded } from '../../../core/queue/tasks/large-input.js';
 import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
 import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import { type EventTrigger, type StoredDelivery, storedDelivery } from './contract.js';
-import { type Blocked, type Delivered, entryOf, type Incoming, markOfWebhook, tryDelivery } from './deliver.js';
+import {
+  type Blocked,
+  type Delivered,
+  entryOf,
+  type Incoming,
+  markOfSender,
+  sourceOf,
+  tryDelivery,
+} from './deliver.js';
 import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
-import { pathsRead, tenantOf } from './plan.js';
+import { identified, pathsRead, tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
-import { hasEvents, labelsOfDelivery } from './rules.js';
+import { type RawBody, readStoredBody, receiptsOfMessage, type StoredBody, storedBodyOf } from './queue-message.js';
+import { hasEvents, labelsOfDelivery, maxBodyBytes } from './rules.js';
 import type { StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
 import { isKept, trim } from './trim.js';
@@ -35,14 +44,25 @@ const MAX_RETRY_MS = 30_000;
 const ENVELOPE_BYTES = 768;
 const OUTCOMES = { rate: 'limited', recipient: 'waiting', outage: 'waiting', invalid: 'failed' } as const;
 
-/** No agent has such a name, and no caller of the API can choose `submitted_by`. */
-const submitterOf = (trigger: string): string => `trigger:${trigger}`;
+/**
+ * No agent has such a name, and no caller of the API can choose `submitted_by`. A manager of release 0.5 refuses the name
+ * of a queue's delivery, whose work it would start without the headers.
+ */
+const submitterOf = (trigger: string, { message }: Pick<Incoming, 'message'>): string =>
+  `${message === undefined ? 'trigger' : 'queue'}:${trigger}`;
 
-/** `text`: the body, if it is not JSON. Rejects if the delivery could not be stored. */
+export interface Undelivered extends Incoming {
+  /** The body of an event, if it is not JSON. */
+  readonly text?: string;
+  /** The body of a message in another application's queue. */
+  readonly body?: RawBody;
+}
+
+/** Rejects if the delivery could not be stored. */
 export async function storeDelivery(
   instance: TriggerHost,
   { spec, setAt }: StoredTrigger<EventTrigger>,
-  incoming: Incoming & { readonly text?: string },
+  incoming: Undelivered,
   blocked: Blocked,
 ): Promise<Delivered> {
   const { ports, config, emitter } = instance;
@@ -63,7 +83,16 @@ export async function storeDelivery(
     key = `${key} ${ports.names.name(16)}`;
   }
   const { id, type, reason } = entryOf(instance, incoming, { outcome, reason: blocked.reason });
-  const about = { trigger: name, id, type, outcome, receipts, cause, ...ownedBy(incoming.tenant) };
+  const about = {
+    trigger: name,
+    id,
+    type,
+    outcome,
+    receipts,
+    cause,
+    message: incoming.message,
+    ...ownedBy(incoming.tenant),
+  };
   const task = {
     capability: DELIVERY_CAPABILITY,
     parameters: { ...about, ...(await contentOf(instance, incoming, about)) } as unknown as Json,
@@ -72,24 +101,21 @@ export async function storeDelivery(
     retry: RETRY,
   };
   await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [DELIVERY_CAPABILITY]);
-  const origin = { traceparent, untrusted, isAgent: true, author: submitterOf(name) };
+  const origin = { traceparent, untrusted, isAgent: true, author: submitterOf(name, incoming) };
   const stored = await submitOnce(instance, name, key, task, origin);
   if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, task: stored.id, reason: reason! });
   return log({ outcome, reason, task: stored.id });
 }
 
-type Content = Pick<StoredDelivery, 'event' | 'text' | 'partial'>;
+type Content = StoredBody & Pick<StoredDelivery, 'partial'>;
 
 /** The event in a form that a task can hold. */
-async function contentOf(
-  { values }: TriggerHost,
-  given: Incoming & { text?: string },
-  about: object,
-): Promise<Content> {
-  const { event } = given;
+async function contentOf({ values }: TriggerHost, given: Undelivered, about: object): Promise<Content> {
+  const { event, body } = given;
+  const bytes = (await values.maxBytes()) - Buffer.byteLength(JSON.stringify(about)) - ENVELOPE_BYTES;
+  if (body !== undefined) return storedBodyOf(body, event, bytes);
   // A task's input has a lower limit of nesting than a body.
   const text = given.text ?? (jsonLoss({ event }, false) === undefined ? undefined : JSON.stringify(event));
-  const bytes = (await values.maxBytes()) - Buffer.byteLength(JSON.stringify(about)) - ENVELOPE_BYTES;
   const { event: kept, partial } = trim(text ?? event, bytes);
   if (partial.length > 0) return { event: kept, partial: partial.map((path) => [...path]) };
   return text === undefined ? { event } : { text };
@@ -113,16 +139,16 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
   // A replay can edit the input, but not the tenant of the task.
   const stored = { ...given, tenant: message.tenant ?? given.tenant };
   const { trigger: name } = stored;
-  if (message.submitted_by !== submitterOf(name)) throw InvalidInput('The delivery', 'only its trigger can submit it');
+  if (message.submitted_by !== submitterOf(name, stored))
+    throw InvalidInput('The delivery', 'only its trigger can submit it');
   const trigger = await ports.triggers.find(name);
   if (trigger === undefined || !hasEvents(trigger)) throw TriggerNotFound(name);
-  const read = eventOf(trigger.spec, stored, message);
+  const read = eventOf(trigger.spec, stored, message, maxBodyBytes(instance.config));
   const tried: Delivered | Blocked =
     'problem' in read
       ? { obstacle: 'invalid', reason: read.problem }
       : await tryDelivery(instance, trigger, {
-          ...stored,
-          event: read.value,
+          ...withEvent(trigger.spec, stored, read.value),
           untrusted: markOf(trigger.spec, message),
           traceparent,
           isAccepted: true,
@@ -145,12 +171,9 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
   });
 }
 
-function eventOf(
-  spec: EventTrigger,
-  { id, type, event, text, partial = [] }: StoredDelivery,
-  { tenant }: TaskMessage,
-): ReturnType<typeof readJson> {
-  const read = text === undefined ? { value: event } : readJson(text);
+function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMessage, maxBytes: number): ReadJson {
+  const { event, partial = [] } = stored;
+  const read = readStored(stored, maxBytes);
   if ('problem' in read) return { problem: `its body cannot be read as JSON: ${read.problem}` };
   const lost = pathsRead(spec).find((path) => !isKept({ event, partial }, path));
   if (lost !== undefined)
@@ -158,14 +181,26 @@ function eventOf(
       problem: `${['event', ...lost].join('.')} was too large to store; read smaller fields, or add a blob store and deliver it again`,
     };
   // Otherwise, the right to edit one tenant's dead letters would start work for any tenant.
-  const planned = tenantOf(spec, { id, type, event: read.value }) ?? tenant;
+  const planned = tenantOf(spec, { ...withEvent(spec, stored, read.value), tenant: undefined }) ?? tenant;
   return tenant === undefined || planned === tenant
     ? read
     : { problem: `it belongs to the tenant ${tenant}, so it cannot start work for another; deliver it again` };
 }
 
-/** The mark of a webhook follows the current definition. An event keeps the mark of its publisher. */
+function readStored(stored: StoredDelivery, maxBytes: number): ReadJson {
+  if (stored.message !== undefined) return readStoredBody(stored, stored.message, maxBytes);
+  return stored.text === undefined ? { value: stored.event } : readJson(stored.text);
+}
+
+/** The id of a message follows the current definition, and its corrected body. */
+function withEvent(spec: EventTrigger, stored: StoredDelivery, event: unknown): Omit<Incoming, 'untrusted'> {
+  if (stored.message === undefined) return { ...stored, event };
+  const arrival = identified(spec, { ...stored, event });
+  return { ...stored, ...arrival, receipts: receiptsOfMessage(spec, arrival) ?? stored.receipts };
+}
+
+/** The mark of a webhook or queue follows the current definition. An event keeps the mark of its publisher. */
 function markOf(spec: EventTrigger, { untrusted }: TaskMessage): Incoming['untrusted'] {
-  const isOwn = untrusted === undefined || untrusted.source === `webhook:${spec.name}`;
-  return 'webhook' in spec.when && isOwn ? markOfWebhook(spec) : untrusted;
+  const isOwn = untrusted === undefined || untrusted.source === sourceOf(spec);
+  return !('topic' in spec.when) && isOwn ? markOfSender(spec) : untrusted;
 }

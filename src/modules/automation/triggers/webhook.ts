@@ -3,20 +3,17 @@
 import { UnreadableRequest } from '../../../base/errors/http-errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
-import { quoteLongNumbers, readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 import { secretFromEnv } from '../../../base/process/secrets.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
 import type { WebhookCondition } from './contract.js';
-import { type Delivered, entryOf, markOfWebhook, tryDelivery } from './deliver.js';
+import { type Delivered, entryOf, markOfSender, tryDelivery } from './deliver.js';
 import { DeliveryRefused, DeliveryTooLarge, HookFailed, HookLimited, HookNotFound, HookNotReady } from './errors.js';
 import { tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
-import { hasEvents } from './rules.js';
+import { readSendersJson } from './queue-message.js';
+import { hasEvents, maxBodyBytes } from './rules.js';
 import { challengeOf, digest, type Header, jsonIn, receiptsOf, SENDERS } from './senders.js';
 import { storeDelivery } from './stored-delivery.js';
-
-/** GitHub's limit. The limits of tasks apply to the work, which may need only a few fields. */
-const MAX_BODY_BYTES = 25 * 2 ** 20;
 
 export interface Webhook {
   readonly header: Header;
@@ -53,7 +50,7 @@ export async function receiveWebhook(
   const incoming = {
     ...arrival,
     receipts: receiptsOf(when, arrival, bodyDigest),
-    untrusted: markOfWebhook(trigger.spec),
+    untrusted: markOfSender(trigger.spec),
     traceparent,
   };
   const tried = await tryDelivery(instance, trigger, incoming);
@@ -80,7 +77,7 @@ type Read =
 
 /** A function of its own, so that the bytes and the text of a large body are freed before its work is stored. */
 async function readEvent(instance: TriggerHost, name: string, when: WebhookCondition, webhook: Webhook): Promise<Read> {
-  const limit = Math.max(MAX_BODY_BYTES, instance.config.MUSTER_MAX_PAYLOAD);
+  const limit = maxBodyBytes(instance.config);
   const unreadable = (problem: string): Read => ({
     reason: 'its body cannot be read as JSON',
     error: UnreadableRequest('The body', problem),
@@ -97,11 +94,8 @@ async function readEvent(instance: TriggerHost, name: string, when: WebhookCondi
     const json = jsonIn(body);
     if ('problem' in json) return unreadable(json.problem);
     webhook.beforeParsing(json.text);
-    // The sender cannot be asked to quote its 64-bit ids.
-    const read = readJson(quoteLongNumbers(json.text));
-    if ('problem' in read) return unreadable(read.problem);
-    const danger = unsafeKeyIn(read.value);
-    return danger === undefined ? { event: read.value, bodyDigest: digest(body) } : unreadable(danger);
+    const read = readSendersJson(json.text);
+    return 'problem' in read ? unreadable(read.problem) : { event: read.value, bodyDigest: digest(body) };
   } catch (error) {
     // The API lacks the memory. An operator must see that, since some senders never retry.
     if (!(error instanceof MusterError)) throw error;

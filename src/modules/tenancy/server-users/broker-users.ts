@@ -43,7 +43,7 @@ const SUFFIX = '-[a-z0-9]{6}';
 const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.p[0-3]$)(\\.${NAME}){1,8}$`;
 const PATH = `([01]\\.){${LADDER_LEVELS}}`;
 
-const quoted = (text: string): string => text.replaceAll('.', '\\.');
+const quoted = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[0]! : `(${names.join('|')})`);
 const whole = (...patterns: readonly string[]): string =>
   patterns.length === 0 ? NOTHING : `^${patterns.length === 1 ? patterns[0] : `(${patterns.join('|')})`}$`;
@@ -129,9 +129,11 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
   const name = userName(prefix, user);
   const everything = `^${quoted(prefix)}\\.`;
   switch (user.role) {
-    case 'manager':
+    case 'manager': {
+      const read = [everything, ...(user.queues ?? []).map((queue) => whole(quoted(queue)))].join('|');
       // The default exchange is for direct replies.
-      return { name, configure: everything, write: `${everything}|^amq\\.default$`, read: everything, topics: [] };
+      return { name, configure: everything, write: `${everything}|^amq\\.default$`, read, topics: [] };
+    }
     case 'provisioner':
       return { name, configure: everything, write: everything, read: everything, topics: [] };
     case 'operator': {
@@ -139,7 +141,7 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
       const kept = `${quoted(prefix)}\\.(dlq\\.${NAME}|unrouted)`;
       // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
       // not allow reading its messages.
-      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue)`;
+      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue|sub\\.trigger\\..+)`;
       // To count and delete durable subscriptions, to remove their patterns, and to replay their events.
       const subscriptions = `${quoted(prefix)}\\.sub\\.${ID}(\\.${NAME})?`;
       return {

@@ -126,6 +126,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'triggers',
     'triggerActivity',
     'triggerLog',
+    'triggerReports',
     'triggerReceipt',
     'triggerRate',
     'notifications',

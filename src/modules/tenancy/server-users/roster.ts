@@ -2,7 +2,7 @@
 // or derived from the registry.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { agentName, name } from '../../../base/names.js';
+import { agentName, foreignQueueName, name } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { isOfPool } from '../../../core/queue/access/identity.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
@@ -49,6 +49,8 @@ const rosterUser = z.strictObject({
   postgres: z.literal(true).optional(),
   /** For a publisher that uses only RabbitMQ: its Redis user may do nothing. */
   redis: z.literal(false).optional(),
+  /** For a manager: the queues of other applications that triggers may read. */
+  queues: z.array(foreignQueueName).max(200).optional(),
   ...grants,
 });
 const roster = z.strictObject({
@@ -96,6 +98,12 @@ export function readRoster(document: unknown): Roster {
     throw InvalidInput(
       'The roster',
       `the ${withoutRedis.role} '${withoutRedis.name}' needs Redis; remove 'redis: false', which is only for publishers`,
+    );
+  const reader = users.find(({ role, queues }) => queues !== undefined && role !== 'manager');
+  if (reader !== undefined)
+    throw InvalidInput(
+      'The roster',
+      `only managers read queues for triggers; move 'queues' from '${reader.name}' to one`,
     );
   for (const agent of agents) if (agent.kind === 'bus') refuseGrants(agent.id, agent);
   for (const user of users) if (user.role !== 'publisher' || user.redis === false) refuseGrants(user.name, user);

@@ -1,6 +1,7 @@
 // The schema of the overview: what needs attention, and how busy the fleet is.
 import { z } from 'zod';
 import { subscriptionState } from '../../../core/queue/subscriptions/contract.js';
+import { triggerBacklog } from '../../automation/triggers/contract.js';
 import { outboxState } from '../../database/outbox/contract.js';
 
 /** The kinds of problems that need attention. */
@@ -21,6 +22,8 @@ export const NEED_KINDS = [
   'breaker_open',
   'lock_wait',
   'trigger_stopped',
+  'trigger_unread',
+  'trigger_waiting',
   'notification_failing',
   'no_subscriber',
   'subscription_failing',
@@ -38,7 +41,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. release_stranded: unfinished tasks are pinned to a release that has no agent. tags_missing: tasks require tags that no agent of their capability has. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. agents_unavailable: tasks have waited for a minute, and the agents that may run them are absent, draining, stalled or unhealthy. hung: attempts without a timeout have shown no progress for unusually long. backlog_full: a cap refuses new tasks. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. release_stranded: unfinished tasks are pinned to a release that has no agent. tags_missing: tasks require tags that no agent of their capability has. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. trigger_unread: no manager can read the queue of a trigger. trigger_waiting: events or messages wait for the rate limit of a trigger, a cap or a server. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. agents_unavailable: tasks have waited for a minute, and the agents that may run them are absent, draining, stalled or unhealthy. hung: attempts without a timeout have shown no progress for unusually long. backlog_full: a cap refuses new tasks. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -136,6 +139,10 @@ export const overview = z.strictObject({
     .array(subscriptionState)
     .optional()
     .meta({ description: 'Up to 200 durable subscriptions. Absent if there are none.' }),
+  triggers: z
+    .array(triggerBacklog)
+    .optional()
+    .meta({ description: 'The triggers whose queues have a backlog or a problem. Absent if there are none.' }),
   outbox: outboxState.optional().meta({ description: 'Up to 15 s old. Absent without MUSTER_OUTBOX_URL.' }),
 });
 export type Overview = z.infer<typeof overview>;

@@ -20,6 +20,7 @@ import { type Fleet, MAX_NEEDS, MINUTES, type PendingApprovals, type WaitingVote
 import type { ServerProblem } from './server-rules.js';
 import { readSpentTenants } from './spent-tenants.js';
 import { readSubscriptions } from './subscriptions.js';
+import { readWaitingTriggers } from './triggers.js';
 
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
 const MAX_VOTES = 200;
@@ -83,9 +84,10 @@ export class FleetReader {
       overviews.countDeferred(),
     ]);
     const { agents: records, broker, paused, breakers } = work;
-    const [votes, subscriptions, releases, caps] = await Promise.all([
+    const [votes, subscriptions, waitingTriggers, releases, caps] = await Promise.all([
       votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
       readSubscriptions(stores, nowMs, broker !== 'unreachable'),
+      readWaitingTriggers(stores, triggers, broker !== 'unreachable'),
       readReleases(stores, records),
       tasks.capStates(),
     ]);
@@ -110,6 +112,7 @@ export class FleetReader {
       stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
       notificationRules,
       subscriptions,
+      waitingTriggers,
       outbox: this.#outbox,
       minutes,
     };

@@ -40,6 +40,7 @@ import { sessionActionNeed } from './session-actions.js';
 import { spentTenantNeed } from './spent-tenants.js';
 import { subscriptionNeeds } from './subscriptions.js';
 import { toolErrorNeeds } from './tool-errors.js';
+import { triggerNeeds, type WaitingTrigger } from './triggers.js';
 
 /** The minutes of history per capability, including the current minute. */
 export const MINUTES = 20;
@@ -103,6 +104,7 @@ export interface Fleet extends Work {
   readonly stopped: readonly WatchedTrigger[];
   readonly notificationRules: readonly StoredRule[];
   readonly subscriptions?: readonly SubscriptionState[];
+  readonly waitingTriggers?: readonly WaitingTrigger[];
   readonly outbox?: Overview['outbox'];
   /** The throughput of the last MINUTES minutes, by capability. */
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
@@ -145,6 +147,7 @@ export function overviewOf(fleet: Fleet): Overview {
     capabilities,
     idle,
     ...(fleet.subscriptions?.length ? { subscriptions: [...fleet.subscriptions] } : {}),
+    ...(fleet.waitingTriggers?.length ? { triggers: fleet.waitingTriggers.map(({ state }) => state) } : {}),
     ...(fleet.outbox !== undefined && { outbox: fleet.outbox }),
   };
 }
@@ -171,6 +174,8 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   breaker_open: 2,
   lock_wait: 2,
   trigger_stopped: 1,
+  trigger_unread: 2,
+  trigger_waiting: 3,
   notification_failing: 2,
   no_subscriber: 2,
   subscription_failing: 2,
@@ -209,6 +214,7 @@ function needsOf(fleet: Fleet): Need[] {
     ...serverNeeds(fleet),
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
     ...fleet.stopped.map(stoppedNeed),
+    ...(fleet.waitingTriggers ?? []).flatMap(triggerNeeds),
     ...fleet.notificationRules.flatMap(notificationNeeds),
     ...(fleet.subscriptions ?? []).flatMap(subscriptionNeeds),
     ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),

@@ -72,6 +72,13 @@ export function testTriggerStore(make: () => Promise<TriggerWorld>): void {
     );
   });
 
+  it('replaces all reports about queues', async () => {
+    expect(await store.reports()).toEqual({});
+    await store.setReports({ a: { queue: 'orders', ready: 3 }, b: { queue: 'tickets', problem: 'missing' } });
+    await store.setReports({ a: { queue: 'orders', ready: 0 } });
+    expect(await store.reports()).toEqual({ a: { queue: 'orders', ready: 0 } });
+  });
+
   it('admits a limited number in a minute', async () => {
     const answers = await Promise.all(Array.from({ length: 5 }, () => store.admit('a', ['x'], 2)));
     expect(answers.slice(0, 2)).toEqual([{ outcome: 'admitted' }, { outcome: 'admitted' }]);

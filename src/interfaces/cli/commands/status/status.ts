@@ -27,6 +27,7 @@ function linesOf(seen: Overview): string[] {
     fleetLine(seen),
     ...(seen.counts_are_approximate ? [APPROXIMATE_COUNTS] : []),
     ...outboxLines(seen),
+    ...triggerLines(seen),
     ...needs.flatMap((need) => ['', ...needLines(need, Date.parse(seen.at))]),
     ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities, Date.parse(seen.at))]),
@@ -40,6 +41,13 @@ function outboxLines({ outbox }: Overview): string[] {
   if (outbox === undefined) return [];
   if (outbox.rows === 0) return ['The outbox is empty.'];
   return [`The outbox has ${count(outbox.rows, 'row')}, and its lag is ${formatDuration(outbox.lag_ms)}.`];
+}
+
+/** A trigger that needs attention has its own item. */
+function triggerLines({ triggers = [], needs }: Overview): string[] {
+  return triggers
+    .filter(({ name }) => !needs.some(({ trigger }) => trigger === name))
+    .map(({ name, backlog = 0 }) => `Trigger ${name} has ${count(backlog, 'message')} in its queue.`);
 }
 
 function defaultsLines({ agents_without_level: agents }: Overview): string[] {

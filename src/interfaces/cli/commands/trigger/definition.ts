@@ -4,7 +4,7 @@ import { collect, withAction } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
 
 export function registerTriggers(program: Command): void {
-  const trigger = program.command('trigger').description('start work on failures, webhooks or events');
+  const trigger = program.command('trigger').description('start work on failures, webhooks, events or messages');
   const module = () => import('./trigger.js');
   withAction(
     withRootOptions(
@@ -24,11 +24,13 @@ export function registerTriggers(program: Command): void {
         )
         .option('--type <type>', 'accept only this event type, such as pull_request; may be repeated', collect)
         .option('--same-body <outcome>', 'for a known GitHub body with a new delivery id: start or duplicate')
-        .option('--trusted', 'do not mark the work of the webhook as untrusted')
+        .option('--trusted', 'do not mark the work of the webhook or queue as untrusted')
         .option('--topic <topic>', "fire on the events of a topic; '*' is one word, '#' any number")
+        .option('--queue <name>', "fire on the messages in another application's existing queue")
+        .option('--id <template>', 'with --queue: the id that identifies duplicates (default: the message_id)')
         .option('--match <filter>', 'JSON with paths and their values, or a condition with templates')
         .option('--send <json>', 'send to a running workflow of --capability instead of starting one')
-        .option('--most-per-minute <count>', 'the rate limit of a webhook or topic (default: 600)')
+        .option('--most-per-minute <count>', 'the rate limit of a webhook, topic or queue (default: 600)')
         .option('--url <url>', 'a URL that managers poll; any status outside 200 to 299 is a failure')
         .option('--fails <count>', 'fire after this many consecutive failures (default: 3)')
         .option('--every <duration>', 'the polling interval (default: 10s)')
@@ -63,8 +65,9 @@ export function registerTriggers(program: Command): void {
     trigger
       .command('test')
       .argument('<name>', 'the name of the trigger')
-      .argument('<file>', 'the JSON body of a webhook or the data of an event, or - for stdin')
-      .option('--type <type>', "GitHub's event type, or the topic (default: the trigger's first)"),
+      .argument('<file>', 'the JSON body of a webhook or message, the data of an event, or - for stdin')
+      .option('--type <type>', "GitHub's event type, or the topic (default: the trigger's first)")
+      .option('--delivery <json>', "for a queue: the message's headers, properties, routing_key and exchange"),
     async () => (await module()).triggerTest,
   );
 }

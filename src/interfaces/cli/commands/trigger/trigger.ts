@@ -1,4 +1,4 @@
-// `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks or events.
+// `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks, events or messages.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { parseJson } from '../../../../base/json/parse.js';
 import { formatDuration } from '../../../../base/time/duration.js';
@@ -28,6 +28,7 @@ const KINDS = {
   failing: ['percent', 'within', 'atLeast'],
   webhook: ['secretEnv', 'type', 'match', 'sameBody'],
   topic: ['match'],
+  queue: ['match', 'id'],
 } as const;
 
 export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<number> {
@@ -37,7 +38,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   );
   if ((capability === undefined) === (pattern === undefined))
     throw InvalidInput('The trigger', 'use exactly one of --capability and --pattern');
-  const hasEvents = options.webhook !== undefined || options.topic !== undefined;
+  const hasEvents = (options.webhook ?? options.topic ?? options.queue) !== undefined;
   const task = {
     capability: capability === undefined ? undefined : readName(capability, '--capability'),
     parameters: hasEvents && input === undefined ? undefined : readInput(input),
@@ -66,7 +67,8 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     await warnIfUncapped(output, options, client);
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);
-    if (trigger.problem !== undefined) output.note(`It receives no events until a manager runs: ${trigger.problem}.`);
+    const receives = 'queue' in trigger.when ? 'no messages yet' : 'no events until a manager runs';
+    if (trigger.problem !== undefined) output.note(`It receives ${receives}: ${trigger.problem}.`);
     output.redactedResult(withUrl(trigger), (shown) => `${shown.name} ${action(shown)} when ${when(shown)}`);
     return EXITS.ok.code;
   });
@@ -81,7 +83,7 @@ const defined = (fields: object) =>
 function readWhen(options: Options): object {
   const [kind, second] = (Object.keys(KINDS) as (keyof typeof KINDS)[]).filter((one) => options[one] !== undefined);
   if (kind === undefined || second !== undefined)
-    throw InvalidInput('The trigger', 'use exactly one of --url, --failing, --webhook and --topic');
+    throw InvalidInput('The trigger', 'use exactly one of --url, --failing, --webhook and --topic, or --queue');
   const own: readonly string[] = KINDS[kind];
   const others = [...new Set(Object.values(KINDS).flat())].filter(
     (one) => options[one] !== undefined && !own.includes(one),
@@ -98,6 +100,7 @@ function readWhen(options: Options): object {
     within_ms: within && readDuration(within, '--within'),
     at_least: count(options, 'atLeast'),
     secret_env: secrets?.length === 1 ? secrets[0] : secrets,
+    id: options.id,
     types: options.type,
     same_body: options.sameBody,
     match: match?.trimStart().startsWith('{') ? parseJson(match, '--match') : match,
@@ -116,7 +119,7 @@ export async function triggerList(output: Output): Promise<number> {
     all.length === 0
       ? "No triggers; 'muster trigger set' creates one."
       : table(
-          ['trigger', 'when', 'submits', 'state', 'tasks', 'last task'],
+          ['trigger', 'when', 'submits', 'state', 'tasks', 'last task', 'backlog'],
           shown.map((one) => [
             one.name,
             when(one),
@@ -124,6 +127,7 @@ export async function triggerList(output: Output): Promise<number> {
             one.problem === undefined ? painted(one.status) : `cannot watch: ${one.problem}`,
             String(one.fired),
             one.last_task ?? '-',
+            String(one.backlog ?? '-'),
           ]),
         ),
   );
@@ -138,6 +142,7 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
       ['trigger', shown.name],
       ['when', when(shown)],
       ['match', jsonOf('match' in shown.when ? shown.when.match : undefined)],
+      ['id', 'queue' in shown.when ? (shown.when.id ?? 'message_id') : undefined],
       ['secret', 'webhook' in shown.when ? [shown.when.secret_env].flat().join(', ') : undefined],
       ['action', action(shown)],
       ['input', jsonOf(shown.send ?? shown.task.parameters)],
@@ -147,6 +152,8 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
       ['limit', shown.most_per_minute ? `${shown.most_per_minute} per minute` : `${shown.most_per_hour} per hour`],
       ['state', painted(shown.status)],
       ['problem', shown.problem],
+      ['backlog', shown.backlog?.toString()],
+      ['waiting for', shown.waiting_for],
       ['fired', String(shown.fired)],
       ['last task', shown.last_task],
       ['last reason', shown.last_reason],
@@ -173,12 +180,11 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
 
 export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<number> {
   const name = readName(word, 'The trigger');
-  const { event, type } = checked(
-    testTrigger,
-    defined({ name, event: readInput(file === '-' ? file : `@${file}`), type: options.type }),
-    'The sample',
-  );
-  const plan = await withStores((stores) => testTrigger.run(stores, { name, event, type }));
+  const event = readInput(file === '-' ? file : `@${file}`);
+  const rest = text(options, 'delivery');
+  const given = defined({ name, event, type: options.type, delivery: rest && parseJson(rest, '--delivery') });
+  const sample = checked(testTrigger, given, 'The sample');
+  const plan = await withStores((stores) => testTrigger.run(stores, sample));
   output.redactedResult(plan, (shown) => {
     if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
     const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
@@ -207,6 +213,7 @@ function when({ when: what, url }: Shown): string {
   if ('webhook' in what)
     return `${url} receives a ${what.webhook} webhook${what.types ? ` (${what.types.join(', ')})` : ''}`;
   if ('topic' in what) return `${what.topic} is published`;
+  if ('queue' in what) return `the queue ${what.queue} has a message`;
   return 'url' in what
     ? `${what.url} fails ${what.fails} times in a row`
     : `over ${what.failed_percent} % of ${what.capability} fail in ${formatDuration(what.within_ms)}`;

@@ -1,0 +1,263 @@
+// Passes the messages of one queue to their trigger.
+//
+// Invariant: a message is acknowledged only after it or its work is stored. One that waits for the rate limit, a cap or a
+// server stays unacknowledged, so the backlog stays in RabbitMQ and delays only this trigger.
+//
+// Each return to the queue counts towards its delivery limit, and RabbitMQ closes a channel that holds a message for 30
+// minutes. So the consumer holds messages for MAX_HOLD_MS, and then returns them all. It keeps trying a copy of one, the
+// probe, and takes no others until that is stored. However long a wait lasts, it costs a message one return.
+import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
+import { inBackground, reportFailure } from '../../../base/async/service.js';
+import { ownHeaders } from '../../../base/bus/codec.js';
+import { EXPIRES_HEADER } from '../../../base/bus/names.js';
+import type { Delivery, IncomingMessage, Subscription } from '../../../base/bus/port.js';
+import { within } from '../../../base/bus/within.js';
+import { errorMessage } from '../../../base/errors/record.js';
+import { sleep } from '../../../base/time/clock.js';
+import type { EventTrigger } from './contract.js';
+import { entryOf, type Incoming, isOutage, tryDelivery } from './deliver.js';
+import type { TriggerHost } from './ports.js';
+import { hasEvents, queueOf } from './rules.js';
+import type { StoredTrigger } from './store.js';
+import { storeDelivery, type Undelivered } from './stored-delivery.js';
+
+export const LOOP = 'topic triggers';
+const MAX_HOLD_MS = 20 * 60_000;
+/**
+ * The prefetch after a return. Every return follows at least one stored message, so this also bounds the returns of a
+ * message, well below RabbitMQ's default limit of 20.
+ */
+export const SMALL_PREFETCH = 8;
+/** How long the tries in progress may take to finish before their messages are returned. */
+const FINISH_MS = 1000;
+/** The retries of a message slow down as it waits, up to this interval. */
+const MAX_RETRY_MS = 5000;
+const SLEEP_STEP_MS = 1000;
+
+/** What differs between a topic and another application's queue. */
+export interface Source {
+  readonly queue: string;
+  /** It belongs to another application, so its messages are never discarded or rejected. */
+  readonly isForeign: boolean;
+  readonly prefetch: number;
+  /** Messages with the same key are handled one at a time, in order. undefined: it need not wait for any. */
+  orderOf(message: IncomingMessage): string | undefined;
+  /** `token` is unique to this delivery. undefined: the message is not for triggers. */
+  read(trigger: EventTrigger, message: IncomingMessage, token: string): Promise<Received | undefined>;
+}
+
+/** `problem`: why the body cannot be read. */
+export type Received = Undelivered & { readonly problem?: string };
+
+interface Held {
+  readonly delivery: Delivery;
+  readonly token: string;
+  readonly sinceMs: number;
+  readonly admission: NonNullable<Incoming['admission']>;
+  /** Why its latest try did not succeed. */
+  reason?: string;
+}
+
+interface Wait {
+  readonly ms: number;
+  readonly reason: string;
+}
+
+export class Consumer {
+  readonly #instance: TriggerHost;
+  readonly #name: string;
+  readonly #source: Source;
+  readonly #held = new Set<Held>();
+  readonly #tries = new Set<Promise<unknown>>();
+  /** By order key: the handling of its latest message. */
+  readonly #last = new Map<string, Promise<void>>();
+  #mode: 'idle' | 'reading' | 'returning' | 'stopped' = 'idle';
+  #subscription: Subscription | undefined;
+  #prefetch: number;
+  #probe: Held | undefined;
+  /** The message of the last probe. It is stored, and the broker is about to deliver it again. */
+  #probed: IncomingMessage | undefined;
+  #finding: Promise<StoredTrigger | undefined> | undefined;
+
+  constructor(instance: TriggerHost, name: string, source: Source) {
+    this.#instance = instance;
+    this.#name = name;
+    this.#source = source;
+    this.#prefetch = source.prefetch;
+  }
+
+  /** Whether subscribe() would start to consume. */
+  get isIdle(): boolean {
+    return this.#mode === 'idle' && this.#probe === undefined;
+  }
+
+  /** If messages wait: how many this consumer holds, and why the oldest waits. */
+  get blocked(): { readonly held: number; readonly reason: string } | undefined {
+    const reason = this.#probe?.reason ?? [...this.#held].find((one) => one.reason !== undefined)?.reason;
+    return reason === undefined ? undefined : { held: this.#held.size, reason };
+  }
+
+  async subscribe(): Promise<void> {
+    if (!this.isIdle) return;
+    const { queue, isForeign } = this.#source;
+    const onEnd = (): void => inBackground(this.#instance.emitter, LOOP, this.unsubscribe());
+    const options = { prefetch: this.#prefetch, foreign: isForeign ? { onEnd } : undefined };
+    this.#mode = 'reading';
+    try {
+      this.#subscription = await this.#instance.ports.bus.consume(queue, options, (one) => this.#receive(one));
+    } catch (error) {
+      if (this.#mode === 'reading') this.#mode = 'idle';
+      throw error;
+    }
+    // It was stopped or has ended in the meantime.
+    if (this.#mode !== 'reading') await this.#returnAll();
+  }
+
+  /** Called when the queue is empty, so that the backlog that made messages wait is gone. */
+  async restorePrefetch(): Promise<void> {
+    if (this.#prefetch === this.#source.prefetch || this.#held.size > 0) return;
+    this.#prefetch = this.#source.prefetch;
+    await this.#subscription?.setPrefetch(this.#prefetch);
+  }
+
+  /** Returns the unhandled messages to the queue. */
+  async unsubscribe(): Promise<void> {
+    if (this.#mode !== 'reading') return;
+    this.#mode = 'returning';
+    await this.#returnAll();
+    if (this.#mode === 'returning') this.#mode = 'idle';
+  }
+
+  async stop(): Promise<void> {
+    this.#mode = 'stopped';
+    this.#probe = undefined;
+    await this.#returnAll();
+  }
+
+  async #returnAll(): Promise<void> {
+    // A message without an id would start its work twice if it were returned while it is being stored.
+    if (this.#tries.size > 0) await within(this.#instance.ports.clock, FINISH_MS, Promise.all(this.#tries));
+    const subscription = this.#subscription;
+    this.#subscription = undefined;
+    await subscription?.cancel();
+    for (const { delivery } of this.#held) delivery.requeue();
+    this.#held.clear();
+  }
+
+  #receive(delivery: Delivery): void {
+    const { clock, names } = this.#instance.ports;
+    if (this.#probed !== undefined && isRedeliveryOf(this.#probed, delivery.message)) {
+      this.#probed = undefined;
+      delivery.ack();
+      return;
+    }
+    const held = { delivery, token: names.name(20), sinceMs: clock.monotonic(), admission: { isCounted: false } };
+    this.#held.add(held);
+    const key = this.#source.orderOf(delivery.message);
+    const before = key === undefined ? undefined : this.#last.get(key);
+    const handling = before === undefined ? this.#handle(held) : before.then(() => this.#handle(held));
+    if (key === undefined) return;
+    this.#last.set(key, handling);
+    void handling.then(() => {
+      if (this.#last.get(key) === handling) this.#last.delete(key);
+    });
+  }
+
+  /** Never rejects. */
+  async #handle(held: Held): Promise<void> {
+    const { clock } = this.#instance.ports;
+    while (this.#isWanted(held)) {
+      const trying = this.#tryAndSettle(held);
+      this.#tries.add(trying);
+      const wait = await trying;
+      this.#tries.delete(trying);
+      if (wait === undefined) return;
+      held.reason = wait.reason;
+      if (clock.monotonic() - held.sinceMs > MAX_HOLD_MS) await this.#beginProbe(held);
+      // In short steps, so that no timer outlives the manager by much.
+      for (let left = wait.ms; left > 0 && this.#isWanted(held); left -= SLEEP_STEP_MS)
+        await sleep(clock, Math.min(left, SLEEP_STEP_MS));
+    }
+    if (held.delivery.lost) this.#held.delete(held);
+  }
+
+  #isWanted(held: Held): boolean {
+    return held === this.#probe || (this.#mode === 'reading' && this.#held.has(held) && !held.delivery.lost);
+  }
+
+  async #beginProbe(held: Held): Promise<void> {
+    if (this.#probe !== undefined || !this.#isWanted(held)) return;
+    this.#probe = held;
+    this.#prefetch = SMALL_PREFETCH;
+    await this.unsubscribe();
+  }
+
+  async #tryAndSettle(held: Held): Promise<Wait | undefined> {
+    const { delivery } = held;
+    const isProbe = held === this.#probe;
+    try {
+      const wait = await this.#try(held);
+      if (wait !== undefined) return wait;
+      if (isProbe) this.#probed = delivery.message;
+      else delivery.ack();
+    } catch (error) {
+      const heldMs = this.#instance.ports.clock.monotonic() - held.sinceMs;
+      const ms = Math.min(MAX_RETRY_MS, Math.max(RETRY_DELAY_MS, heldMs / 10));
+      const wait = { ms, reason: errorMessage(error) };
+      if (!this.#isWanted(held)) return wait;
+      if (wait.reason !== this.blocked?.reason) reportFailure(this.#instance.emitter, LOOP, error);
+      if (isOutage(error) || this.#source.isForeign) return wait;
+      // The queue's delivery limit dead-letters an event that always fails.
+      delivery.requeue('failed');
+    }
+    if (isProbe) this.#probe = undefined;
+    this.#held.delete(held);
+    return undefined;
+  }
+
+  /** Resolves to undefined once the message is handled. */
+  async #try({ delivery: { message }, token, admission }: Held): Promise<Wait | undefined> {
+    const instance = this.#instance;
+    const trigger = await this.#find();
+    if (
+      trigger === undefined ||
+      !hasEvents(trigger) ||
+      queueOf(instance.config.MUSTER_PREFIX, trigger) !== message.queue
+    )
+      return this.#source.isForeign ? { ms: RETRY_DELAY_MS, reason: 'the trigger has changed' } : undefined;
+    const received = await this.#source.read(trigger.spec, message, token);
+    if (received === undefined) return undefined;
+    const tried =
+      received.problem === undefined
+        ? await tryDelivery(instance, trigger, { ...received, admission })
+        : ({ obstacle: 'invalid', reason: received.problem } as const);
+    if (!('obstacle' in tried)) return undefined;
+    if (tried.obstacle === 'outage') throw tried.error;
+    if (tried.obstacle === 'rate') {
+      const entry = entryOf(instance, received, { outcome: 'limited', reason: tried.reason });
+      await instance.ports.triggers.record(this.#name, entry);
+      return { ms: tried.retryInMs, reason: tried.reason };
+    }
+    await storeDelivery(instance, trigger, received, tried);
+    return undefined;
+  }
+
+  /** Concurrent messages share one reading of the definition. */
+  #find(): Promise<StoredTrigger | undefined> {
+    this.#finding ??= this.#instance.ports.triggers.find(this.#name).finally(() => {
+      this.#finding = undefined;
+    });
+    return this.#finding;
+  }
+}
+
+const isRedeliveryOf = (earlier: IncomingMessage, message: IncomingMessage): boolean =>
+  message.redelivered &&
+  message.routingKey === earlier.routingKey &&
+  message.body.equals(earlier.body) &&
+  JSON.stringify(fieldsOf(message)) === JSON.stringify(fieldsOf(earlier));
+
+/** Without the counters that the broker raises with each return. */
+function fieldsOf({ messageId, correlationId, timestamp, headers }: IncomingMessage): unknown[] {
+  return [messageId, correlationId, timestamp, { ...ownHeaders(headers), [EXPIRES_HEADER]: undefined }];
+}

@@ -1,0 +1,63 @@
+// Reads the messages in another application's queue. Its publishers know nothing of Muster, so no field of a message has
+// a meaning unless the trigger names it.
+import { originalOf } from '../../../base/bus/original.js';
+import type { IncomingMessage } from '../../../base/bus/port.js';
+import { compressionOf } from '../../../base/json/body.js';
+import { type Received, SMALL_PREFETCH, type Source } from './consumer.js';
+import type { EventTrigger, QueueMessage } from './contract.js';
+import { markOfSender, traceparentIn } from './deliver.js';
+import { identified, orderKeyOf } from './plan.js';
+import type { TriggerHost } from './ports.js';
+import { readRawBody, receiptsOfMessage } from './queue-message.js';
+import { maxBodyBytes } from './rules.js';
+
+const MAX_PREFETCH = 256;
+/** Only the tries of one delivery share the receipt of a message without an id. */
+const TOKEN_MS = 60_000;
+
+/**
+ * A quorum queue puts returned messages behind those that were returned earlier. They keep their order only if the next
+ * consumer takes them all, so the prefetch of an ordered trigger never changes.
+ */
+export const isOrdered = ({ task, send }: EventTrigger): boolean => task.order_key !== undefined || send !== undefined;
+
+/** About one second of the rate limit, so that the rest of a backlog stays ready in its queue. */
+export function prefetchOf(trigger: EventTrigger): number {
+  if (isOrdered(trigger)) return SMALL_PREFETCH;
+  return Math.min(MAX_PREFETCH, Math.max(SMALL_PREFETCH, Math.floor(trigger.most_per_minute / 60)));
+}
+
+export function queueSource({ config }: TriggerHost, queue: string, trigger: EventTrigger): Source {
+  const read = (current: EventTrigger, message: IncomingMessage, token: string) =>
+    readMessage(current, message, token, maxBodyBytes(config));
+  return {
+    queue,
+    isForeign: true,
+    prefetch: prefetchOf(trigger),
+    orderOf: (message) => (isOrdered(trigger) ? orderKeyOf(trigger, read(trigger, message, '')) : undefined),
+    read: async (current, message, token) => read(current, message, token),
+  };
+}
+
+function readMessage(trigger: EventTrigger, given: IncomingMessage, token: string, maxBytes: number): Received {
+  const message: QueueMessage = {
+    exchange: given.exchange,
+    routing_key: given.routingKey,
+    ...(given.original ?? originalOf(given)),
+  };
+  const body = { bytes: given.body, encoding: compressionOf(given) };
+  const read = readRawBody(body, message, maxBytes);
+  const arrival = identified(trigger, {
+    type: given.routingKey,
+    event: 'value' in read ? read.value : undefined,
+    message,
+  });
+  return {
+    ...arrival,
+    body,
+    receipts: receiptsOfMessage(trigger, arrival) ?? { keys: [token], keepMs: TOKEN_MS },
+    untrusted: markOfSender(trigger),
+    traceparent: traceparentIn(given),
+    ...('problem' in read && { problem: `its body cannot be read as JSON: ${read.problem}` }),
+  };
+}

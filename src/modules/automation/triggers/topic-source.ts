@@ -1,0 +1,74 @@
+// Reads the events in the queue of a topic trigger. They are handled one at a time, in order.
+import { hash } from 'node:crypto';
+import type { IncomingMessage } from '../../../base/bus/port.js';
+import { compressionOf, decompress, readMessageBody } from '../../../base/json/body.js';
+import { digestOf } from '../../../base/json/digest.js';
+import { limitKey, taskId } from '../../../base/names.js';
+import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
+import { rootOfTask } from '../../../core/queue/tasks/records.js';
+import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { type Received, SMALL_PREFETCH, type Source } from './consumer.js';
+import { type Incoming, traceparentIn } from './deliver.js';
+import type { TriggerHost } from './ports.js';
+import { causesOf, maxBodyBytes, OF_DELIVERIES } from './rules.js';
+
+const RECEIPT_MS = 86_400_000;
+
+export const topicSource = (instance: TriggerHost, queue: string): Source => ({
+  queue,
+  isForeign: false,
+  prefetch: SMALL_PREFETCH,
+  orderOf: () => '',
+  read: (_, message) => readEvent(instance, message),
+});
+
+async function readEvent(instance: TriggerHost, message: IncomingMessage): Promise<Received | undefined> {
+  // A replayed dead letter has its original key in a header.
+  const key = message.exchange === '' ? message.headers['x-muster-key'] : message.routingKey;
+  const type = String(key).replace(/^event\./, '');
+  if (OF_DELIVERIES.includes(type)) return undefined;
+  const maxBytes = maxBodyBytes(instance.config);
+  const read = readMessageBody(message, maxBytes);
+  // Each publication of a row of the outbox has its own time and number, but the id in its body stays the same.
+  const given: unknown = message.appId === 'muster' && 'value' in read ? Object(read.value).id : undefined;
+  const id =
+    given !== undefined && given === message.messageId
+      ? digestOf([type, message.messageId])
+      : digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
+  const about = {
+    id,
+    type,
+    receipts: { keys: [id], keepMs: RECEIPT_MS },
+    traceparent: traceparentIn(message),
+  } as const;
+  if ('value' in read) return { ...about, event: read.value, ...(await originOf(instance, type, read.value)) };
+  const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });
+  return {
+    ...about,
+    event: undefined,
+    text: ('bytes' in plain ? plain.bytes : message.body).toString(),
+    // The mark of its publisher cannot be read either.
+    untrusted: untrustedFrom(`topic:${type}`),
+    problem: 'its body cannot be read as JSON',
+  };
+}
+
+/** A published event names the root of its publisher, and carries its mark. Muster's own events name their task. */
+async function originOf(
+  { ports, modules }: TriggerHost,
+  type: string,
+  event: unknown,
+): Promise<Pick<Incoming, 'untrusted' | 'cause' | 'tenant'>> {
+  const fields = (event ?? {}) as Readonly<Record<string, unknown>>;
+  const isOwn = modules.eventNames.includes(type);
+  const id = taskId.safeParse(isOwn ? (fields.task ?? fields.workflow ?? fields.root ?? fields.run) : fields.root).data;
+  const task =
+    id === undefined
+      ? undefined
+      : ((await ports.tasks.find(id)) ?? (await ports.tasks.page({ run: id, limit: 1 })).tasks[0]);
+  const cause = task && { root: rootOfTask(task), triggers: causesOf(task.labels) };
+  const tenant = limitKey.safeParse(fields.tenant).data ?? (isOwn ? task?.tenant : undefined);
+  if (fields.untrusted !== undefined)
+    return { cause, tenant, untrusted: untrusted.safeParse(fields.untrusted).data ?? untrustedFrom(`topic:${type}`) };
+  return { cause, tenant, untrusted: isOwn && task?.untrusted ? passedOn(task.id, task.untrusted) : undefined };
+}

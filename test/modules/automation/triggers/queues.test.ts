@@ -1,0 +1,220 @@
+// Triggers on another application's queue, in memory and in virtual time.
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import type { OutgoingMessage } from '../../../../src/base/bus/port.js';
+import { agent, capability, type TriggerSpec } from '../../../../src/index.js';
+import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { caseCount } from '../../../support/seeds.js';
+
+const QUEUE = 'orders';
+const MINUTE_MS = 60_000;
+
+let w: ManualWorld;
+beforeEach(async () => {
+  w = await ManualWorld.open();
+});
+afterEach(() => w.close());
+
+const ports = () => w.client.instance.ports;
+const declare = (settings = {}) =>
+  ports().bus.declare(
+    { exchanges: [], queues: [{ name: QUEUE, kind: 'quorum', arguments: settings }], bindings: [] },
+    'once',
+  );
+
+function publish(body: unknown, more: Partial<OutgoingMessage> = {}): Promise<void> {
+  const bytes = Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body));
+  return w.until(ports().bus.publish({ exchange: '', routingKey: QUEUE, body: bytes, ...more }));
+}
+
+const set = ({ when, task, ...rest }: { when?: object; task?: object } & Partial<TriggerSpec> = {}) =>
+  w.until(
+    w.client.triggers.set({
+      name: 'a',
+      when: { queue: QUEUE, ...when },
+      task: { capability: 'work', ...task },
+      ...rest,
+    }),
+  );
+
+async function started() {
+  await w.advance(2000);
+  const found = await w.client.tasks({ labels: { trigger: 'a' }, limit: 1000 });
+  return Promise.all(found.map(async ({ id }) => (await w.client.task(id))!));
+}
+const inputs = async () => (await started()).map(({ parameters }) => parameters);
+const deadLetters = async () => {
+  await w.advance(5000);
+  const found = await w.client.tasks({ capability: 'muster-trigger', states: ['dead'] });
+  return Promise.all(found.map(async ({ id }) => (await w.client.task(id))!));
+};
+
+describe('with its queue', () => {
+  beforeEach(() => declare());
+
+  it('deduplicates by message_id, and never by the body', async () => {
+    expect(await set()).not.toHaveProperty('problem');
+    for (const messageId of [undefined, undefined, '', '', 'm1', 'm1', 'm2']) await publish({ n: 1 }, { messageId });
+    await publish({ n: 2 }, { messageId: 'm2' });
+    expect(await inputs()).toEqual(Array(6).fill({ n: 1 }));
+    expect(await ports().bus.inspect(QUEUE)).toMatchObject({ messages: 0 });
+  });
+
+  it('deduplicates by a template instead, and keeps a message without a value for it', async () => {
+    await set({ when: { id: '${event.order}' } });
+    for (const order of ['o1', 'o1', 'o2', undefined, null]) await publish({ order }, { messageId: 'same' });
+    expect(await inputs()).toEqual(expect.arrayContaining([{ order: 'o1' }, { order: 'o2' }]));
+    expect(await started()).toHaveLength(2);
+    const dead = await deadLetters();
+    expect(dead.map(({ error }) => error?.message)).toEqual(Array(2).fill(expect.stringContaining('when.id')));
+  });
+
+  it('shows headers, the routing key and properties to templates and filters', async () => {
+    const match = { 'delivery.headers.kind': 'order.*', 'delivery.city': 'Oslo' };
+    const parameters = [
+      '${delivery.headers.ce_id}',
+      '${delivery.routing_key}',
+      '${delivery.properties.correlation_id}',
+    ];
+    await set({ when: { match }, task: { parameters } });
+    for (const kind of ['order.paid', 'refund'])
+      await publish({ delivery: { city: 'Oslo' } }, { headers: { kind, 'ce:id': 'e1' }, correlationId: 'c1' });
+    expect(await inputs()).toEqual([['e1', QUEUE, 'c1']]);
+  });
+
+  it('takes no option from a message, marks its work, and continues its trace', async () => {
+    await set();
+    const body = { tenant: 'acme', priority: 'P0', id: 'chosen', untrusted: null, capability: 'other' };
+    await publish(body, { headers: { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` } });
+    const [task] = await started();
+    expect(task).toMatchObject({ capability: 'work', priority: 'P2', untrusted: { source: 'queue:a' } });
+    expect([task!.tenant, task!.id === 'chosen']).toEqual([undefined, false]);
+    expect(await ports().tasks.body(task!.id)).toContain('a'.repeat(32));
+  });
+
+  it('reads a compressed body, a byte-order mark and a long number', async () => {
+    await set();
+    await publish(gzipSync('\ufeff{"order":1152921504606846977}'), { contentEncoding: 'gzip' });
+    expect(await inputs()).toEqual([{ order: '1152921504606846977' }]);
+  });
+
+  it('keeps the bytes and headers of an unreadable message, and handles the next', async () => {
+    await set();
+    const pickle = Buffer.from([0x80, 0x04, 0xff, 0x00]);
+    await publish(pickle, { headers: { task: 'add' }, messageId: 'm1' });
+    await publish(Buffer.from('{"cut":'));
+    await publish({ n: 1 });
+    expect(await inputs()).toEqual([{ n: 1 }]);
+    const message = { headers: { task: 'add' }, routing_key: QUEUE, properties: { message_id: 'm1' } };
+    expect((await deadLetters()).map(({ parameters }) => parameters)).toEqual(
+      expect.arrayContaining([
+        expect.objectContaining({
+          bytes: pickle.toString('base64'),
+          message: { ...message, exchange: '', properties: expect.objectContaining(message.properties) },
+        }),
+        expect.objectContaining({ text: '{"cut":' }),
+      ]),
+    );
+  });
+
+  it('leaves messages above the rate limit in the queue, and counts them', async () => {
+    await set({ most_per_minute: 10 });
+    for (let n = 0; n < 30; n++) await publish({ n });
+    expect(await started()).toHaveLength(10);
+    expect(await ports().bus.inspect(QUEUE)).toMatchObject({ messages: 12 });
+    const waiting_for = 'the limit of 10 per minute is reached';
+    expect(await w.client.triggers.list()).toMatchObject([{ backlog: 20, waiting_for }]);
+    await w.advance(2 * MINUTE_MS);
+    expect(await started()).toHaveLength(30);
+    expect(await w.client.triggers.get('a')).toMatchObject({ backlog: 0 });
+  });
+
+  it('keeps the order of messages only while it is the only consumer', async () => {
+    const other = await ports().bus.consume(QUEUE, { prefetch: 1 }, () => undefined);
+    const trigger = await set({ task: { order_key: '${event.key}' } });
+    expect(trigger.problem).toContain('has another consumer');
+    await other.cancel();
+    await publish({ key: 'k' });
+    await w.advance(5000);
+    expect(await inputs()).toEqual([{ key: 'k' }]);
+  });
+
+  it.each([
+    [{ name: 'b' }, 'the trigger a reads'],
+    [{ when: { queue: 'muster.dlq.work' } }, "Muster's own queues"],
+    [{ when: { queue: 'amq.gen-1' } }, "prefix 'amq.'"],
+    [{ when: { id: 'message_id' } }, 'every message a duplicate'],
+    [{ when: { id: '${delivery.properties.messageId}' } }, 'must read event'],
+    [{ when: { match: { 'delivery.headers.ce:type': 'a' } } }, 'write _ for punctuation'],
+  ])('refuses the definition %j', async (spec, problem) => {
+    await set();
+    await expect(set(spec)).rejects.toThrow(problem);
+  });
+});
+
+it('reports a missing queue without declaring it, and resumes when it returns', async () => {
+  expect((await set()).problem).toContain("the queue 'orders' does not exist");
+  for (const n of [1, 2]) {
+    await w.advance(10_000);
+    expect(await ports().bus.inspect(QUEUE)).toBeUndefined();
+    expect((await w.client.triggers.get('a'))?.problem).toContain('does not exist');
+    await declare();
+    await publish({ n });
+    await w.advance(5000);
+    expect(await started()).toHaveLength(n);
+    expect(await w.client.triggers.get('a')).not.toHaveProperty('problem');
+    await ports().bus.removeQueue(QUEUE);
+  }
+});
+
+it('loses and repeats nothing during a long wait at a cap, although the queue has a delivery limit', async () => {
+  await declare({ 'x-delivery-limit': 1 });
+  await ports().tasks.setCap('capability:work', 1);
+  await set();
+  for (let n = 0; n < 12; n++) await publish({ same: true });
+  await w.advance(42 * MINUTE_MS);
+  expect(await ports().bus.inspect(QUEUE)).toEqual({ messages: 11, consumers: 0 });
+  expect(await w.client.triggers.get('a')).toMatchObject({ backlog: 11, waiting_for: expect.stringContaining('cap') });
+  await ports().tasks.setCap('capability:work', 100);
+  await w.advance(10_000);
+  expect(await started()).toHaveLength(12);
+  expect(await w.client.triggers.get('a')).toMatchObject({ backlog: 0 });
+});
+
+it('runs the messages of each order key once and in order, under any rate limit and cap', async () => {
+  const keys = fc.array(fc.constantFrom('x', 'y', 'z'), { minLength: 10, maxLength: 30 });
+  const property = fc.asyncProperty(
+    keys,
+    fc.integer({ min: 12, max: 40 }),
+    fc.integer({ min: 1, max: 5 }),
+    async (all, rate, cap) => {
+      await w.close();
+      w = await ManualWorld.open();
+      await declare();
+      await ports().tasks.setCap('capability:work', cap);
+      await set({ task: { order_key: '${event.key}' }, most_per_minute: rate });
+      const sent = all.map((key, n) => ({ key, n }));
+      for (const message of sent) await publish(message);
+      const ran: typeof sent = [];
+      const work = capability('work').handle((input) => void ran.push(input as never));
+      const worker = await w.until(agent('worker', work).start(w.client));
+      await w.advance((sent.length / rate + 1) * MINUTE_MS);
+      await w.until(worker.stop());
+      const byKey = (list: typeof sent) => list.toSorted((a, b) => a.key.localeCompare(b.key));
+      expect(byKey(ran)).toEqual(byKey(sent));
+    },
+  );
+  await fc.assert(property, { numRuns: caseCount(20) });
+});
+
+it('counts the events that wait behind a topic trigger', async () => {
+  await w.until(
+    w.client.triggers.set({ name: 'a', when: { topic: 'a' }, task: { capability: 'work' }, most_per_minute: 2 }),
+  );
+  for (let n = 0; n < 30; n++) await w.until(w.client.publish('a', n));
+  await w.advance(2000);
+  expect(await w.client.triggers.get('a')).toMatchObject({
+    backlog: 28,
+    waiting_for: expect.stringContaining('limit'),
+  });
+});
