@@ -1,4 +1,4 @@
-// The previous release does not maintain the backlog index.
+// Release 0.4.0 does not maintain the backlog index.
 
 // As an administrator: the processes of an earlier release share the installation.
 import { tasksIn } from '../../src/core/queue/backlog/groups.js';
@@ -7,9 +7,9 @@ import { capability } from '../../src/index.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { step, world } from '../support/world.js';
-import { LATEST, sourcesOf } from './releases.js';
+import { sourcesOf } from './releases.js';
 
-const earlier = sourcesOf(LATEST);
+const earlier = sourcesOf('2c92d97c', { inEveryRun: true });
 const PATIENCE = { withinMs: 120_000 };
 
 (earlier === undefined ? it.skip : it)(

@@ -362,7 +362,11 @@ class Recorder {
   async #sentTo(dan: Spawned): Promise<void> {
     dan.signal('SIGSTOP');
     const sent = await this.#submit('sent to an agent that died', 'mended', { route: 'least-connections' });
-    await this.#w.until('task.dispatched', { task: sent });
+    // The confirm is stored a moment after the event.
+    await eventually(
+      () => this.#w.client.task(sent),
+      (task) => task?.status === 'dispatched',
+    );
     await dan.kill();
   }
 

@@ -156,12 +156,20 @@ async function restoreBroker(w: World, { topology, messages }: Snapshot): Promis
   const channel = await (await w.amqp()).createConfirmChannel();
   for (const [i, queue] of [...new Set(messages.map((message) => message.queue))].entries()) {
     const into = `${w.prefix}.restore.${i}`;
-    await channel.assertExchange(into, 'fanout', { autoDelete: true, durable: false });
-    await channel.bindQueue(queue, into, '');
-    for (const { routingKey, properties, body } of messages.filter((message) => message.queue === queue))
-      channel.publish(into, routingKey, Buffer.from(body), properties);
+    // The name of its exchange shows that a message was published to an agent's id.
+    const toAgent = `${into}.agent`;
+    for (const exchange of [into, toAgent]) {
+      await channel.assertExchange(exchange, 'fanout', { autoDelete: true, durable: false });
+      await channel.bindQueue(queue, exchange, '');
+    }
+    for (const { routingKey, properties, body } of messages.filter((message) => message.queue === queue)) {
+      const isAddressed = topology.some(({ queues }) =>
+        queues.some(({ name }) => name === `${w.prefix}.inbox.${routingKey}`),
+      );
+      channel.publish(isAddressed ? toAgent : into, routingKey, Buffer.from(body), properties);
+    }
     await channel.waitForConfirms();
-    await channel.deleteExchange(into);
+    for (const exchange of [into, toAgent]) await channel.deleteExchange(exchange);
   }
   await channel.close();
 }

@@ -231,7 +231,7 @@ for (const release of releasesFor('redis'))
 for (const release of releasesFor('postgres'))
   describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
 
-for (const release of ['86961799', '879b3ad5', LATEST].filter(isTested))
+for (const release of ['86961799', '879b3ad5', '2c92d97c', LATEST].filter(isTested))
   describeWithPostgres(`release ${release}, after the loss of Redis`, () =>
     testRecording(release, 'postgres', { isRedisLost: true }),
   );

@@ -3,6 +3,7 @@ import type { DefaultsLevel } from 'muster';
 import { ai } from './ai.js';
 import { aiKeys } from './ai-keys.js';
 import { archive } from './archive.js';
+import { backlog } from './backlog.js';
 import { browserTool } from './browser-tools.js';
 import { budgets } from './budgets.js';
 import { chats, finishedChat } from './chats.js';
@@ -92,7 +93,7 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
     heldDeadLetters,
     sites,
   ],
-  delivery: [...published, ...routes, ...subscriptions, ...outbox, ...resumption],
+  delivery: [...published, ...routes, ...subscriptions, ...outbox, ...resumption, ...backlog],
 };
 
 export function scenarioNamed(name: string): Scenario {
