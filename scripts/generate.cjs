@@ -83,6 +83,13 @@ function asyncapi({ contracts, topology, events, version }) {
     reply: channel('Answers', '{reply_to}', exchange('reply'), ['response', 'runResponse', 'reportResponse'], {
       reply_to: { description: 'The property `reply_to` of what is answered.' },
     }),
+    taskReply: channel(
+      'Outcomes of published tasks',
+      `${prefix}.replies.{user}`,
+      { is: 'queue', queue: { name: `${prefix}.replies.{user}`, durable: true, vhost: '/' } },
+      ['taskReply'],
+      { user: { description: "The publisher's RabbitMQ user, optionally with a colon and a suffix." } },
+    ),
     event: channel('Events', topology.eventKey('{event}'), exchange('event'), ['event'], {
       event: { description: "One of Muster's own events, or a topic of a client.", examples: [...events.EVENT_NAMES] },
     }),
@@ -121,6 +128,7 @@ function asyncapi({ contracts, topology, events, version }) {
       takeTask: operation('receive', 'taskQueue', 'Take a task; acked once its start request has a response.', {
         ack: true,
       }),
+      takeOutcome: operation('receive', 'taskReply', 'Take the outcome of a task with x-muster-reply.', { ack: true }),
       submitRun: operation('send', 'submit', 'Publish a run; answered if it names reply_to.', kept, 'reply'),
       report: operation(
         'send',
@@ -139,6 +147,7 @@ function asyncapi({ contracts, topology, events, version }) {
       messages: {
         task: message(contracts, 'task', 'task'),
         run: message(contracts, 'run', 'run'),
+        taskReply: message(contracts, 'task-reply', 'task_reply'),
         runResponse: message(contracts, 'run-response', 'run_response'),
         report: message(contracts, 'report'),
         startRequest: message(contracts, 'start-request'),
@@ -151,6 +160,7 @@ function asyncapi({ contracts, topology, events, version }) {
         [
           'task',
           'run',
+          'task-reply',
           'run-response',
           'report',
           'start-request',

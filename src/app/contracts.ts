@@ -8,6 +8,7 @@ import { requestEvent, responseEvent } from '../core/queue/requests/contract.js'
 import { scheduleSpec } from '../core/queue/schedules/contract.js';
 import { report, reportResponse, runResponse, startRequest } from '../core/queue/tasks/bus-only/contract.js';
 import { publishedTask, runSpec, taskOutcome } from '../core/queue/tasks/contract.js';
+import { taskReply } from '../core/queue/tasks/replies/contract.js';
 import { workflowContract } from '../core/runtime/workflows/contract.js';
 import { patternContract } from '../modules/automation/patterns/contract.js';
 import { messageContract, threadContract } from '../modules/collaboration/threads/contract.js';
@@ -89,6 +90,16 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
     examples: [
       { status: 'accepted', run: 'release-42', tasks: ['release-42.build', 'release-42.review'] },
       { status: 'refused', error: { code: 'CYCLIC_RUN', message: 'a -> b -> a' } },
+    ],
+  },
+  'task-reply': {
+    title: 'Reply to a task',
+    description: 'The outcome or refusal of a task that was published with the header x-muster-reply.',
+    schema: taskReply,
+    io: 'output',
+    examples: [
+      { id: 'order-17', status: 'completed', attempt: 1, agent: 'ann-k3j9x2', output: { text: 'HELLO' } },
+      { id: 'order-18', status: 'refused', error: { code: 'INVALID_INPUT', message: "unknown field 'args'" } },
     ],
   },
   'report-response': {

@@ -85,3 +85,9 @@ it.each([
 ])('rejects the grants in %j', (roster, problem) => {
   expect(() => readRoster(roster)).toThrow(problem);
 });
+
+it('gives reply queues only to publishers', () => {
+  expect(() => readRoster({ users: [{ name: 'ops', role: 'operator', replies: true }] })).toThrow(
+    /only for publishers/,
+  );
+});

@@ -29,6 +29,7 @@ const MESSAGES = [
 const SUBMITTED = ['run', 'schedule', 'limit', 'pattern'];
 /** Produced and printed by one process, for people and for programs that select the fields they need. */
 const PRINTED = [
+  'task-reply',
   'agent-record',
   'task-record',
   'run-record',

@@ -115,6 +115,7 @@ const POLLS: Partial<Record<Command['do'], WorkKind>> = {
   overdue: 'overdue',
   dueSweeps: 'sweeps',
   reserveDeadLetters: 'deaths',
+  reserveReplies: 'replies',
   dueSchedules: 'schedules',
 };
 
@@ -269,6 +270,12 @@ async function carryOut(
       return store.retire(command.id, command.workflow);
     case 'reserveDeadLetters':
       return store.reserveDeadLetters(command.limit, command.inHand);
+    case 'oweReply':
+      return store.oweReply(command.id, command.request);
+    case 'reserveReplies':
+      return store.reserveReplies(command.limit);
+    case 'settleReplies':
+      return store.settleReplies(command.replies);
     case 'markDeadLettersPublished':
       return store.markDeadLettersPublished(command.deaths);
     case 'watch':

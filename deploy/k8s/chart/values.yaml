@@ -54,6 +54,7 @@ pools:
 # Applications that submit tasks through RabbitMQ: { name, login, sdk, instances }. The user is PREFIX.NAME.
 # `sdk: true` also admits it to Redis and PostgreSQL, where it can read, change and approve every task. It may then have
 # `subscriptions` and `schedules`, like a pool. `instances` lists the names that it passes to connect(), if any.
+# `replies: true` lets it receive the outcomes of its tasks in a reply queue.
 publishers: []
 
 # Managers also read the Secret muster-notifications, and API servers muster-webhooks, if these exist.

@@ -7,7 +7,7 @@
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
-import { replyExchange } from '../../base/bus/names.js';
+import { REPLY_HEADER, replyExchange } from '../../base/bus/names.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
@@ -25,6 +25,7 @@ import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/que
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { asksForReply } from '../../core/queue/tasks/replies/request.js';
 import { submitSpan } from '../../core/spans.js';
 import type { Instance } from '../instance.js';
 import { answerStart } from './on-behalf/start.js';
@@ -153,6 +154,8 @@ class Gateway implements Service {
     let isOrdered = false;
     try {
       const spec = decodeRun(message);
+      if (asksForReply(message))
+        throw InvalidInput('The run', `only a single task can ask for its outcome; omit the header ${REPLY_HEADER}`);
       isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
       const header = message.headers.traceparent;
       const given = spec.traceparent ?? (typeof header === 'string' ? header : undefined);

@@ -22,6 +22,7 @@ import { taskIndexer } from '../../core/queue/tasks/recovery/indexer.js';
 import { leftInboxes } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import { rescueAll, rescuer } from '../../core/queue/tasks/recovery/rescuer.js';
 import { rewindWatch } from '../../core/queue/tasks/recovery/rewind.js';
+import { replySender } from '../../core/queue/tasks/replies/sender.js';
 import { versionWatch } from '../../core/runtime/mismatches/version-watch.js';
 import { workflowKeeper } from '../../core/runtime/workflows/keeper.js';
 import { conversationKeepers } from '../../integrations/chat/conversations/keeper.js';
@@ -96,6 +97,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     routingTuner(instance),
     releaseKeeper(instance),
     letterPublisher(instance),
+    replySender(instance),
     replayRunner(instance),
     indexSyncOf(instance).service(),
     successRecorder(instance),

@@ -151,6 +151,18 @@ export const COPY_HEADER = 'x-muster-copy';
 /** `true` on Muster's own task messages, whose tasks are stored. The broker copies all others to the ingest queue. */
 export const STORED_HEADER = 'x-muster-stored';
 
+/** `true` on a published task whose publisher asks for the outcome at `reply_to`. */
+export const REPLY_HEADER = 'x-muster-reply';
+/** On a copy of such a message: the logins that published it before, one per line. */
+export const SENDERS_HEADER = 'x-muster-senders';
+
+/** The queue in which a RabbitMQ user receives the outcomes of its tasks. It may add a colon and any suffix. */
+export const replyQueue = (prefix: string, login: string): string => `${prefix}.replies.${login}`;
+export function loginOfReplyQueue(prefix: string, queue: string): string | undefined {
+  const start = replyQueue(prefix, '');
+  return (queue.startsWith(start) && queue.slice(start.length).split(':', 1)[0]) || undefined;
+}
+
 /** Whether `reply_to` names RabbitMQ's direct reply-to, which Spring's sendAndReceive() uses. */
 export const isDirectReply = (replyTo: string | undefined): boolean =>
   replyTo?.startsWith('amq.rabbitmq.reply-to.') === true;

@@ -24,6 +24,8 @@ export interface OutgoingMessage {
    * Transient messages (requests, replies, Muster's own events) are lost when the broker restarts. Default true; false for send().
    */
   readonly persistent?: boolean;
+  /** publish() rejects at the first nack instead of retrying, for a caller that must not wait for a full queue. */
+  readonly failsOnNack?: boolean;
 }
 
 /** A message for send(), which does not wait for the broker's confirm. */

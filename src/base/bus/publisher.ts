@@ -222,7 +222,8 @@ export class Publisher {
     else if (!nacked) {
       this.#acceptance.accepted(message.body.length);
       this.#settle(pending);
-    } else {
+    } else if (message.failsOnNack === true) this.#settle(pending, PublishNacked(message.exchange));
+    else {
       // The queue is full or temporarily has no leader. Retry the message with backoff.
       pending.nacks += 1;
       pending.refused = true;

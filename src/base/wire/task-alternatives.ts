@@ -3,7 +3,6 @@
 
 import type { Alternatives } from '../validation/closest.js';
 
-const SUBSCRIBE = "subscribe to events such as 'task.completed'";
 const PUBLISH_RUN = "publish a run to the exchange 'submit'";
 const ON_RUN = 'set it on the run';
 const USE_WORKFLOW = 'use a workflow that submits the task with this option';
@@ -14,7 +13,7 @@ const USE_COLUMN = 'use the column of that name';
 
 const COMMON: Alternatives = {
   dependencies: "use 'parameters' to pass the results",
-  callback_url: SUBSCRIBE,
+  callback_url: "wait for the result by the task's id",
 };
 
 export const HTTP_ALTERNATIVES: Alternatives = {
@@ -24,6 +23,7 @@ export const HTTP_ALTERNATIVES: Alternatives = {
 
 export const PUBLISHED_ALTERNATIVES: Alternatives = {
   ...COMMON,
+  callback_url: "set the header 'x-muster-reply'",
   after: PUBLISH_RUN,
   key: PUBLISH_RUN,
   on_failure: PUBLISH_RUN,

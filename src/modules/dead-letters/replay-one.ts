@@ -33,6 +33,7 @@ import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
 import { positionIn } from '../../core/queue/tasks/replay/position.js';
 import { replayIfWanted } from '../../core/queue/tasks/replay/superseded.js';
+import { type ReplyRequest, replyRequestOf } from '../../core/queue/tasks/replies/request.js';
 import { retiredText } from '../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL } from '../../core/queue/tasks/rules/reserved-keys.js';
 import type { Redrive, RedriveAnswer, Repin, UniqueClaim } from '../../core/queue/tasks/store-types.js';
@@ -245,7 +246,7 @@ async function resubmit(
   const level = hasBegun
     ? ((continues ? history.defaults : undefined) ?? decoded.task.defaults ?? BASE_LEVEL)
     : undefined;
-  const result = await storeAgain(deps, decoded.id, decoded.task, letter, level);
+  const result = await storeAgain(deps, decoded.id, decoded.task, letter, original, level);
   if (continues && result.outcome === 'refused' && !result.isObsolete)
     await deps.workflows.write(decoded.id, { set: { isReplayed: null } });
   return result;
@@ -261,6 +262,7 @@ async function storeAgain(
   id: string,
   task: TaskMessage,
   letter: DeadLetter,
+  original: IncomingMessage | undefined,
   defaults?: DefaultsLevel,
 ): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
@@ -268,7 +270,7 @@ async function storeAgain(
   const origin = { traceparent, ...placeOf(id, task) };
   // A message that has no death may be as its publisher wrote it, with a budget or a delay to resolve.
   const outcome = await (letter.death === 0 && defaults === undefined
-    ? storePublished(deps, id, task, origin)
+    ? storePublished(deps, id, task, origin, original && replyRequestOf(deps.prefix, original))
     : deps.taskCommands.submissions.resubmit(record, origin));
   switch (outcome) {
     case 'accepted':
@@ -284,10 +286,16 @@ async function storeAgain(
   }
 }
 
-async function storePublished({ taskCommands }: LetterDeps, id: string, message: TaskMessage, origin: Origin) {
+async function storePublished(
+  { taskCommands }: LetterDeps,
+  id: string,
+  message: TaskMessage,
+  origin: Origin,
+  reply?: ReplyRequest,
+) {
   const task = validate(publishedTask, message, 'The task message');
   const adopted = await taskCommands.submissions.adopt(
-    { id, task, stated: task, kind: 'replayed' },
+    { id, task, stated: task, kind: 'replayed', reply: reply && JSON.stringify(reply) },
     { ...origin, isAccepted: true },
   );
   if (adopted.outcome === 'stored' && adopted.ready !== undefined) taskCommands.release([adopted.ready]);
@@ -338,7 +346,7 @@ async function resend(
       const moved = isMoved ? rewriteMessage(message, to) : message;
       const messageId = letter.message_id ?? idInBody(moved) ?? letter.id;
       const decoded = decodeTask({ ...moved, messageId }, deps);
-      return storeAgain(deps, decoded.id, decoded.task, letter);
+      return storeAgain(deps, decoded.id, decoded.task, letter, original);
     }
     default:
       throw Malformed('The dead letter', `messages from '${letter.source}' cannot be replayed`);

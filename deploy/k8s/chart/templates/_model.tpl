@@ -209,7 +209,7 @@ per release, the current one first.
   {{- $login := dict "user" (printf "%s.%s" $model.prefix .name) }}
   {{- include "muster.model.password" (dict "root" $ "into" $login "given" .login "key" (include "muster.variable" (print "muster." .name))) }}
   {{- $publishers = append $publishers $login }}
-  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (pick . "subscriptions" "schedules") (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
+  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (pick . "subscriptions" "schedules" "replies") (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
 {{- end }}
 {{- $_ := set $model "image" $image }}
 {{- $_ := set $model "manager" $manager }}

@@ -5,7 +5,14 @@
 import { hash } from 'node:crypto';
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { withExpiry } from '../../../base/bus/codec.js';
-import { COPY_HEADER, EXPIRES_HEADER, exchangeName, inboxQueue, plainKey } from '../../../base/bus/names.js';
+import {
+  COPY_HEADER,
+  EXPIRES_HEADER,
+  exchangeName,
+  inboxQueue,
+  plainKey,
+  REPLY_HEADER,
+} from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
@@ -87,6 +94,8 @@ function messageOf({ config, ports }: Instance, agent: AgentRecord, sent: Report
   const headers: Record<string, HeaderValue> = {};
   for (const [name, value] of Object.entries(sent.headers ?? {}))
     if (typeof value !== 'object') headers[name] = NUMERIC_HEADERS.has(name) ? Number(value) : (value as HeaderValue);
+  // An agent that does not report the property must not make a valid request for a reply invalid.
+  if (!sent.reply_to) delete headers[REPLY_HEADER];
   const key = plainKey(sent.routing_key);
   const isShared = key.startsWith('task.');
   return {
@@ -99,6 +108,9 @@ function messageOf({ config, ports }: Instance, agent: AgentRecord, sent: Report
     messageId: sent.message_id || undefined,
     appId: sent.app_id || undefined,
     contentType: sent.content_type || undefined,
+    replyTo: sent.reply_to || undefined,
+    correlationId: sent.correlation_id || undefined,
+    userId: sent.user_id || undefined,
     headers: withExpiry(headers, sent.expiration, ports.clock),
   };
 }

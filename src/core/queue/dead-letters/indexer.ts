@@ -15,6 +15,8 @@ import { deadLetterMalformed } from '../tasks/attempts/dead-letter.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { messageFingerprint } from '../tasks/dispatch/envelope.js';
+import { oweForDeadLetter } from '../tasks/replies/owe.js';
+import type { ReplyStore } from '../tasks/replies/store.js';
 import type { TaskControlStore } from '../tasks/store.js';
 import type { DeadLetter } from './contract.js';
 import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
@@ -29,7 +31,7 @@ export interface LetterIndexerDeps {
   readonly bus: Bus;
   readonly agents: AgentStore;
   readonly letters: DeadLetterStore;
-  readonly tasks: TaskControlStore;
+  readonly tasks: TaskControlStore & ReplyStore;
   readonly taskCommands: TaskCommands;
   readonly clock: Clock;
   readonly names: Names;
@@ -106,6 +108,7 @@ export class LetterIndexer implements Service {
     for (const { delivery, letter } of read) {
       await this.#ensureQueue(delivery, letter);
       await this.#giveUp(letter, delivery);
+      await oweForDeadLetter(this.#deps.tasks, prefix, delivery.message, letter);
     }
     const statuses = await letters.keep(read.map(({ letter }) => letter));
     read.forEach(({ delivery, letter }, i) => {

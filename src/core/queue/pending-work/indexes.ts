@@ -16,6 +16,7 @@ export const workIndexes = (keys: CoreKeys) => ({
   overdue: [keys.deadlines, keys.expiring],
   sweeps: [keys.sweeps],
   deaths: [keys.burying],
+  replies: [keys.replies],
   schedules: [keys.schedules],
   contention: [keys.lockChecks],
 });

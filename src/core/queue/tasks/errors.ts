@@ -32,6 +32,12 @@ export const IdempotencyConflict = defineError(
   (key: string) =>
     `Idempotency key '${key}' was already used with a different body. The first submission is unchanged; use a new key for different work.`,
 );
+export const ReplyUnavailable = defineError(
+  'REPLY_UNAVAILABLE',
+  { status: 409, retryable: false },
+  (id: string, why: string) =>
+    `Muster cannot send you the outcome of task '${id}': ${why}. The task may still run; read its outcome with GET /api/v1/tasks/${id}/result.`,
+);
 export const SubmissionDiffers = defineError(
   'IDEMPOTENCY_CONFLICT',
   { status: 409, retryable: false },

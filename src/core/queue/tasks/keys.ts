@@ -42,7 +42,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These twelve are named like `waiters`, so that existing Redis users may access them.
+  // These thirteen are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -87,6 +87,10 @@ export const taskKeys = {
   seats: key(
     'waiters:#seats',
     'hash; process -> ids of the suspects that run there or are on their way; until a manager finds that they have left',
+  ),
+  replies: key(
+    'waiters:#replies',
+    'zset; "<task id> <JSON of a request for a reply>" -> ms when to send or check it, plus tries/1024; until RabbitMQ confirms the reply, or it has failed for a day',
   ),
   kept: key(
     (run: string) => `kept:${run}`,
@@ -207,6 +211,8 @@ export const TASK = defineHash('TASK', {
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
   published_in: number('mp', 'class of the task queue that has its published message'),
   fingerprint: text('fi', 'digest of the published message from which it was stored'),
+  reply: text('ry', 'JSON of the request for a reply in that message'),
+  replies_owed: number('ryn', 'number of its requests in the outbox of replies, which retain it'),
   sent_at: time('ms', 'ms when the confirm of its latest message was recorded'),
   assigned_to: text('to', 'the only agent that may run it'),
   least_connections: flag('lc', '1: it is routed to the least loaded agent'),

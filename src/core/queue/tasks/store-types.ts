@@ -55,6 +55,8 @@ export interface NewTask {
   readonly hasDerivedFields?: boolean;
   /** Identifies the published message from which the task is stored. */
   readonly fingerprint?: string | undefined;
+  /** The request for a reply in that message: see replies/store.ts. */
+  readonly reply?: string | undefined;
   /** The class of the task queue that has that message, which can be more urgent than the task's. */
   readonly publishedIn?: PriorityClass | undefined;
   /** When that message expires. The first attempt cannot start from then on. */

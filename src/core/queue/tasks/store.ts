@@ -7,6 +7,7 @@ import type { BacklogStore } from '../backlog/store.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';
+import type { ReplyStore } from './replies/store.js';
 import type { QueuedTask } from './rules/ahead.js';
 import type { PickCounts } from './rules/pick-lists.js';
 import type {
@@ -94,6 +95,7 @@ export interface TaskStore
     TaskWaitStore,
     TaskControlStore,
     DeadTaskStore,
+    ReplyStore,
     TaskUpkeepStore,
     TaskLookup,
     TaskListing,

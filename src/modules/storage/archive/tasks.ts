@@ -280,6 +280,7 @@ function changes(live: TaskStore, access: ArchiveAccess): Partial<TaskStore> {
     submitRun: (...args) => access.change(() => live.submitRun(...args)),
     redrive: (redrive) => of(redrive.id, () => live.redrive(redrive), true),
     retire: (id, workflow) => of(id, () => live.retire(id, workflow)),
+    oweReply: (id, request) => of(id, () => live.oweReply(id, request)),
     // A task that died while it waited for an approval can receive that before its replay.
     approve: (id, answer) => of(id, () => live.approve(id, answer)),
     markCancelled: (request) => of(request.id, () => live.markCancelled(request)),

@@ -48,6 +48,7 @@ const BY_ID = [
   'history',
   'markUntrusted',
   'once',
+  'oweReply',
   'placeInOrder',
   'progress',
   'question',
@@ -218,6 +219,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     },
     markDeadLettersPublished: (deaths) =>
       router.send(deaths, idOf, (store, some) => store.markDeadLettersPublished(some)),
+    reserveReplies: (limit) => router.upTo(limit, (store, some) => store.reserveReplies(some)),
+    settleReplies: (replies) => router.send(replies, idOf, (store, some) => store.settleReplies(some)),
     popFinishedRuns: (limit) => router.upTo(limit, (store, some) => store.popFinishedRuns(some)),
     async expire(limit) {
       return Math.min(limit, sum(await router.available((store) => store.expire(limit))));

@@ -4,6 +4,7 @@
 //   exchange.
 
 import { LADDER_LEVELS } from '../../../base/bus/delay-ladder.js';
+import { replyQueue } from '../../../base/bus/names.js';
 import {
   BROADCAST_KEY,
   delayQueues,
@@ -161,11 +162,13 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
     }
     case 'publisher': {
       const own = ownQueues(prefix, instances);
+      // Without write permission, the publisher cannot bind them. Managers reach them through the default exchange.
+      const replies = user.replies === true ? [`${quoted(replyQueue(prefix, name))}(:.*)?`] : [];
       return {
         name,
-        configure: whole(own),
+        configure: whole(own, ...replies),
         write: whole(own, exchanges(prefix, 'task', 'agent', 'assigned', 'request', 'event', 'broadcast', 'submit')),
-        read: whole(own, exchanges(prefix, 'request', 'reply', 'event')),
+        read: whole(own, ...replies, exchanges(prefix, 'request', 'reply', 'event')),
         topics: [
           topic(prefix, 'task', `^task\\.${NAME}\\.p[0-3]$`, NOTHING),
           topic(prefix, 'assigned', `^${ID}$`, NOTHING),

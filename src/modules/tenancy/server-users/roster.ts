@@ -49,6 +49,8 @@ const rosterUser = z.strictObject({
   postgres: z.literal(true).optional(),
   /** For a publisher that uses only RabbitMQ: its Redis user may do nothing. */
   redis: z.literal(false).optional(),
+  /** For a publisher: it may declare and read the queues in which it receives the outcomes of its tasks. */
+  replies: z.boolean().optional(),
   ...grants,
 });
 const roster = z.strictObject({
@@ -97,6 +99,9 @@ export function readRoster(document: unknown): Roster {
       'The roster',
       `the ${withoutRedis.role} '${withoutRedis.name}' needs Redis; remove 'redis: false', which is only for publishers`,
     );
+  const withReplies = users.find(({ role, replies }) => replies === true && role !== 'publisher');
+  if (withReplies !== undefined)
+    throw InvalidInput('The roster', `'replies' is only for publishers; remove it from '${withReplies.name}'`);
   for (const agent of agents) if (agent.kind === 'bus') refuseGrants(agent.id, agent);
   for (const user of users) if (user.role !== 'publisher' || user.redis === false) refuseGrants(user.name, user);
   // Users of agents are called '<prefix>.agent.<id>', and no other user may get such a name.

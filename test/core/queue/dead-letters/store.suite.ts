@@ -95,6 +95,16 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
       expect(await stage.statuses('p', letter.task!)).toEqual(['unknown', 'unknown']);
     });
 
+    it('keeps a standalone task with a request for a reply, which its replay needs', async () => {
+      await stage.submit('s', { reply: '{}' });
+      await stage.run('s', DIE);
+      await letters.keep([await letterOf('s')]);
+      await world.store.markDeadLettersPublished([{ id: 's', death: 1 }]);
+      await world.store.settleReplies(await world.store.reserveReplies(1));
+      await expire();
+      expect(await stage.status('s')).toBe('dead attempts_exhausted');
+    });
+
     it('keeps a standalone task only if its id looks like that of a task in a run', async () => {
       await letters.keep([await dead('plain'), await dead('order.7')]);
       await world.store.markDeadLettersPublished(['plain', 'order.7'].map((id) => ({ id, death: 1 })));

@@ -23,6 +23,7 @@ import { testOrder } from './store-order.suite.js';
 import { testTaskReading } from './store-reading.suite.js';
 import { testRedrive } from './store-redrive.suite.js';
 import { testTaskRepair } from './store-repair.suite.js';
+import { testReplies } from './store-replies.suite.js';
 import { testTaskRuns } from './store-runs.suite.js';
 import { testTrees } from './store-trees.suite.js';
 
@@ -45,6 +46,7 @@ export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
   testExecutionList(() => stage);
   testTrees(() => stage);
   testRedrive(() => stage);
+  testReplies(() => stage);
   testApprovals(() => stage);
   testCircles(() => stage);
   testOrder(() => stage);

@@ -25,11 +25,13 @@ import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import type { Stated } from '../prepare.js';
+import { checkedReplyRequest, type ReplyRequest } from '../replies/request.js';
+import type { ReplyStore } from '../replies/store.js';
 import type { AttemptStore, TaskLookup } from '../store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, SettleAnswer } from '../store-types.js';
 import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
 
-type Tasks = AttemptStore & TaskLookup;
+type Tasks = AttemptStore & TaskLookup & ReplyStore;
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -56,6 +58,8 @@ export interface TaskToClaim
   readonly fingerprint: string | undefined;
   /** When its published message expires, in epoch ms. */
   readonly expiresAt: number | undefined;
+  /** Set if its publisher asks for the outcome. */
+  readonly reply?: ReplyRequest | undefined;
 }
 
 /** A subset of Instance. */
@@ -381,7 +385,7 @@ export function announceStart(
 
 /** Throws INVALID_INPUT. */
 export function toClaim(
-  { emitter, ports }: ClaimDeps,
+  { emitter, ports, config }: ClaimDeps,
   incoming: IncomingMessage,
   { id, otherId, task, stated, unknown, foreign }: DecodedTask,
 ): TaskToClaim {
@@ -402,6 +406,7 @@ export function toClaim(
     isUntraced: traceparent === undefined,
     fingerprint: foreign ? messageFingerprint(incoming, task) : undefined,
     expiresAt: foreign ? expiryOf(incoming, ports.clock.now()) : undefined,
+    reply: foreign ? checkedReplyRequest(config.MUSTER_PREFIX, incoming) : undefined,
     root: text(headers['x-muster-root']) ?? place.root,
     hops: countOf(headers, 'x-muster-hops') || place.hops,
   };

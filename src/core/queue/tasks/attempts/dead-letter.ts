@@ -8,6 +8,7 @@ import { type ErrorRecord, errorRecord, withoutStack } from '../../../../base/er
 import { PRIORITIES } from '../../../../base/priority.js';
 import type { Clock, Names } from '../../../../base/time/clock.js';
 import { type PastAttempt, pastAttempt, type Task, type TaskReason } from '../contract.js';
+import { forwardedRequest } from '../replies/request.js';
 
 type Headers = Record<string, HeaderValue>;
 
@@ -67,16 +68,19 @@ export function malformedLetter(deps: LetterDeps, message: Received, source: str
 
 /** The dead letter for a message that is no task. */
 function letterOf(deps: LetterDeps, message: Received, source: string, about: Headers) {
+  const request = forwardedRequest(message);
   return {
     exchange: exchangeName(deps.prefix, 'dlx'),
     routingKey: malformedKey(source),
     body: message.body,
     ...(message.messageId === undefined ? {} : { messageId: message.messageId }),
     ...(message.correlationId === undefined ? {} : { correlationId: message.correlationId }),
+    ...(request === undefined ? {} : { replyTo: message.replyTo }),
     ...(message.type === undefined ? {} : { type: message.type }),
     ...(message.contentType === undefined ? {} : { contentType: message.contentType }),
     headers: {
       ...fitting(message.headers),
+      ...request,
       'x-muster-letter': `aside-${deps.names.name(16)}`,
       'x-muster-died-at': new Date(deps.clock.now()).toISOString(),
       'x-muster-agent': deps.by,

@@ -21,6 +21,8 @@ import { orderedBy } from '../dispatch/arrival-order.js';
 import { parseBody } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { copyOf } from '../recovery/left-inboxes.js';
+import { oweOutcome } from '../replies/owe.js';
+import { asksForReply } from '../replies/request.js';
 import type { ReadyTask } from '../store-types.js';
 import type { ClaimDeps, TaskToClaim } from './claim.js';
 import { deadLetterMalformed } from './dead-letter.js';
@@ -50,14 +52,16 @@ export async function storeTask(
   const ofKey = hasMessage ? priorityOfKey(message.routingKey) : undefined;
   const publishedIn = ofKey === undefined ? undefined : toClass(ofKey);
   const expiresInMs = expiresAt === undefined ? undefined : expiresAt - ports.clock.now();
+  const reply = task.reply && JSON.stringify(task.reply);
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
     const adopted = await taskCommands.submissions.adopt(
-      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, expiresInMs },
+      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, expiresInMs },
       { traceparent, root, hops, isAccepted: isOwn },
     );
-    if (adopted.outcome === 'deduplicated') return undefined;
     if (adopted.outcome === 'conflict') continue;
+    if (task.reply !== undefined) await oweOutcome(ports.tasks, id, task.reply);
+    if (adopted.outcome === 'deduplicated') return undefined;
     const stored = { ...task, id, root, traceparent, isUntraced: false, fingerprint: undefined };
     if (adopted.outcome === 'known')
       return { task: { ...stored, traceparent: adopted.traceparent ?? traceparent }, ready: undefined };
@@ -129,7 +133,7 @@ export function isWorthRetrying(error: unknown): boolean {
 
 /** Whether the agent must store a published task before it claims it, even if a manager has already stored it. */
 export function needsStoring(task: TaskMessage, message: IncomingMessage): boolean {
-  if (orderedBy(task).length > 0) return true;
+  if (orderedBy(task).length > 0 || asksForReply(message)) return true;
   return addressOf(message) === undefined && (task.assigned_to ?? task.requires ?? task.route) !== undefined;
 }
 

@@ -28,6 +28,9 @@ const delivery = z.looseObject({
   message_id: z.string().max(255).optional(),
   app_id: z.string().max(255).optional(),
   content_type: z.string().max(255).optional(),
+  reply_to: z.string().max(255).optional(),
+  correlation_id: z.string().max(255).optional(),
+  user_id: z.string().max(255).optional(),
   expiration: z
     .string()
     .regex(/^\d{0,15}$/)

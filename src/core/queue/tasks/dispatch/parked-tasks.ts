@@ -21,6 +21,7 @@ import type { Cancel } from '../../../../base/time/clock.js';
 import { isFinal, type Task } from '../contract.js';
 import { NO_LIMITS } from '../prepare.js';
 import { copyOf } from '../recovery/left-inboxes.js';
+import { asksForReply } from '../replies/request.js';
 import type { TaskStore } from '../store.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
 import { pack, unpack } from './packs/message.js';
@@ -86,7 +87,10 @@ export class ParkedTasks {
     if (placeOf(routingKey) === undefined && typeof headers['x-muster-key'] === 'string')
       routingKey = headers['x-muster-key'];
     const place = placeOf(routingKey);
-    const { rest: message, ended } = await withoutEnded(tasks, delivery.message);
+    // The publisher of a finished task gets its reply again, for which the message must reach a task queue.
+    const { rest: message, ended } = asksForReply(delivery.message)
+      ? { rest: delivery.message, ended: [] }
+      : await withoutEnded(tasks, delivery.message);
     for (const { task, state } of ended)
       emitter.emit('task.duplicate', { task, capability: place?.capability ?? '', state });
     if (message === undefined) return;

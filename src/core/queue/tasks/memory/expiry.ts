@@ -5,6 +5,7 @@ import { stoppingTasksAndRuns } from '../../admission/memory/grace.js';
 import { pathOf } from '../lineage.js';
 import { checkMerge, expireMerges } from './merges.js';
 import { earliest, type TaskModel } from './model.js';
+import { owesReply } from './reply-outbox.js';
 import { endOfRun, isRetainedByLetter, neededUntil, nextNeededCheck, readsUntil } from './retained.js';
 
 /** The delay before rechecking a run that has an unpublished dead letter. */
@@ -27,8 +28,9 @@ export function expire(model: TaskModel, limit: number): number {
     if (run?.halfDeleted === true) return undefined;
     const ends = (endOfRun(model, id) ?? Number.NEGATIVE_INFINITY) + model.retentionMs;
     if (ends > model.now) return ends;
+    const hasRequest = model.tasks.get(id)?.task.reply !== undefined;
     // All tasks of the run are checked before any is deleted.
-    if ((run?.failed ?? 0) > 0 || id.includes('.') || model.burying.size > 0) {
+    if ((run?.failed ?? 0) > 0 || id.includes('.') || model.burying.size > 0 || hasRequest) {
       const all = run?.members ?? [''];
       const from = run?.lettersChecked ?? 0;
       const some = all.slice(from, from + MAX_CHECKED - checked);
@@ -39,7 +41,7 @@ export function expire(model: TaskModel, limit: number): number {
       if (isLong) return 'undecided';
       if (dead !== undefined) return model.burying.has(dead) ? model.now + LATER_MS : nextNeededCheck(model);
     }
-    if (stopping.has(id)) return model.now + Math.min(model.retentionMs, LATER_MS);
+    if (owesReply(model, id) || stopping.has(id)) return model.now + Math.min(model.retentionMs, LATER_MS);
     return neededUntil(model, id);
   };
   for (const id of earliest(model.retention, model.now, limit)) {
@@ -74,7 +76,7 @@ export function review(model: TaskModel, { purge }: { purge?: Purge | undefined 
     const isRead = readers.some((reader) => readsUntil(model, id, reader, purge.before - 1) !== undefined);
     const holder = keys.find((key) => withLetter(model, id, [key]) || isQueued(model, joinTaskId(id, key), purge));
     if (holder !== undefined) kept[withLetter(model, id, [holder]) ? 'replayable' : 'queued'] += 1;
-    else if (isRead || isBelowUnfinished(model, id) || stopping.has(id)) kept.needed += 1;
+    else if (owesReply(model, id) || isRead || isBelowUnfinished(model, id) || stopping.has(id)) kept.needed += 1;
     else {
       deleted.runs += 1;
       deleted.tasks += keys.length;

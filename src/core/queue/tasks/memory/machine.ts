@@ -52,6 +52,7 @@ import { countPicks, pick } from './picks.js';
 import { rejectInput, repin, requireVersion } from './pins.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { recount, repair } from './repair.js';
+import { oweReply, reserveReplies, settleReplies } from './reply-outbox.js';
 import { detectDataLoss, reconcile } from './rewind.js';
 import { checkRoutes, routeOfTask } from './routes.js';
 import {
@@ -124,6 +125,9 @@ const commands = {
     reserveDeadLetters(model, c.limit, c.inHand),
   markDeadLettersPublished: (model: TaskModel, c: { deaths: readonly TaskDeath[] }) =>
     markDeadLettersPublished(model, c.deaths),
+  oweReply,
+  reserveReplies,
+  settleReplies,
   popFinishedRuns: (model: TaskModel, c: { limit: number }): readonly EndedRun[] => model.endings.splice(0, c.limit),
   deleteRejected,
   expire: (model: TaskModel, c: { limit: number }) => expire(model, c.limit),

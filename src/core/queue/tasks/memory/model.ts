@@ -124,6 +124,8 @@ export interface TaskRecord {
   readonly history: PastAttempt[];
   /** The number of times it was dead-lettered. */
   deaths: number;
+  /** The number of its requests in the outbox of replies. */
+  repliesOwed?: number;
   /** The workflow that retried this dead task's step. */
   retiredBy?: string;
   /** It continues after a failed dependency, once all tasks above it have ended. */
@@ -311,6 +313,8 @@ export interface TaskModel {
   readonly reviving: Map<string, string[]>;
   /** Dead tasks whose dead letter is not published yet, and when to publish it. */
   readonly burying: Index;
+  /** Requests for replies, and when to send or check them: see reply-outbox.ts. */
+  readonly replies: Index;
   /** By task or run: the instances to notify when it ends, and `#<reader>` for each log of ends. */
   readonly watchers: Map<string, Set<string>>;
   /** By reader: see follow.ts. */
@@ -423,6 +427,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     fallen: new Map(),
     reviving: new Map(),
     burying: new Map(),
+    replies: new Map(),
     watchers: new Map(),
     endLogs: new Map(),
     ready: [new Map(), new Map(), new Map(), new Map()],

@@ -23,6 +23,7 @@ import {
 } from './model.js';
 import { leaveOrder } from './order.js';
 import { enlist, isStartedWork, unlist } from './pick-lists.js';
+import { addReply } from './reply-outbox.js';
 import { fleetOf, routeOfTask } from './routes.js';
 import { markOf } from './untrusted.js';
 import { waitsUpstream } from './upstream.js';
@@ -261,6 +262,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
     record.deaths += 1;
     model.burying.set(id, model.now);
   }
+  if (record.task.reply !== undefined) addReply(model, id, record.task.reply, model.now);
   model.slotsFreed.push(id);
 
   const head: TaskOutcome = {

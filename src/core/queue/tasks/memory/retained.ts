@@ -22,7 +22,8 @@ export const nextNeededCheck = ({ now, retentionMs }: TaskModel): number =>
 export function isRetainedByLetter(model: TaskModel, id: string, wasRead = false): boolean {
   const record = model.tasks.get(id);
   if (record?.state !== 'dead' || record.retiredBy !== undefined) return false;
-  if (!wasRead && runOf(model, record) === undefined && record.key === '') return false;
+  const isAlone = !wasRead && runOf(model, record) === undefined && record.key === '';
+  if (isAlone && record.task.reply === undefined) return false;
   const letter = letterIndexes.get(model)?.get(`${id}:${record.deaths}`);
   return letter !== undefined && Date.parse(letter.died_at) === record.finishedAt;
 }

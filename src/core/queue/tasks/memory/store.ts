@@ -468,6 +468,18 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'reserveDeadLetters', limit, inHand });
   }
 
+  async oweReply(id: string, request: string): ReturnType<TaskStore['oweReply']> {
+    return this.#world.carryOut({ do: 'oweReply', id, request });
+  }
+
+  async reserveReplies(limit: number): ReturnType<TaskStore['reserveReplies']> {
+    return this.#world.carryOut({ do: 'reserveReplies', limit });
+  }
+
+  async settleReplies(replies: Parameters<TaskStore['settleReplies']>[0]): Promise<void> {
+    this.#world.carryOut({ do: 'settleReplies', replies });
+  }
+
   async unpublishedDeadLetters(among?: readonly string[]): ReturnType<TaskStore['unpublishedDeadLetters']> {
     this.#world.checkAvailable();
     const { burying } = this.#world.model;

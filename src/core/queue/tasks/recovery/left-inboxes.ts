@@ -6,6 +6,7 @@ import type { Bus, Delivery, OutgoingMessage } from '../../../../base/bus/port.j
 import { exchangeName, inboxQueue } from '../../../../base/bus/topology.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { RegistryChange } from '../../registry/store.js';
+import { forwardedRequest } from '../replies/request.js';
 
 const CHECK_MS = 5000;
 /**
@@ -107,5 +108,6 @@ export function copyOf({ message }: Pick<Delivery, 'message'>, exchange: string,
   const { body, headers, messageId, correlationId, replyTo, type, appId, contentType, timestamp } = message;
   const properties = { messageId, correlationId, replyTo, type, appId, contentType, timestamp };
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
-  return { exchange, routingKey, body, headers, ...given };
+  const request = forwardedRequest(message);
+  return { exchange, routingKey, body, headers: request ? { ...headers, ...request } : headers, ...given };
 }

@@ -85,6 +85,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     start_by: task.startBy,
     published_in: task.publishedIn,
     fingerprint: task.fingerprint,
+    reply: task.reply,
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,
     requires: task.requires,

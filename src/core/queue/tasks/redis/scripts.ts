@@ -62,5 +62,8 @@ export const scripts = {
   retire: taskScript('retire'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
   markDeadLettersPublished: taskScript('dead-letters-published'),
+  oweReply: taskScript('owe-reply'),
+  reserveReplies: taskScript('reserve-replies'),
+  settleReplies: taskScript('settle-replies'),
   popFinishedRuns: taskScript('pop-finished-runs'),
 };

@@ -9,6 +9,7 @@ import { type TaskStoreOptions, taskConnection } from './connection.js';
 import { taskLifecycle } from './lifecycle.js';
 import { taskQueries } from './queries.js';
 import { taskRepairs } from './repairs.js';
+import { replyOutbox } from './reply-outbox.js';
 
 /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
 export function redisTaskStore(
@@ -23,6 +24,7 @@ export function redisTaskStore(
     ...taskQueries(connection),
     ...taskCancellation(connection),
     ...taskRepairs(connection),
+    ...replyOutbox(connection),
     ...redisBacklog(connection),
   };
 }

@@ -12,7 +12,7 @@ end
 local function read_run(id)
   local run = HMGET(PREFIX .. ':run:' .. tag(id), RUN.state, RUN.finished_at, RUN.total, RUN.half_deleted)
   if run.state then return run end
-  local task = HMGET(PREFIX .. ':task:' .. tag(id), TASK.state, TASK.finished_at, TASK.retired_by)
+  local task = HMGET(PREFIX .. ':task:' .. tag(id), TASK.state, TASK.finished_at, TASK.retired_by, TASK.replies_owed)
   return task.state and task or nil
 end
 
@@ -46,6 +46,7 @@ local function survey(root)
     if member then
       if member.state == 'open' or member.half_deleted then return 'needed' end
       if not member.finished_at then return 'running' end
+      if (tonumber(member.replies_owed) or 0) > 0 then return 'needed' end
       local indexes, latest = indexes_of(id), read_until(id)
       if not latest then return 'needed' end
       if select(2, string.gsub(indexes, 'tree:{', '')) > (id == root and 0 or 1) then return 'shared' end

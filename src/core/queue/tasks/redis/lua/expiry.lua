@@ -18,13 +18,15 @@ local LATER_MS = 60000
 -- The time between checks of a run that an indexed dead letter or a waiting handler needs.
 local NEEDED_CHECK_MS = math.min(RETENTION, 3600000)
 
--- Whether a task has a dead letter that retains it. A message holds neither dependencies nor dependents, so only a task
--- that has never been part of a run can be replayed without its record. An id with a key does not prove that.
+-- Whether a task has a dead letter that retains it. A message holds no dependencies, dependents or request for a reply,
+-- so only a task without them can be replayed without its record. An id with a key may have been part of a run.
 -- `was_read`: a handler has read its failure, so the record is needed in any case.
 local function has_letter(id, was_read)
-  local task = HMGET(key_of('task', id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by, TASK.in_run)
+  local key = key_of('task', id)
+  local task = HMGET(key, TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by, TASK.in_run, TASK.reply)
   if task.state ~= 'dead' or not task.deaths or task.retired_by then return false end
-  if not was_read and not task.in_run and split(id) == id then return false end
+  local is_alone = not was_read and not task.in_run and split(id) == id
+  if is_alone and not task.reply then return false end
   return tonumber(redis.call('ZSCORE', PREFIX .. ':letters', id .. ':' .. task.deaths)) == tonumber(task.finished_at)
 end
 
@@ -115,13 +117,16 @@ local function members_of(id, run) return run.state and PREFIX .. ':members:{' .
 
 local function read_run(id)
   local run = HMGET(key_of('run', id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at)
-  run.finished_at =
-    tonumber(run.finished_at or not run.state and redis.call('HGET', key_of('task', id), TASK.finished_at) or '')
+  if not run.state then
+    local task = HMGET(key_of('task', id), TASK.finished_at, TASK.reply, TASK.replies_owed)
+    run.finished_at, run.reply, run.owes_reply = task.finished_at, task.reply, (tonumber(task.replies_owed) or 0) > 0
+  end
+  run.finished_at = tonumber(run.finished_at or '')
   return run
 end
 
 local function letter_check(id, run, is_kept)
-  local has_failures = (tonumber(run.failed) or 0) > 0 or split(id) ~= id
+  local has_failures = (tonumber(run.failed) or 0) > 0 or split(id) ~= id or run.reply
   return waits_for_letter(id, key_of('run', id), members_of(id, run), has_failures, is_kept)
 end
 

@@ -1,6 +1,7 @@
 -- Ends tasks and releases their dependents.
 
 -- @include common
+-- @include add-reply
 -- @lazy suspended
 -- @lazy untrusted
 
@@ -89,6 +90,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     redis.call('HINCRBY', key, TASK.deaths, 1)
     redis.call('ZADD', PREFIX .. ':burying', now, id)
   end
+  if task.reply then add_reply(id, task.reply, now) end
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
   if task.start_by then redis.call('ZREM', EXPIRING, id) end

@@ -1,0 +1,23 @@
+#!lua flags=allow-oom
+-- Reserves the requests for replies that are due. The fraction of a score counts the reservations, in 1024ths.
+--
+-- ARGV[4..]: the maximum number of requests, and of bytes; how long a reservation lasts, in ms; the maximum count
+-- Reply, per request: {task id, request, ms when the reservation ends, count, the task's request | '', outcome | ''}
+
+-- @include prelude
+
+local max, max_bytes, reserved_ms, max_tries = unpack(ARGV, 4, 7)
+local replies, ends = PREFIX .. ':waiters:#replies', now + reserved_ms
+local due = redis.call('ZRANGEBYSCORE', replies, '-inf', now, 'WITHSCORES', 'LIMIT', 0, max)
+local found, bytes = {}, 0
+for i = 1, #due, 2 do
+  local id, request = string.match(due[i], '^(%S*) (.*)$')
+  local tries = math.min(tonumber(max_tries), due[i + 1] % 1 * 1024 + 1)
+  local of_task = id ~= '' and redis.call('HGET', key_of('task', id), TASK.reply) or ''
+  local outcome = id ~= '' and redis.call('GET', key_of('outcome', id)) or ''
+  redis.call('ZADD', replies, ends + tries / 1024, due[i])
+  found[#found + 1] = { id, request, digits(ends), tries, of_task, outcome }
+  bytes = bytes + #outcome
+  if bytes >= tonumber(max_bytes) then break end
+end
+return found

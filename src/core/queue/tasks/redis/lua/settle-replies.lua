@@ -1,0 +1,23 @@
+#!lua flags=allow-oom
+-- Ends reservations of reserve-replies.lua. A request with another score has become due or been reserved since.
+--
+-- ARGV[4..], per request: task id, request, ms when the reservation ends, its count, ms until a retry | '': remove it
+-- Reply: 0
+
+-- @include prelude
+
+local replies = PREFIX .. ':waiters:#replies'
+for i = 4, #ARGV, 5 do
+  local id, request, ends, tries, retry_ms = unpack(ARGV, i, i + 4)
+  local entry = id .. ' ' .. request
+  local is_reserved = tonumber(redis.call('ZSCORE', replies, entry)) == ends + tries / 1024
+  if is_reserved and retry_ms ~= '' then
+    redis.call('ZADD', replies, now + retry_ms + tries / 1024, entry)
+  elseif is_reserved then
+    redis.call('ZREM', replies, entry)
+    local key = key_of('task', id)
+    local owed = id ~= '' and tonumber(redis.call('HGET', key, TASK.replies_owed)) or 0
+    if owed > 0 then redis.call('HSET', key, TASK.replies_owed, owed - 1) end
+  end
+end
+return 0

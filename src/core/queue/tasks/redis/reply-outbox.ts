@@ -1,0 +1,48 @@
+// The Redis implementation of ReplyStore.
+
+import {
+  FIRST_CHECK_MS,
+  MAX_BATCH_BYTES,
+  MAX_TRIES,
+  RESERVED_MS,
+  type ReplyStore,
+  type ReservedReply,
+} from '../replies/store.js';
+import type { TaskConnection } from './connection.js';
+import { scripts } from './scripts.js';
+
+type Reserved = [id: string, request: string, until: string, tries: number, ofTask: string, outcome: string];
+
+export function replyOutbox({ execute }: TaskConnection): ReplyStore {
+  return {
+    async oweReply(id, request) {
+      const isOwed = (await execute(scripts.oweReply, [id, request, FIRST_CHECK_MS])) === 1;
+      return { outcome: isOwed ? 'owed' : 'unknown' };
+    },
+
+    async reserveReplies(limit) {
+      const found = await execute(scripts.reserveReplies, [limit, MAX_BATCH_BYTES, RESERVED_MS, MAX_TRIES]);
+      return (found as Reserved[]).map(
+        ([id, request, until, tries, ofTask, outcome]): ReservedReply => ({
+          id,
+          request,
+          until: Number(until),
+          tries,
+          ofTask: ofTask || undefined,
+          outcome: outcome || undefined,
+        }),
+      );
+    },
+
+    async settleReplies(replies) {
+      const args = replies.flatMap(({ id, request, until, tries, retryInMs }) => [
+        id,
+        request,
+        until,
+        tries,
+        retryInMs ?? '',
+      ]);
+      await execute(scripts.settleReplies, args);
+    },
+  };
+}

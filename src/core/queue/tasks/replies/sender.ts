@@ -1,0 +1,119 @@
+// Publishes the replies in the outbox (store.ts), and removes each after the broker's confirm. If a manager is killed
+// in between, another publishes the reply again.
+//
+// A reply goes only to a queue of the login that asked for it. It contains an outcome only if the task was stored from
+// a message of that same login.
+
+import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import type { Bus } from '../../../../base/bus/port.js';
+import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import type { Emitter } from '../../../emitter.js';
+import type { CoreInstance } from '../../../instance.js';
+import { brokerUserOf, isAgentUser } from '../../access/identity.js';
+import { WORK_POLL_MS, whenPending } from '../../pending-work/indexes.js';
+import { ReplyUnavailable } from '../errors.js';
+import { refusalOf } from './owe.js';
+import { type ReplyRequest, requesterOf } from './request.js';
+import type { ReplyStore, ReservedReply, SettledReply } from './store.js';
+
+const LOOP = 'replies';
+const BATCH = 200;
+const MAX_DELAY_MS = 300_000;
+/** With MAX_DELAY_MS, about a day. */
+const TRIES_BEFORE_DROP = 300;
+
+interface ReplySenderDeps {
+  readonly bus: Bus;
+  readonly tasks: ReplyStore;
+  readonly emitter: Emitter;
+  readonly prefix: string;
+  /** Whether Muster's own processes forward messages with this login. */
+  readonly isForwarder: (login: string) => boolean;
+}
+
+/** Runs on every manager. */
+export function replySender({ ports, emitter, config }: CoreInstance): Service {
+  const { MUSTER_PREFIX: prefix } = config;
+  // Without identities, Muster's processes send no user_id.
+  const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
+  const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
+  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder };
+  const turn = async (signal: AbortSignal): Promise<void> => {
+    while (await sendDueReplies(deps)) if (signal.aborted) return;
+  };
+  const iteration = whenPending(ports.pendingWork, 'replies', turn);
+  return repeat(LOOP, iteration, { clock: ports.clock, emitter, everyMs: WORK_POLL_MS });
+}
+
+/** Resolves to true if more may be due. */
+async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
+  if (deps.bus.state !== 'ready') return false;
+  const due = await deps.tasks.reserveReplies(BATCH);
+  if (due.length === 0) return false;
+  const failures = new Map<string, unknown>();
+  const settled = await Promise.all(due.map((reply) => send(deps, reply, failures)));
+  for (const error of failures.values()) reportFailure(deps.emitter, LOOP, error);
+  await deps.tasks.settleReplies(settled);
+  return true;
+}
+
+/** `failures` collects one error per queue. */
+async function send(
+  deps: ReplySenderDeps,
+  reserved: ReservedReply,
+  failures: Map<string, unknown>,
+): Promise<SettledReply> {
+  const request = JSON.parse(reserved.request) as ReplyRequest;
+  const { queue } = request;
+  const id = request.refusal === undefined ? reserved.id : request.refusal.id;
+  const later = { ...reserved, retryInMs: Math.min(MAX_DELAY_MS, 500 * 2 ** reserved.tries) };
+  const drop = (problem: string): SettledReply => {
+    deps.emitter.emit('reply.dropped', { task: id, queue, problem });
+    return reserved;
+  };
+  const requester = requesterOf(deps.prefix, request, deps.isForwarder);
+  if (requester === undefined) return drop('the queue does not belong to the login that sent the message');
+  const body = bodyFor(deps, requester, request, reserved);
+  if (body === undefined) return later;
+  try {
+    await publish(deps.bus, request, id, body);
+    return reserved;
+  } catch (error) {
+    if (reserved.tries >= TRIES_BEFORE_DROP) return drop(errorMessage(error));
+    failures.set(queue, error);
+    return later;
+  }
+}
+
+/** Returns undefined while the task is unfinished. */
+function bodyFor(
+  { prefix, isForwarder }: ReplySenderDeps,
+  requester: string,
+  { refusal }: ReplyRequest,
+  { id, ofTask, outcome }: ReservedReply,
+): string | undefined {
+  if (refusal !== undefined) return JSON.stringify(refusal);
+  if (ofTask !== undefined && requesterOf(prefix, JSON.parse(ofTask), isForwarder) === requester) return outcome;
+  return JSON.stringify(refusalOf(id, ReplyUnavailable(id, 'it is not stored with a reply queue of your login')));
+}
+
+async function publish(bus: Bus, request: ReplyRequest, id: string | undefined, body: string): Promise<void> {
+  const { queue, correlationId = id } = request;
+  // Waiting for one publisher's full queue would delay the replies to all others.
+  const envelope = {
+    exchange: '',
+    routingKey: queue,
+    correlationId,
+    type: 'task_reply',
+    appId: 'muster',
+    failsOnNack: true,
+  };
+  try {
+    await bus.publish({ ...envelope, body: Buffer.from(body) });
+  } catch (error) {
+    const code = propertyOf(error, 'code');
+    if (id === undefined || (code !== 'PAYLOAD_TOO_LARGE' && code !== 'MESSAGE_REFUSED')) throw error;
+    const refusal = refusalOf(id, ReplyUnavailable(id, 'its outcome is too large for a message'));
+    await bus.publish({ ...envelope, body: Buffer.from(JSON.stringify(refusal)) });
+  }
+}

@@ -1,0 +1,43 @@
+// The outbox of replies to publishers. Requests are opaque strings here, and sender.ts decides who receives what.
+//
+// A task keeps the request of the message from which it was stored. Each time the task ends, that request becomes due
+// in the same step. A request leaves the outbox only through settleReplies(), and until then neither retention, a purge
+// nor the archive removes its task.
+
+/** How long a manager has to publish a reserved reply. */
+export const RESERVED_MS = 10_000;
+/** When the request of an unfinished task is first checked, in case a process before 0.6 has ended the task. */
+export const FIRST_CHECK_MS = 10_000;
+/** The store counts no further reservations of a request. */
+export const MAX_TRIES = 1000;
+/** A batch ends with the outcome that reaches this size. */
+export const MAX_BATCH_BYTES = 8 * 1024 * 1024;
+/** Stands for the task id of a request that contains its own reply. */
+export const NO_TASK = '';
+
+export interface ReservedReply {
+  readonly id: string;
+  readonly request: string;
+  /** The end of the reservation, in epoch ms. */
+  readonly until: number;
+  /** The number of reservations since the request last became due, including this one. */
+  readonly tries: number;
+  /** The request that the task keeps, if it has one. */
+  readonly ofTask?: string | undefined;
+  /** The JSON of the task's outcome, if it has ended. */
+  readonly outcome?: string | undefined;
+}
+
+export interface SettledReply extends Pick<ReservedReply, 'id' | 'request' | 'until' | 'tries'> {
+  /** The request is due again after this time. Default: it is removed. */
+  readonly retryInMs?: number | undefined;
+}
+
+export interface ReplyStore {
+  /** Adds a request to the outbox, or makes it due again. 'unknown': there is no such task, and nothing was added. */
+  oweReply(id: string, request: string): Promise<{ readonly outcome: 'owed' | 'unknown' }>;
+  /** The requests that are due, oldest first, each reserved for the caller. */
+  reserveReplies(limit: number): Promise<readonly ReservedReply[]>;
+  /** Ends reservations. A request that has become due or been reserved again in the meantime is unchanged. */
+  settleReplies(replies: readonly SettledReply[]): Promise<void>;
+}
