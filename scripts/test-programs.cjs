@@ -3,7 +3,14 @@ const { run, say } = require('./prepare.cjs');
 
 // Debian packages. The tests that need a missing one fail in CI, and are skipped elsewhere (test/support/skip.ts).
 const SMOKE_PACKAGES = ['python3-pika'];
-const ALL_PACKAGES = [...SMOKE_PACKAGES, 'postgresql', 'amqp-tools', 'chromium-headless-shell', 'lua-check'];
+const ALL_PACKAGES = [
+  ...SMOKE_PACKAGES,
+  'postgresql',
+  'amqp-tools',
+  'python3-aio-pika',
+  'chromium-headless-shell',
+  'lua-check',
+];
 
 /** `projects`: those of the run that need servers. Resolves to the names of the steps that failed. */
 async function installPrograms(projects) {

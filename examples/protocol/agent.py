@@ -71,6 +71,9 @@ def take(method, properties, body):
         "app_id": properties.app_id,
         "content_type": properties.content_type,
         "expiration": properties.expiration,
+        "reply_to": properties.reply_to,
+        "correlation_id": properties.correlation_id,
+        "user_id": properties.user_id,
         "headers": {name: str(value) for name, value in (properties.headers or {}).items()},
     }
     try:

@@ -12,9 +12,10 @@ connection = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"]))
 channel = connection.channel()
 channel.confirm_delivery()
 
-# The response arrives on the `reply` exchange, under a key that the caller chooses.
-key = f"reply.{uuid.uuid4()}"
-queue = channel.queue_declare("", exclusive=True).method.queue
+# A publisher's login may declare and bind only names of this form. `client` is the default of `instances` in the roster.
+process = f"{os.environ.get('CLIENT_NAME', 'client')}-{uuid.uuid4().hex[:6]}"
+queue = channel.queue_declare(f"{prefix}.instance.{process}", exclusive=True).method.queue
+key = f"reply.{process}"
 channel.queue_bind(queue, f"{prefix}.reply", key)
 
 # Give the run an "id". Submitting it again after a failure then creates no duplicate.

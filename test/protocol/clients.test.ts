@@ -1,4 +1,4 @@
-// Builds the example clients with libraries from their registries, and runs them against a manager.
+// Builds the example clients with libraries from their registries, and runs them with the logins of a roster.
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -59,7 +59,7 @@ let folder: string;
 let foreign: Foreign;
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'muster-client-'));
-  foreign = await Foreign.open();
+  foreign = await Foreign.deployed();
 });
 afterEach(async () => {
   await foreign.close();
@@ -90,7 +90,7 @@ for (const [tool, build] of Object.entries(CLIENTS)) {
     expect(await client.result(await client.submit('shout', { text: 'again' }))).toMatchObject({ text: 'AGAIN' });
 
     await foreign.close();
-    foreign = await Foreign.open();
+    foreign = await Foreign.deployed();
     await foreign.unbindEntrances();
     expect(await foreign.run(publish)).toMatchObject({ code: 1, err: expect.stringContaining('RabbitMQ returned') });
   });

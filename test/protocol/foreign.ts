@@ -12,6 +12,7 @@ import { agent, type Client, connect, type Offer, serve } from '../../src/index.
 import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
+import { Logins } from '../support/logins.js';
 import { deleteQueuesLater, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
 import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 import { missingProgram } from '../support/skip.js';
@@ -25,10 +26,9 @@ const works = (command: string, args: string[]): boolean => spawnSync(command, a
 export type Program = string | readonly [string, ...string[]];
 
 /** Why the tests of an external client cannot run here, or undefined if they can. */
-export function missing(client: 'pika' | 'amqp-tools'): string | undefined {
-  const there =
-    client === 'pika' ? works(PYTHON, ['-c', 'import pika']) : works('sh', ['-c', 'command -v amqp-consume amqp-get']);
-  return missingProgram(client === 'pika' ? 'python3-pika' : 'amqp-tools', there);
+export function missing(client: 'pika' | 'aio-pika' | 'amqp-tools'): string | undefined {
+  if (client === 'amqp-tools') return missingProgram(client, works('sh', ['-c', 'command -v amqp-consume amqp-get']));
+  return missingProgram(`python3-${client}`, works(PYTHON, ['-c', `import ${client.replace('-', '_')}`]));
 }
 
 export interface Finished {
@@ -50,28 +50,48 @@ export class Foreign {
   readonly #closing: (() => Promise<unknown>)[] = [];
   /** Capabilities and inboxes that may have queues. */
   readonly #names = new Set<string>();
+  #logins: Logins | undefined;
   client!: Client;
 
-  static async open(settings: Readonly<Record<string, string>> = {}): Promise<Foreign> {
+  /** All processes are administrators. */
+  static open(settings: Readonly<Record<string, string>> = {}): Promise<Foreign> {
     const foreign = new Foreign();
     Object.assign(foreign.settings, settings);
-    const manager = await serve({ settings: foreign.settings });
-    foreign.#closing.push(() => manager.stop());
-    foreign.client = await connect({ settings: foreign.settings });
-    foreign.#closing.push(() => foreign.client.close());
-    return foreign;
+    return foreign.#open();
+  }
+
+  /** The manager, the agents and the examples have the logins of `muster access apply`. */
+  static async deployed(settings: Readonly<Record<string, string>> = {}): Promise<Foreign> {
+    const foreign = new Foreign();
+    Object.assign(foreign.settings, settings);
+    foreign.#logins = new Logins(foreign.settings);
+    const publisher = { name: 'publisher', role: 'publisher', redis: false, replies: true };
+    await foreign.#logins.apply({ users: [{ name: 'manager', role: 'manager' }, publisher] });
+    return foreign.#open();
+  }
+
+  async #open(): Promise<Foreign> {
+    await this.addManager();
+    this.client = await connect({ settings: this.settings });
+    this.#closing.push(() => this.client.close());
+    return this;
+  }
+
+  #as(login: string): Record<string, string> {
+    return this.#logins?.as(login) ?? this.settings;
   }
 
   /** Starts another manager, so that either may apply a report. */
   async addManager(): Promise<void> {
-    const manager = await serve({ settings: this.settings });
+    const manager = await serve({ settings: this.#as('manager') });
     this.#closing.push(() => manager.stop());
   }
 
   /** An SDK agent. */
   async join(id: string, offer: Offer): Promise<void> {
     this.remember(id, offer.name);
-    const running = await agent(id, offer).start({ settings: this.settings });
+    await this.#logins?.apply({ agents: [{ id, capabilities: [offer.name] }] });
+    const running = await agent(id, offer).start({ settings: this.#as(`agent.${id}`) });
     this.#closing.push(() => running.stop());
   }
 
@@ -83,7 +103,7 @@ export class Foreign {
   /** Runs an example to its end. */
   run(file: Program, args: readonly string[] = [], input = '', variables: NodeJS.ProcessEnv = {}): Promise<Finished> {
     const { command, first } = this.#command(file);
-    const env = { ...this.#env, ...variables };
+    const env = { ...this.#env('publisher'), ...variables };
     return new Promise((resolve) => {
       const child = execFile(command, [...first, ...args], { env, timeout: 90_000 }, (error, out, err) =>
         resolve({ code: error === null ? 0 : Number(error.code ?? 1), out: out.trim(), err }),
@@ -99,9 +119,10 @@ export class Foreign {
     file: Program,
     args: readonly string[],
     ready?: string,
+    login = 'publisher',
   ): Promise<{ child: ChildProcess; lines: string[] }> {
     const { command, first } = this.#command(file);
-    const child = spawn(command, [...first, ...args], { env: this.#env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(command, [...first, ...args], { env: this.#env(login), stdio: ['ignore', 'pipe', 'pipe'] });
     const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     this.#closing.push(() => {
       child.kill('SIGTERM');
@@ -122,9 +143,10 @@ export class Foreign {
   }
 
   /** An external agent, tracked so that its queues are removed. */
-  startAgent(file: Program, id: string, capability: string, ready?: string) {
+  async startAgent(file: Program, id: string, capability: string, ready?: string) {
     this.remember(id, capability);
-    return this.start(file, [id, capability], ready);
+    await this.#logins?.apply({ agents: [{ id, kind: 'bus', capabilities: [capability] }] });
+    return this.start(file, [id, capability], ready, `agent.${id}`);
   }
 
   /** Waits for an unreadable message to be dead-lettered, and returns the oldest. */
@@ -171,8 +193,8 @@ export class Foreign {
     redis.disconnect();
   }
 
-  get #env(): NodeJS.ProcessEnv {
-    return { ...process.env, AMQP_URL: this.amqpUrl, MUSTER_PREFIX: this.prefix };
+  #env(login: string): NodeJS.ProcessEnv {
+    return { ...process.env, AMQP_URL: this.#as(login).AMQP_URL, MUSTER_PREFIX: this.prefix };
   }
 
   #command(file: Program): { command: string; first: string[] } {

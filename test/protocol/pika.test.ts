@@ -17,7 +17,7 @@ const json = JSON.stringify;
 describeIf('a Python program', () => {
   let foreign: Foreign;
   beforeEach(async () => {
-    foreign = await Foreign.open();
+    foreign = await Foreign.deployed();
   });
   afterEach(() => foreign.close());
 
@@ -59,6 +59,14 @@ describeIf('a Python program', () => {
     await foreign.run('publish_task.py', task, '', { TASK_ID: 'plain' });
     await foreign.run('publish_cloudevent.py', ['binary', ...task], '', { TASK_ID: 'event' });
     for (const id of ['plain', 'event']) expect(await outcomeOf(id)).toMatchObject({ status: 'completed' });
+  });
+
+  itUnless(missing('aio-pika'))('receives the outcome of its task, each time that it publishes it', async () => {
+    await foreign.join('sdk', shout);
+    for (let n = 0; n < 2; n++) {
+      const { code, out } = await foreign.run('await_outcome.py', ['asked', 'shout', json({ text: 'back' })]);
+      expect({ code, ...JSON.parse(out) }).toMatchObject({ code: 0, attempt: 1, output: { text: 'BACK' } });
+    }
   });
 
   it('fails if RabbitMQ returns its message', async () => {
@@ -139,7 +147,7 @@ describeIf('an agent in Python', () => {
   let foreign: Foreign;
   beforeAll(async () => {
     // Some of these tests fail many attempts, which must not open a breaker for the next test.
-    foreign = await Foreign.open({ MUSTER_BREAKER_VOLUME: '1000000', MUSTER_HEARTBEAT_MS: '9000' });
+    foreign = await Foreign.deployed({ MUSTER_BREAKER_VOLUME: '1000000', MUSTER_HEARTBEAT_MS: '9000' });
     await foreign.startAgent('agent.py', 'pika', 'shout', 'ready');
   });
   afterAll(() => foreign.close());
@@ -210,15 +218,12 @@ describeIf('an agent in Python', () => {
     expect({ code, ...JSON.parse(out) }).toMatchObject({ code: 0, source_agent: 'pika', result: { text: 'ALL' } });
   });
 
-  itUnless(missing('amqp-tools'))('a shell agent runs the task of a Python program', async () => {
-    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
-    const { out: id } = await foreign.run('publish_task.py', ['count', '{"x":2}']);
-    await eventually(
-      () => foreign.client.task(id),
-      (found) => found !== undefined,
-      { withinMs: 60_000 },
-    );
-    expect(await foreign.client.outcome(id)).toMatchObject({ status: 'completed', agent: 'bus:sh-agent' });
+  itUnless(missing('aio-pika'))('runs a task whose publisher asks for the outcome', async () => {
+    const { out } = await foreign.run('await_outcome.py', ['asked', 'shout', json({ text: 'back' })]);
+    expect(JSON.parse(out)).toMatchObject({ id: 'asked', output: { text: 'BACK', by: 'pika' } });
+    // Only the agent reads an invalid message, so the request must come from its report.
+    const refused = await foreign.run('await_outcome.py', ['no id', 'shout', '{}']);
+    expect(JSON.parse(refused.out)).toMatchObject({ status: 'refused', error: { code: 'INVALID_INPUT' } });
   });
 
   it('fails an attempt and receives the next one', async () => {
@@ -296,4 +301,21 @@ describeIf('an agent in Python', () => {
     const task = await foreign.client.submit('shout', { text: 'mine' }, { assignedTo: 'pika' });
     expect(await foreign.client.result(task)).toEqual({ text: 'MINE', by: 'pika' });
   });
+});
+
+// The eager agent sends no user_id, and so cannot have a login of its own.
+itUnless(missing('pika') ?? missing('amqp-tools'))('a shell agent runs the task of a Python program', async () => {
+  const foreign = await Foreign.open();
+  try {
+    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
+    const { out: id } = await foreign.run('publish_task.py', ['count', '{"x":2}']);
+    await eventually(
+      () => foreign.client.task(id),
+      (found) => found !== undefined,
+      { withinMs: 60_000 },
+    );
+    expect(await foreign.client.outcome(id)).toMatchObject({ status: 'completed', agent: 'bus:sh-agent' });
+  } finally {
+    await foreign.close();
+  }
 });

@@ -28,6 +28,8 @@ describeIf('a shell script', () => {
   };
 
   it('publishes a task that an SDK agent runs, once however often it is published', async () => {
+    await foreign.close();
+    foreign = await Foreign.deployed();
     await foreign.join('sdk', size);
     for (let n = 0; n < 3; n++) {
       expect(await foreign.run('publish_task.sh', ['from-shell', 'size', '{"a":1,"b":2}'])).toMatchObject({ code: 0 });

@@ -140,7 +140,7 @@ func (a *agent) take(d amqp.Delivery) {
 	answer := a.report("task.started", object{"delivery": object{
 		"nonce": rand.Text(), "body": string(d.Body), "routing_key": d.RoutingKey, "redelivered": d.Redelivered,
 		"message_id": d.MessageId, "app_id": d.AppId, "content_type": d.ContentType, "headers": headers,
-		"expiration": d.Expiration,
+		"expiration": d.Expiration, "reply_to": d.ReplyTo, "correlation_id": d.CorrelationId, "user_id": d.UserId,
 	}})
 	check(d.Ack(false))
 	if answer.Status != "accepted" {

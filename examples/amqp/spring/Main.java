@@ -118,6 +118,9 @@ public class Main {
       delivery.put("app_id", properties.getAppId());
       delivery.put("content_type", properties.getContentType());
       delivery.put("expiration", properties.getExpiration());
+      delivery.put("reply_to", properties.getReplyTo());
+      delivery.put("correlation_id", properties.getCorrelationId());
+      delivery.put("user_id", properties.getReceivedUserId());
       delivery.put("headers", headers);
       var response = report("task.started", Map.of("delivery", delivery));
       channel.basicAck(properties.getDeliveryTag(), false);
