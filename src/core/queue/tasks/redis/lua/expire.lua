@@ -22,7 +22,7 @@ local function kept_until(id, run)
   if run.finished_at and run.finished_at + RETENTION > now then return run.finished_at + RETENTION end
   local waits = letter_check(id, run)
   if waits ~= false then return waits end
-  if run.owes_reply or has_stopping_task(id) then return now + math.min(RETENTION, LATER_MS) end
+  if owes_reply[id] or has_stopping_task(id) then return now + math.min(RETENTION, LATER_MS) end
   return needed_until(id) or false
 end
 

@@ -115,18 +115,22 @@ local function is_exhausted() return visited >= max or checked >= MAX_CHECKED en
 -- A standalone task has no run state, and no list of members.
 local function members_of(id, run) return run.state and PREFIX .. ':members:{' .. id .. '}' end
 
+-- By standalone task that read_run has read: whether it has a request for a reply, and one in the outbox.
+local keeps_request, owes_reply = {}, {}
+
 local function read_run(id)
   local run = HMGET(key_of('run', id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at)
   if not run.state then
     local task = HMGET(key_of('task', id), TASK.finished_at, TASK.reply, TASK.replies_owed)
-    run.finished_at, run.reply, run.owes_reply = task.finished_at, task.reply, (tonumber(task.replies_owed) or 0) > 0
+    run.finished_at = task.finished_at
+    keeps_request[id], owes_reply[id] = task.reply, (tonumber(task.replies_owed) or 0) > 0
   end
   run.finished_at = tonumber(run.finished_at or '')
   return run
 end
 
 local function letter_check(id, run, is_kept)
-  local has_failures = (tonumber(run.failed) or 0) > 0 or split(id) ~= id or run.reply
+  local has_failures = (tonumber(run.failed) or 0) > 0 or split(id) ~= id or keeps_request[id]
   return waits_for_letter(id, key_of('run', id), members_of(id, run), has_failures, is_kept)
 end
 

@@ -65,7 +65,7 @@ local function purge(id, run)
     queued = queued + 1
   elseif waits then
     replayable = replayable + 1
-  elseif run.owes_reply or is_read(id) or is_below_unfinished(id, run) or has_stopping_task(id) then
+  elseif owes_reply[id] or is_read(id) or is_below_unfinished(id, run) or has_stopping_task(id) then
     needed = needed + 1
   else
     runs, tasks = runs + 1, tasks + (run.state and redis.call('LLEN', members_of(id, run)) or 1)
