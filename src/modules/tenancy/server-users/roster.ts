@@ -51,6 +51,8 @@ const rosterUser = z.strictObject({
   redis: z.literal(false).optional(),
   /** For a manager: the queues of other applications that triggers may read. */
   queues: z.array(foreignQueueName).max(200).optional(),
+  /** For a publisher: it may declare and read the queues in which it receives the outcomes of its tasks. */
+  replies: z.boolean().optional(),
   ...grants,
 });
 const roster = z.strictObject({
@@ -105,6 +107,9 @@ export function readRoster(document: unknown): Roster {
       'The roster',
       `only managers read queues for triggers; move 'queues' from '${reader.name}' to one`,
     );
+  const withReplies = users.find(({ role, replies }) => replies === true && role !== 'publisher');
+  if (withReplies !== undefined)
+    throw InvalidInput('The roster', `'replies' is only for publishers; remove it from '${withReplies.name}'`);
   for (const agent of agents) if (agent.kind === 'bus') refuseGrants(agent.id, agent);
   for (const user of users) if (user.role !== 'publisher' || user.redis === false) refuseGrants(user.name, user);
   // Users of agents are called '<prefix>.agent.<id>', and no other user may get such a name.
