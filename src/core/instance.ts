@@ -237,7 +237,14 @@ export abstract class CoreInstance {
         maxDescendants: config.MUSTER_MAX_DESCENDANTS,
       },
     });
-    this.mailbox = new Mailbox({ bus, prefix, instance: id, emitter, identity: config.MUSTER_IDENTITY });
+    this.mailbox = new Mailbox({
+      bus,
+      prefix,
+      instance: id,
+      emitter,
+      identity: config.MUSTER_IDENTITY,
+      maxPayload: config.MUSTER_MAX_PAYLOAD,
+    });
     this.registry = new Registry({
       store: agents,
       clock,

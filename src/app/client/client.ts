@@ -21,6 +21,7 @@ import { type BreakerOptions, underBreaker } from '../../core/queue/breakers/dep
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import type { CostQuery } from '../../core/queue/costs/client.js';
 import type { CostReport } from '../../core/queue/costs/contract.js';
+import { refusalBehind, refusedOutcome } from '../../core/queue/dead-letters/refusals.js';
 import { type TopicHandler, tenantPassedOn } from '../../core/queue/events/topics.js';
 import { changeRecorder, type RecordChange } from '../../core/queue/journal/changes.js';
 import { Limits } from '../../core/queue/limits/client.js';
@@ -571,10 +572,10 @@ export class Client {
   async outcome(task: TaskHandle | string, options?: WaitOptions | AbortSignal): Promise<TaskOutcome> {
     this.#checkOpen();
     const id = String(task);
-    const { outcomes, pendingTasks } = this.#instance;
+    const { outcomes, pendingTasks, ports } = this.#instance;
     const outcome = await waitWith(this.#instance, id, options, (signal) =>
       this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.wait(id, until), until), signal),
-    );
+    ).catch(async (error) => refusedOutcome(id, await refusalBehind(ports.letters, id, error)));
     if (outcome.untrusted !== undefined) await this.callerContext.read(markOfResult(outcome));
     return outcomeOf(task, outcome);
   }
@@ -640,10 +641,13 @@ export class Client {
   async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
     const id = runIdOf(run);
-    const { outcomes, pendingTasks } = this.#instance;
+    const { outcomes, pendingTasks, ports } = this.#instance;
     return waitWith(this.#instance, id, options, (signal) =>
       this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.waitForRun(id, until), until), signal),
-    );
+    ).catch(async (error): Promise<RunOutcome> => {
+      await refusalBehind(ports.letters, id, error);
+      return { run: id, status: 'failed' };
+    });
   }
 
   /**

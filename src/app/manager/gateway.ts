@@ -15,6 +15,7 @@ import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
+import { publishedIn } from '../../core/queue/dead-letters/letter.js';
 import { areAllLazy } from '../../core/queue/registry/contract.js';
 import { AgentNotFound } from '../../core/queue/registry/errors.js';
 import { deadLetterMalformed } from '../../core/queue/tasks/attempts/dead-letter.js';
@@ -107,7 +108,8 @@ class Gateway implements Service {
         const record = errorRecord(error);
         const { retryable } = error as Partial<MusterError>;
         if (retryable === false) {
-          emitter.emit('message.malformed', { queue: delivery.message.queue, problem: record.message });
+          const id = publishedIn({ source: name }, delivery.message)?.id;
+          emitter.emit('message.malformed', { queue: delivery.message.queue, problem: record.message, id });
           try {
             await deadLetterMalformed(
               { bus, prefix, clock, names, maxPayload: limits.maxPayload, by: instance },

@@ -4,6 +4,7 @@
 // Dead-letter fingerprints hash the problems, so do not reword them.
 import { inflateRawSync, unzipSync } from 'node:zlib';
 import type { IncomingMessage } from '../bus/port.js';
+import { Malformed } from '../errors/errors.js';
 import { errorMessage, propertyOf } from '../errors/record.js';
 import { type ReadJson, readJson } from './parse.js';
 
@@ -18,7 +19,11 @@ export type EncodedMessage = Pick<IncomingMessage, 'body' | 'contentEncoding' | 
 
 export type PlainBody = { readonly bytes: Buffer } | { readonly problem: string; readonly isTooLarge?: true };
 
+/** The limit for a run or a report, and for code that only inspects a message. Parsing it takes about 200 MiB. */
+export const MAX_BODY_BYTES = 64 * 1024 * 1024;
+
 const SUPPORTED = new Set(['gzip', 'x-gzip', 'deflate', 'zlib']);
+const KOMBU_TYPE = /^application\/(?:x-)?([\w-]{1,32})$/;
 const NO_COMPRESSION = /^(identity|none|binary|[78]bit|(us-)?ascii|(utf|ucs|iso|latin|windows|cp)[-_]?\d.*|)$/;
 
 /** The JSON value of a body, or what is wrong with it. */
@@ -32,12 +37,41 @@ export function readMessageBody(message: EncodedMessage, maxBytes: number): Read
   return readBody(message.body, { contentEncoding: compressionOf(message), maxBytes });
 }
 
+/** The message with a plain body. It is unchanged if its body cannot be decompressed. */
+export function decompressed<Message extends EncodedMessage>(message: Message, maxBytes: number): Message {
+  const contentEncoding = compressionOf(message);
+  if (contentEncoding === undefined) return message;
+  const plain = decompress(message.body, { contentEncoding, maxBytes });
+  return 'problem' in plain ? message : withPlainBody(message, plain.bytes);
+}
+
+/** The message with another body, which is not compressed. */
+export function withPlainBody<Message extends EncodedMessage>(message: Message, body: Buffer): Message {
+  const { compression: _, ...others } = message.headers;
+  const headers = compressionOf({ headers: message.headers }) === undefined ? message.headers : others;
+  return { ...message, body, headers, contentEncoding: undefined };
+}
+
+/** The fields of a body, for code that routes or filters messages. Empty unless the body is a JSON object. */
+export function fieldsOfBody(message: EncodedMessage, maxBytes = MAX_BODY_BYTES): Readonly<Record<string, unknown>> {
+  const read = readMessageBody(message, maxBytes);
+  return 'value' in read && typeof read.value === 'object' ? Object(read.value) : {};
+}
+
+/** Like readMessageBody(), but throws MALFORMED. `what` begins the error's message. */
+export function parseMessageBody(message: EncodedMessage, maxBytes: number, what: string): unknown {
+  const read = readMessageBody(message, maxBytes);
+  if ('problem' in read) throw Malformed(what, read.problem);
+  return read.value;
+}
+
 /**
  * The compression that a message declares, as a content encoding. kombu and Celery declare it in the header
  * `compression`, where 'application/x-gzip' stands for zlib data.
  */
 export function compressionOf({ contentEncoding, headers }: Omit<EncodedMessage, 'body'>): string | undefined {
-  const ofKombu = /^application\/(?:x-)?([\w-]{1,32})$/.exec(String(headers.compression ?? ''))?.[1];
+  const declared = headers.compression;
+  const ofKombu = typeof declared === 'string' ? KOMBU_TYPE.exec(declared)?.[1] : undefined;
   return compressionIn(contentEncoding) ?? (ofKombu === 'gzip' ? 'deflate' : ofKombu);
 }
 

@@ -3,7 +3,9 @@ import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyRequest, RouteOptions } from 'fastify';
 import { PayloadTooLarge } from '../../base/errors/errors.js';
 import { UnreadableRequest } from '../../base/errors/http-errors.js';
+import { defineError } from '../../base/errors/muster-error.js';
 import { charsetOf, readText } from '../../base/files/read-text.js';
+import { decompress } from '../../base/json/body.js';
 import { measureJson, readJson, unsafeKeyIn } from '../../base/json/parse.js';
 import type { Clock } from '../../base/time/clock.js';
 import { type BodyAccount, COST_OF_BYTE, costOfParsing, costOfUnverified } from './body-memory.js';
@@ -25,7 +27,8 @@ export function addBodyParsers(app: FastifyInstance, clock: Clock, accountOf: Ac
     const account = accountOf(request);
     const release = account.hold();
     try {
-      return parseJsonBody(await readBody(request, account), charsetOf(request.headers['content-type']), account);
+      const body = plainBody(await receiveBytes(request, account), request, account);
+      return parseJsonBody(body, charsetOf(request.headers['content-type']), account);
     } finally {
       release();
     }
@@ -72,7 +75,7 @@ async function* chargedChunks(
 }
 
 /** Rejects with PAYLOAD_TOO_LARGE or OVERLOADED. */
-async function readBody(
+async function receiveBytes(
   { raw, headers, routeOptions: { bodyLimit } }: FastifyRequest,
   account: BodyAccount,
 ): Promise<Buffer> {
@@ -87,6 +90,22 @@ async function readBody(
     chunks.push(chunk);
   }
   return Buffer.concat(chunks, bytes);
+}
+
+const InflatedTooLarge = defineError(
+  PayloadTooLarge.code,
+  PayloadTooLarge.traits,
+  (problem: string) => `The body is too large: ${problem}.`,
+);
+
+/** Throws PAYLOAD_TOO_LARGE, UNREADABLE_REQUEST or OVERLOADED. */
+function plainBody(body: Buffer, { headers, routeOptions }: FastifyRequest, account: BodyAccount): Buffer {
+  if (body.length === 0) return body;
+  const plain = decompress(body, { contentEncoding: headers['content-encoding'], maxBytes: routeOptions.bodyLimit });
+  if ('problem' in plain)
+    throw plain.isTooLarge ? InflatedTooLarge(plain.problem) : UnreadableRequest('The body', plain.problem);
+  if (plain.bytes !== body) account.charge(plain.bytes.length * COST_OF_BYTE);
+  return plain.bytes;
 }
 
 /** Returns undefined for an empty body, which the route's schema may accept. Throws UNREADABLE_REQUEST. */

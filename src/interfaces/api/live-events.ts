@@ -118,7 +118,10 @@ export async function openLiveEvents(
     autonomy.count(events);
     charts.count(events);
   };
-  const collector = length === 0 ? undefined : new FeedCollector({ bus, feed, clock, emitter, prefix, onStored });
+  const collector =
+    length === 0
+      ? undefined
+      : new FeedCollector({ bus, feed, clock, emitter, prefix, maxPayload: config.MUSTER_MAX_PAYLOAD, onStored });
   await collector?.start();
   counter.start();
   autonomy.start();

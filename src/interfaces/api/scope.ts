@@ -7,8 +7,8 @@ import { splitTaskId } from '../../base/names.js';
 import type { Scope } from '../../core/queue/access/contract.js';
 import { forbiddenCapability, tenantWithin } from '../../core/queue/access/rules.js';
 import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
+import { findRefusal, taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
-import { TaskNotFound } from '../../core/queue/tasks/errors.js';
 import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
 import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
@@ -24,7 +24,6 @@ type Filters = Readonly<Record<string, string | undefined>>;
 type AnyCall = Call<never, never, never>;
 
 const NOT_FOUND = {
-  task: TaskNotFound,
   workflow: WorkflowNotFound,
   letter: LetterNotFound,
   conversation: ConversationNotFound,
@@ -53,7 +52,7 @@ export async function handleInScope(
       const found = await conversations.find(named.id);
       if (found === undefined || !covers(scope, found.tenant, found.chat)) throw ConversationNotFound(named.id);
     } else if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
-      await requireWork(tasks, scope, named, what);
+      await requireWork(tasks, letters, scope, named, what);
   if (filters === undefined || filters.unless?.(given) === true) return handle(call);
 
   const { in: field, item, capability = 'capability' } = filters;
@@ -100,10 +99,19 @@ async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): 
   return letter !== undefined && letter.source !== 'outbox' && covers(scope, letter.tenant, letter.capability);
 }
 
-async function requireWork(tasks: Tasks, scope: Scope, work: Work, what: string): Promise<void> {
+async function requireWork(
+  tasks: Tasks,
+  letters: DeadLetterStore,
+  scope: Scope,
+  work: Work,
+  what: string,
+): Promise<void> {
   const { reach = 'self', kind = 'task' } = work;
   const named = kind === 'letter' ? work.id.split(':', 1)[0]! : work.id;
-  if (!(await isInScope(tasks, scope, named))) throw NOT_FOUND[kind](work.id);
+  if (!(await isInScope(tasks, scope, named))) {
+    if (work.orRefusal && (await findRefusal(letters, named, scope)) !== undefined) return;
+    throw kind === 'task' ? await taskNotFound(letters, named, scope) : NOT_FOUND[kind](work.id);
+  }
   if (reach === 'self') return;
   const id = (await tasks.survivorOf(named)) ?? named;
   const isBelow = (other: string): boolean => other === id || splitTaskId(other).run === id;

@@ -9,6 +9,7 @@ import { isDirectReply, replyExchange } from '../../base/bus/names.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord, propertyOf, withoutStack } from '../../base/errors/record.js';
+import { parseMessageBody } from '../../base/json/body.js';
 import { digestOf } from '../../base/json/digest.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
@@ -85,7 +86,7 @@ export function readRequest(
   try {
     const request = validate(
       requestEvent,
-      translate({}, requestEvent, JSON.parse(message.body.toString())),
+      translate({}, requestEvent, parseMessageBody(message, config.MUSTER_MAX_PAYLOAD, 'The request')),
       'The request',
     );
     checkSource(config.MUSTER_IDENTITY, config.MUSTER_PREFIX, request.source_agent, message.userId);

@@ -5,8 +5,9 @@ import type { Instance } from '../../app/instance.js';
 import { inBackground } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { Cache } from '../../base/cache.js';
-import { TopologyMissing } from '../../base/errors/errors.js';
-import { readJson } from '../../base/json/parse.js';
+import { Malformed, TopologyMissing } from '../../base/errors/errors.js';
+import { errorRecord } from '../../base/errors/record.js';
+import { readMessageBody } from '../../base/json/body.js';
 import { parseTraceparent } from '../../base/telemetry/tracing.js';
 import { sleep } from '../../base/time/clock.js';
 import { SubscriptionNotFound } from '../../core/queue/subscriptions/errors.js';
@@ -118,8 +119,13 @@ export class HttpSubscriptions {
       if (--unsettled === 0) release();
     };
     for (const [i, delivery] of batch.deliveries.entries()) {
-      const read = readJson(Buffer.from(delivery.message.body), undefined);
-      const event = eventRecord.safeParse('value' in read ? read.value : undefined).data;
+      const read = readMessageBody(delivery.message, this.#instance.config.MUSTER_MAX_PAYLOAD);
+      if ('problem' in read) {
+        unsettled += 1;
+        void this.#refuse(new HeldEvent(this.#instance, subscription, delivery), read.problem).then(onSettled);
+        continue;
+      }
+      const event = eventRecord.safeParse(read.value).data;
       if (event === undefined) {
         emitter.emit('message.malformed', { queue: 'subscription', problem: 'the message is not an event' });
         delivery.reject();
@@ -139,6 +145,15 @@ export class HttpSubscriptions {
     }
     if (unsettled === 0) release();
     return claimed;
+  }
+
+  /** Makes a dead letter that names the problem, as a subscriber of the SDK does. Never rejects. */
+  #refuse(event: HeldEvent, problem: string): Promise<boolean> {
+    this.#instance.emitter.emit('message.malformed', { queue: 'subscription', problem });
+    return event.fail(
+      { do: 'die', reason: 'invalid_input', error: errorRecord(Malformed('The event', problem)) },
+      false,
+    );
   }
 
   /** An event that keeps its position returns to the queue after a wait, for the next claim. Never rejects. */

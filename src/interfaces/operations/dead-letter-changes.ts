@@ -39,7 +39,7 @@ const replay = takes(
       .optional()
       .meta({ description: 'Maximum number of dead letters to replay per second. Default: no limit.' }),
     canary: z.int().min(1).max(MAX_COUNT).optional().meta({
-      description: 'Replays this many first, and continues only if all of them complete.',
+      description: 'Replays this many of each fingerprint first, and continues only if all of them complete.',
     }),
     canary_timeout_seconds: z
       .number()

@@ -5,6 +5,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { runId, taskId } from '../../base/names.js';
 import { flag, fromCursor, many, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
+import { taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import { type Run, run, runSpec } from '../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
 import { readLabels } from '../../core/queue/tasks/labels.js';
@@ -93,7 +94,11 @@ export const showRun = storeQuery({
   output: storedRun,
   answer: 'The run.',
   errors: ['TASK_NOT_FOUND'],
-  run: ({ tasks }, { run_id: id }) => findRun(tasks, id),
+  async run({ tasks, letters }, { run_id: id }) {
+    const found = await tasks.findRun(id);
+    if (found === undefined) throw await taskNotFound(letters, id);
+    return found;
+  },
 });
 
 const listRunTasks = storeQuery({

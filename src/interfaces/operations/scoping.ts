@@ -13,6 +13,8 @@ export interface Work {
   readonly reach?: 'self' | 'run' | 'below' | 'tree';
   /** Selects the error for work that is missing or outside the scope. Default: task. */
   readonly kind?: 'task' | 'workflow' | 'letter' | 'conversation';
+  /** Also admits the id of a refused message in the scope. The handler must then read nothing but the refusal. */
+  readonly orRefusal?: true;
 }
 
 /** An empty declaration says that the operation returns no stored work, and changes none except by submitting tasks. */

@@ -14,6 +14,7 @@ import { withAlternatives } from '../../base/validation/alternatives.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { HTTP_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { ownCost } from '../../core/queue/costs/read.js';
+import { taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import { logsOfFailure } from '../../core/queue/output/logs/read.js';
 import { countContinuing } from '../../core/queue/tasks/cancellation/members.js';
 import { submitTask } from '../../core/queue/tasks/client.js';
@@ -256,9 +257,9 @@ export const showTask = storeQuery({
   output: shownTask,
   answer: 'The task.',
   errors: ['TASK_NOT_FOUND', ...VALUE_ERRORS],
-  async run({ tasks, risks, costs, values }, { task_id: id, max_bytes }) {
+  async run({ tasks, letters, risks, costs, values }, { task_id: id, max_bytes }) {
     const [found, attempts, given] = await Promise.all([tasks.find(id), tasks.history(id), risks.given(id)]);
-    if (found === undefined) throw TaskNotFound(id);
+    if (found === undefined) throw await taskNotFound(letters, id);
     const cost = await ownCost({ costs }, found);
     const [named = found] = await tasksWithPaths(tasks, [await values.load(found, max_bytes)]);
     return { ...named, ...cost, attempts: [...attempts], ...(given && { approved_by_rules: [...given] }) };
@@ -278,7 +279,7 @@ export const whyTask = storeQuery({
   errors: ['TASK_NOT_FOUND'],
   async run(stores, { task_id: id }) {
     const answer = await explain(stores, id);
-    if (answer.reason === 'unknown_id') throw TaskNotFound(id);
+    if (answer.reason === 'unknown_id') throw await taskNotFound(stores.letters, id);
     return { ...answer, ...(await logsOfFailure(stores, answer.id)) };
   },
 });

@@ -16,7 +16,6 @@ import type { ScanDeps } from './scan-queue.js';
 export interface ArrivalDeps extends ScanDeps {
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
-  readonly prefix: string;
 }
 
 const POLL_MS = 100;

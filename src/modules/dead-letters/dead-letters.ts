@@ -7,6 +7,7 @@ import { reportsOf } from '../../core/queue/tasks/bus-only/reports.js';
 import { type ArrivalOptions, waitForLetters } from './arrivals.js';
 import { watchEventEnds } from './canary.js';
 import { applyAssignment, applyPatch, type Editable, type Edited, edit, openForEdit } from './edit.js';
+import { type EditManyOptions, type EditResult, editMany } from './edit-many.js';
 import {
   addToJournal,
   type Discarded,
@@ -141,6 +142,10 @@ export class DeadLetters {
 
   edit(opened: Editable, payload: unknown, force?: string): Promise<Edited> {
     return edit(this.#deps, opened, payload, force);
+  }
+
+  editMany(letters: readonly DeadLetter[], options: EditManyOptions): Promise<EditResult[]> {
+    return editMany(this.#deps, letters, options);
   }
 
   async discard(

@@ -10,6 +10,7 @@ import { LetterBusy, LetterChanged, LetterNotFound } from '../../core/queue/dead
 import { digestOfBody } from '../../core/queue/dead-letters/letter.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { deadLetterIdOf, parseDeadLetterId } from '../../core/queue/tasks/attempts/dead-letter.js';
+import { isInScope } from '../../core/queue/tasks/scope.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { changesInput, noticeOf } from './notice.js';
@@ -31,20 +32,44 @@ export interface Editable {
 }
 
 /**
- * Opens a dead letter by id. A task id selects that task's latest dead letter. Rejects with LETTER_NOT_FOUND or
+ * Opens a dead letter by id. The id of a task or message selects its latest dead letter. Rejects with LETTER_NOT_FOUND or
  * LETTER_BUSY.
  */
 export async function openForEdit(deps: LetterDeps, id: string, maxBytes?: number): Promise<Editable> {
-  const letter = (await deps.letters.find(id)) ?? (await latestLetterOf(deps, id));
+  const letter = (await deps.letters.find(id)) ?? (await latestLetterOf(deps, id)) ?? (await latestMessageOf(deps, id));
   if (letter === undefined) throw LetterNotFound(id);
   let found: Editable | undefined;
-  const take = async ({ body: stored, edited }: LetterWithBody): Promise<void> => {
-    const body = stored && (await withInput(deps, letter, stored, maxBytes));
-    if (body !== undefined) found = { letter, body, payload: payloadOf(letter, body), edits: edited?.edits ?? [] };
+  const take = async (one: LetterWithBody): Promise<void> => {
+    found = await editableOf(deps, one, maxBytes);
   };
   await readBodies(deps, [letter], take, { maxWaitMs: INTERACTIVE_WAIT_MS });
   if (found === undefined) throw LetterBusy(id);
   return found;
+}
+
+/** Undefined if the body could not be read. */
+export async function editableOf(
+  deps: LetterDeps,
+  { letter, body: stored, edited }: LetterWithBody,
+  maxBytes?: number,
+): Promise<Editable | undefined> {
+  const body = stored && (await withInput(deps, letter, stored, maxBytes));
+  return body && { letter, body, payload: payloadOf(letter, body), edits: edited?.edits ?? [] };
+}
+
+/** Access to stored work with this id must not reveal the message of another tenant or capability. */
+async function latestMessageOf(deps: LetterDeps, id: string): Promise<DeadLetter | undefined> {
+  if (parseDeadLetterId(id) !== undefined) return undefined;
+  const [task, isStored] = await Promise.all([deps.tasks.find(id), isInScope(deps.tasks, {}, id)]);
+  const isWanted = ({ published_as: published, message_id, capability }: DeadLetter): boolean =>
+    isStored
+      ? published?.id === id && published.tenant === task?.tenant && capability === task?.capability
+      : published?.id === id || message_id === id;
+  for await (const page of deps.letters.all()) {
+    const found = page.find(isWanted);
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
 async function latestLetterOf(deps: LetterDeps, id: string): Promise<DeadLetter | undefined> {
@@ -55,7 +80,7 @@ async function latestLetterOf(deps: LetterDeps, id: string): Promise<DeadLetter 
   return task.deaths === undefined ? undefined : deps.letters.find(deadLetterIdOf(id, task.deaths));
 }
 
-function payloadOf({ task }: DeadLetter, body: Buffer): unknown {
+export function payloadOf({ task }: DeadLetter, body: Buffer): unknown {
   if (task !== undefined) {
     const message = parametersOf(body);
     return message?.parameters_blob === undefined ? (message?.parameters ?? {}) : undefined;
@@ -148,28 +173,34 @@ export interface Edited {
 }
 
 /**
- * Stores an edited payload for the next replay. Rejects with INVALID_INPUT if the payload violates the capability
- * schema and `force` is not set, with LETTER_NOT_FOUND if the dead letter has been replayed or discarded, and with
- * LETTER_CHANGED if it has been edited since it was opened.
+ * The body that an edit would give. Rejects with INVALID_INPUT if the payload violates the capability schema and
+ * `force` is not set.
  */
-export async function edit(
-  deps: LetterDeps,
-  { letter, body, edits }: Editable,
-  payload: unknown,
-  force?: string,
-): Promise<Edited> {
+export async function checkEdit(deps: LetterDeps, { letter, body }: Editable, payload: unknown, force?: string) {
   if (force?.trim() === '') throw InvalidInput('--force', 'it is empty; give a reason for forcing this payload');
   const next = bodyWithPayload(letter, body, payload);
-  const stored = await withoutLargeInput(deps, letter, next);
-  if (stored.length > deps.maxPayload) throw PayloadTooLarge('The edited message', stored.length, deps.maxPayload);
-  const [before, after] = [digestOfBody(body), digestOfBody(next)];
-  if (before === after) return { letter: letter.id, edits, changed: false, problems: [] };
-  const agents = letter.task === undefined ? [] : await deps.agents.all();
-  const problems = letter.task === undefined ? [] : schemaChecks(agents)(letter.capability, payload);
+  const isChanged = !next.equals(body);
+  const isChecked = isChanged && letter.task !== undefined;
+  const agents = isChecked ? await deps.agents.all() : [];
+  const problems = isChecked ? schemaChecks(agents)(letter.capability, payload) : [];
   if (problems.length > 0 && force === undefined) {
     const why = `it does not match the schema of '${letter.capability}': ${problems.join('; ')} (to store it anyway, give a reason with --force)`;
     throw InvalidInput('The payload', why);
   }
+  return { next, isChanged, agents, problems };
+}
+
+/**
+ * Stores an edited payload for the next replay. Rejects like checkEdit(), with PAYLOAD_TOO_LARGE, with LETTER_NOT_FOUND
+ * if the dead letter has been replayed or discarded, and with LETTER_CHANGED if it has been edited since it was opened.
+ */
+export async function edit(deps: LetterDeps, opened: Editable, payload: unknown, force?: string): Promise<Edited> {
+  const { letter, body, edits } = opened;
+  const { next, isChanged, agents, problems } = await checkEdit(deps, opened, payload, force);
+  const stored = await withoutLargeInput(deps, letter, next);
+  if (stored.length > deps.maxPayload) throw PayloadTooLarge('The edited message', stored.length, deps.maxPayload);
+  if (!isChanged) return { letter: letter.id, edits, changed: false, problems: [] };
+  const [before, after] = [digestOfBody(body), digestOfBody(next)];
   const at = new Date(deps.clock.now()).toISOString();
   const forced = force === undefined || problems.length === 0 ? {} : { forced: force };
   const lineage = [...edits, { by: deps.actor, at, before, after, ...forced }];

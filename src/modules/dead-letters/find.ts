@@ -2,6 +2,7 @@
 
 import type { Bus, IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { decompressed, withPlainBody } from '../../base/json/body.js';
 import type { Clock, Names, Random } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { CoreInstance } from '../../core/instance.js';
@@ -11,11 +12,12 @@ import type { Journal, NewJournalEntry } from '../../core/queue/journal/store.js
 import type { AgentStore } from '../../core/queue/registry/store.js';
 import type { Reports } from '../../core/queue/tasks/bus-only/reports.js';
 import type { TaskCommands } from '../../core/queue/tasks/commands.js';
+import { MAX_EXAMINED } from '../../core/queue/tasks/dispatch/read-message.js';
 import type { Outcomes } from '../../core/queue/tasks/outcomes.js';
 import type { TaskStore } from '../../core/queue/tasks/store.js';
 import type { Values } from '../../core/queue/values/values.js';
 import type { EventEnds } from './canary.js';
-import { containsText, type LetterFilter, matches } from './rules/filter.js';
+import { containsText, type LetterFilter, matches, namesOf } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
 import { type Visit, type WalkOptions, walkQueue } from './walk.js';
 
@@ -79,8 +81,8 @@ export async function* pagesOf(
   const { since, until, tenant } = filter;
   const range = { since, until, tenant };
   const named = ids === undefined ? undefined : new Set(ids);
-  const isNamed = ({ id, task }: DeadLetter): boolean =>
-    named === undefined || named.has(id) || (task !== undefined && named.has(task));
+  const isNamed = (letter: DeadLetter): boolean =>
+    named === undefined || namesOf(letter).some((name) => named.has(name));
   for await (const page of letters.all({ ...range, oldestFirst: true })) {
     const some = page.filter((letter) => isNamed(letter) && matches(letter, filter));
     yield text === undefined ? some : await withText(tasks, some, text);
@@ -105,21 +107,21 @@ export interface LetterWithBody {
   /** Undefined if another consumer holds the message, or it was removed from the queue. */
   readonly body: Buffer | undefined;
   readonly edited: EditedBody | undefined;
-  /** The queued message. Set only for dead letters without a task. */
+  /** The queued message with that body. Set only for dead letters without a task. */
   readonly message?: IncomingMessage;
 }
 
 /**
  * Reads dead-letter bodies: those of tasks from the store in batches, and the rest from their queues, one queue at a
- * time.
+ * time. A body is decompressed if it then fits into a message.
  */
 export async function readBodies(
-  deps: Pick<LetterDeps, 'bus' | 'clock' | 'random' | 'tasks' | 'letters'>,
+  deps: Pick<LetterDeps, 'bus' | 'clock' | 'random' | 'tasks' | 'letters'> & Partial<Pick<LetterDeps, 'maxPayload'>>,
   chosen: readonly DeadLetter[],
   take: (opened: LetterWithBody) => Promise<void> | void,
   options: Pick<WalkOptions, 'maxWaitMs'> = {},
 ): Promise<void> {
-  const { tasks, letters } = deps;
+  const { tasks, letters, maxPayload = MAX_EXAMINED } = deps;
   const queues = new Map<string, Map<string, DeadLetter>>();
   const edits = new Map<string, EditedBody>();
   for (let from = 0; from < chosen.length; from += BATCH) {
@@ -144,12 +146,14 @@ export async function readBodies(
   }
   for (const [queue, wanted] of queues) {
     const visit: Visit = async (some) => {
-      for (const { letter: seen, message } of some) {
+      for (const { letter: seen, message: queued } of some) {
         const letter = wanted.get(nameOf(seen));
         if (letter === undefined) continue;
         wanted.delete(nameOf(seen));
         const edited = edits.get(letter.id);
-        await take({ letter, body: edited === undefined ? message.body : Buffer.from(edited.body), edited, message });
+        const message =
+          edited === undefined ? decompressed(queued, maxPayload) : withPlainBody(queued, Buffer.from(edited.body));
+        await take({ letter, body: message.body, edited, message });
       }
       return { take: some.map(() => false), enough: wanted.size === 0 };
     };

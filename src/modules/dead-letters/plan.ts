@@ -12,7 +12,7 @@ import { findSuperseded } from '../../core/queue/tasks/replay/superseded.js';
 import { isCompensation } from '../../core/queue/tasks/rules/of-workflow.js';
 import { digestOfKey } from '../../core/queue/tasks/unique.js';
 import { forgottenSteps } from '../../core/runtime/workflows/forgotten-steps.js';
-import { type LetterDeps, readBodies } from './find.js';
+import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
 import { changesInput, isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
@@ -70,8 +70,29 @@ type Inspected = Pick<PlanInput, 'problems' | 'expiredResults'> & { readonly uni
 
 const MAX_RUN_TASKS = 5000;
 
+export type PlannerDeps = Pick<LetterDeps, 'tasks' | 'workflows' | 'letters' | 'turns' | 'values'> & {
+  readonly clock: Pick<LetterDeps['clock'], 'now'>;
+};
+type ReadBodies = (letters: readonly DeadLetter[], take: (found: LetterWithBody) => Promise<void>) => Promise<void>;
+
 /** Returns a function that plans dead letters. `agents` is one registry snapshot for all of them. */
-export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], options: PlanOptions = {}) {
+export const createPlanner = (deps: LetterDeps, agents: readonly AgentRecord[], options: PlanOptions = {}) =>
+  plannerWith(deps, (letters, take) => readBodies(deps, letters, take), agents, options);
+
+/** Whether a replay of a dead task may be refused. It reads no queue and no blob, so that a status can call it. */
+export async function mayBeRefused(deps: PlannerDeps, agents: readonly AgentRecord[], letter: DeadLetter) {
+  const edited = (await deps.letters.edited([letter.id])).get(letter.id);
+  const stored = await deps.tasks.body(letter.task!);
+  if (stored === undefined) return true;
+  const body = Buffer.from(edited?.body ?? stored);
+  if (parametersOf(body)?.parameters_blob !== undefined) return false;
+  const plan = plannerWith(deps, (_, take) => take({ letter, body, edited }), agents, { isDryRun: true });
+  const { deed, refusal } = (await plan([letter]))[0]!;
+  // A replay skips superseded dead letters.
+  return deed === 'refuse' && refusal !== 'superseded';
+}
+
+function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly AgentRecord[], options: PlanOptions) {
   const ancestry = new Ancestry(deps);
   /** The release that a replay keeps the task on. */
   const pinOf = (task: Task | undefined) => (task?.pinned && !leavesRelease(options.to) ? task.release : undefined);
@@ -143,7 +164,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const pins = new Map(letters.map(({ id }, i) => [id, pinOf(tasks[i])]));
     const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'isChanged' | 'message'> & Inspected>();
     // Inputs are checked one at a time, because each may have to be loaded from the blob store.
-    await readBodies(deps, letters, async ({ letter, body, edited, message }) => {
+    await read(letters, async ({ letter, body, edited, message }) => {
       opened.set(letter.id, {
         body,
         isEdited: edited !== undefined,
@@ -191,7 +212,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
 }
 
 /** The compensation task of a dead workflow, unless it has nothing left to do. */
-async function openUndoOf({ workflows, tasks }: LetterDeps, id: string): Promise<string | undefined> {
+async function openUndoOf({ workflows, tasks }: PlannerDeps, id: string): Promise<string | undefined> {
   const undo = (await workflows.find(id))?.undo;
   const status = undo === undefined ? undefined : (await tasks.find(undo))?.status;
   return status === undefined || status === 'completed' || status === 'cancelled' ? undefined : undo;
@@ -228,7 +249,7 @@ async function restsOnApproval(
 }
 
 /** Names the task that holds the unique key of a dead letter, unless that would reveal it to another tenant. */
-export async function holderText({ tasks }: LetterDeps, { tenant }: DeadLetter, holder: string): Promise<string> {
+export async function holderText({ tasks }: PlannerDeps, { tenant }: DeadLetter, holder: string): Promise<string> {
   const isVisible = tenant === undefined || (await tasks.findTreeTasks([holder]))[0]?.tenant === tenant;
   return isVisible ? `task '${holder}'` : 'another task';
 }
@@ -242,7 +263,7 @@ function uniqueDigestOf(capability: string, given: unknown): string | undefined 
   return unique === undefined || unique.debounce_ms !== undefined ? undefined : digestOfKey(capability, unique.key);
 }
 
-async function hasBegunWorkflow({ workflows }: LetterDeps, id: string): Promise<boolean> {
+async function hasBegunWorkflow({ workflows }: PlannerDeps, id: string): Promise<boolean> {
   const history = await workflows.find(id);
   if (history === undefined || history.isHidden === true) return false;
   // Format 1 records no version.

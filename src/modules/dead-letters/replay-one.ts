@@ -10,16 +10,18 @@ import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
+import { compressionOf, parseMessageBody, withPlainBody } from '../../base/json/body.js';
 import { splitTaskId, taskId } from '../../base/names.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import { GRACE_MS } from '../../core/queue/admission/grace.js';
 import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
-import { ownHeaders, subscriptionOf } from '../../core/queue/dead-letters/letter.js';
+import { ownHeaders, subscriptionOf, TASK_SOURCES } from '../../core/queue/dead-letters/letter.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
 import { publishedTask, type TaskMessage } from '../../core/queue/tasks/contract.js';
 import {
+  type DecodedTask,
   decodeRun,
   decodeTask,
   eventHeaders,
@@ -38,7 +40,7 @@ import { APPROVAL } from '../../core/queue/tasks/rules/reserved-keys.js';
 import type { Redrive, RedriveAnswer, Repin, UniqueClaim } from '../../core/queue/tasks/store-types.js';
 import { claimOf } from '../../core/queue/tasks/unique.js';
 import { UNTRUSTED_APPROVAL } from '../../core/queue/tasks/untrusted/rules.js';
-import type { LetterDeps } from './find.js';
+import type { LetterDeps, LetterWithBody } from './find.js';
 import { parametersOf } from './large-input.js';
 import { type Destination, holderText, leavesRelease, type PlannedLetter, type PlanOptions } from './plan.js';
 import { planSuperseded } from './rules/plan.js';
@@ -213,7 +215,8 @@ function rewriteMessage(
   // The new destination replaces the agent to which the message was published.
   const address = (to.capability ?? to.agent) !== undefined &&
     addressOf(from) !== undefined && { exchange: '', routingKey: '' };
-  return { ...from, ...address, headers, body: Buffer.from(JSON.stringify(message)), contentType: 'application/json' };
+  const body = Buffer.from(JSON.stringify(message));
+  return withPlainBody({ ...from, ...address, headers, contentType: 'application/json' }, body);
 }
 
 /** The fields of a task's message. Throws MALFORMED, since any client can write a dead letter with any body. */
@@ -330,18 +333,38 @@ async function resend(
     case 'result':
       await reports.take({ message } as Delivery);
       return { outcome: 'done' };
-    case 'task':
-    case 'rescue':
-    case 'unrouted':
-    case 'unknown': {
-      const isMoved = to.capability !== undefined || to.agent !== undefined;
-      const moved = isMoved ? rewriteMessage(message, to) : message;
-      const messageId = letter.message_id ?? idInBody(moved) ?? letter.id;
-      const decoded = decodeTask({ ...moved, messageId }, deps);
+    default: {
+      const decoded = decodeAgain(deps, letter, message, to);
       return storeAgain(deps, decoded.id, decoded.task, letter);
     }
-    default:
-      throw Malformed('The dead letter', `messages from '${letter.source}' cannot be replayed`);
+  }
+}
+
+/** Throws like decodeTask(). */
+function decodeAgain(deps: LetterDeps, letter: DeadLetter, message: IncomingMessage, to: Destination): DecodedTask {
+  if (!TASK_SOURCES.includes(letter.source))
+    throw Malformed('The dead letter', `messages from '${letter.source}' cannot be replayed`);
+  const isMoved = to.capability !== undefined || to.agent !== undefined;
+  const moved = isMoved ? rewriteMessage(message, to) : message;
+  return decodeTask({ ...moved, messageId: letter.message_id ?? letter.id }, deps);
+}
+
+/** Why the message of a dead letter without a task would be unreadable again. Changes nothing. */
+export function readingProblem(
+  deps: LetterDeps,
+  { letter, body, message: original }: Pick<LetterWithBody, 'letter' | 'body'> & Pick<PlannedLetter, 'message'>,
+  to: Destination = {},
+): string | undefined {
+  if (letter.task !== undefined || body === undefined) return undefined;
+  const message = messageOf(letter, body, letter.message_id, original);
+  try {
+    if (letter.source === 'submit') decodeRun(message);
+    else if (TASK_SOURCES.includes(letter.source)) decodeAgain(deps, letter, message, to);
+    else if (letter.source === 'subscription') parseMessageBody(message, deps.maxPayload, 'The event');
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MusterError)) throw error;
+    return error.message;
   }
 }
 
@@ -397,12 +420,6 @@ async function redeliver(
   }
 }
 
-/** The id in the message body, if any. */
-function idInBody(message: IncomingMessage): string | undefined {
-  const { id } = fieldsOf(message);
-  return typeof id === 'string' ? id : undefined;
-}
-
 /**
  * `original` is the queued message. The kind of a report may appear only in its type, and the id of a CloudEvent only
  * in its headers.
@@ -423,5 +440,6 @@ function messageOf(
     type: original?.type,
     messageId,
     contentType: letter.content_type,
+    contentEncoding: original && compressionOf(original),
   };
 }

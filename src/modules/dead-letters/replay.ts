@@ -4,6 +4,7 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { groupBy } from '../../base/group-by.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { deadLetterIdOf } from '../../core/queue/tasks/attempts/dead-letter.js';
@@ -21,9 +22,9 @@ import {
   selectLetters,
 } from './find.js';
 import { createPlanner, type Destination, type PlannedLetter, type PlanOptions } from './plan.js';
-import { replayOne } from './replay-one.js';
+import { readingProblem, replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
-import { planSuperseded } from './rules/plan.js';
+import { planSuperseded, refuse } from './rules/plan.js';
 import { callerOf, type Judged, withCancelled, withSuperseded } from './superseded.js';
 
 export interface ReplayOptions {
@@ -32,7 +33,7 @@ export interface ReplayOptions {
   readonly limit?: number;
   /** Dead letters per second. Default: no limit. */
   readonly rate?: number;
-  /** Replay this many first, and continue only if all of them complete. */
+  /** Replay this many of each fingerprint first, and continue only if all of them complete. */
   readonly canary?: number;
   readonly canaryTimeoutMs?: number;
   readonly to?: Destination;
@@ -116,7 +117,10 @@ export class Replay {
       for (const one of await plan(chosen.slice(from, from + PLAN_BATCH_SIZE))) {
         const { superseded } = one.letter as Judged<DeadLetter>;
         const skip = superseded && planSuperseded(one, superseded, false);
-        planned.push({ ...one, ...skip, body: undefined, message: undefined });
+        // An event is delivered in any case, since its subscriber decides what it can read.
+        const problem = one.letter.source === 'subscription' ? undefined : readingProblem(deps, one, options.to);
+        const unreadable = problem === undefined ? undefined : refuse('unreadable', problem);
+        planned.push({ ...one, ...unreadable, ...skip, body: undefined, message: undefined });
       }
     return planned;
   }
@@ -175,18 +179,18 @@ export class Replay {
     const plan = createPlanner(this.#deps, await this.#deps.agents.all(), planning(this.#options));
     let outcome: Partial<ReplayReport> = {};
     try {
-      let from = 0;
+      let rest = chosen;
       if (canary > 0) {
         this.#step = 'canary';
         const hasEvents = chosen.some(({ source }) => source === 'subscription');
         const events = hasEvents ? await this.#deps.watchEventEnds() : undefined;
         const first = await this.#replayCanary(plan, chosen, canary, events).finally(() => events?.stop());
         outcome = first.verdict;
-        from = first.verdict.stopped === undefined ? first.taken : chosen.length;
+        rest = first.verdict.stopped === undefined ? chosen.filter((letter) => !first.taken.has(letter)) : [];
       }
       this.#step = 'replay';
-      for (; from < chosen.length && !this.#aborted; from += PLAN_BATCH_SIZE) {
-        const batch = await plan(chosen.slice(from, from + PLAN_BATCH_SIZE));
+      for (let from = 0; from < rest.length && !this.#aborted; from += PLAN_BATCH_SIZE) {
+        const batch = await plan(rest.slice(from, from + PLAN_BATCH_SIZE));
         for (const generation of descendantsFirst(batch, await this.#tasksAbove(batch)))
           await this.#replayAll(generation);
       }
@@ -223,25 +227,28 @@ export class Replay {
   }
 
   /**
-   * Replays the first dead letters that are not refused, and waits for their tasks. `taken`: the number attempted,
-   * including refusals.
+   * Replays the first dead letters of each cause, and waits for their tasks. A success says nothing about another cause.
+   * `taken`: those attempted, including refusals.
    */
   async #replayCanary(
     plan: (letters: readonly DeadLetter[]) => Promise<PlannedLetter[]>,
     chosen: readonly DeadLetter[],
     canary: number,
     events: EventEnds | undefined,
-  ): Promise<{ readonly verdict: Partial<ReplayReport>; readonly taken: number }> {
+  ): Promise<{ readonly verdict: Partial<ReplayReport>; readonly taken: ReadonlySet<DeadLetter> }> {
     const replayed: ReplayedLetter[] = [];
-    let taken = 0;
-    // A refusal does not count, because it predicts nothing about the rest.
-    while (replayed.length < canary && taken < chosen.length && !this.#aborted) {
-      const planned = await plan(chosen.slice(taken, taken + PLAN_BATCH_SIZE));
-      for (let i = 0; i < planned.length && replayed.length < canary && !this.#aborted; ) {
-        const some = planned.slice(i, i + canary - replayed.length);
-        replayed.push(...(await this.#replayAll(some)));
-        i += some.length;
-        taken += some.length;
+    const taken = new Set<DeadLetter>();
+    for (const ofCause of groupBy(chosen, ({ fingerprint }) => fingerprint).values()) {
+      // A refusal does not count, because it predicts nothing about the rest.
+      const enough = replayed.length + canary;
+      const isOpen = (): boolean => replayed.length < enough && !this.#aborted;
+      for (let from = 0; from < ofCause.length && isOpen(); from += PLAN_BATCH_SIZE) {
+        const planned = await plan(ofCause.slice(from, from + PLAN_BATCH_SIZE));
+        while (planned.length > 0 && isOpen()) {
+          const some = planned.splice(0, enough - replayed.length);
+          replayed.push(...(await this.#replayAll(some)));
+          for (const { letter } of some) taken.add(letter);
+        }
       }
     }
     if (replayed.length === 0 && !this.#aborted)

@@ -4,7 +4,7 @@
 import type { Names } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import { isNameless, letterMessage, ownHeaders } from '../../core/queue/dead-letters/letter.js';
+import { isNameless, letterMessage } from '../../core/queue/dead-letters/letter.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { type QueuedLetter, type WalkDeps, walkQueue } from './walk.js';
 
@@ -12,6 +12,7 @@ export interface ScanDeps extends WalkDeps {
   readonly letters: DeadLetterStore;
   readonly emitter: Emitter;
   readonly names: Names;
+  readonly prefix: string;
 }
 
 export interface ScanResult {
@@ -90,14 +91,13 @@ export async function scanQueue(deps: ScanDeps, queue: string, options: ScanOpti
  * never loses the message.
  */
 async function giveOwnId(
-  { bus, letters, emitter, names }: ScanDeps,
+  { bus, letters, emitter, names, prefix }: ScanDeps,
   { letter: twin, message }: QueuedLetter,
 ): Promise<void> {
   const letter = { ...twin, id: `aside-${names.name(16)}` };
-  const copy = letterMessage(letter, message.body);
-  const type = message.type === undefined ? {} : { type: message.type };
-  await bus.publish({ ...copy, ...type, headers: { ...ownHeaders(message), ...copy.headers } });
-  await letters.keep([letter]);
+  await bus.publish(letterMessage(prefix, letter, message));
+  const [status] = await letters.keep([letter]);
   const { id, capability, reason, queue } = letter;
-  emitter.emit('letter.kept', { letter: id, capability, reason, queue });
+  // A manager may have indexed its copy first.
+  if (status === 'kept') emitter.emit('letter.kept', { letter: id, capability, reason, queue });
 }

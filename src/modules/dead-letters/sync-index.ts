@@ -17,7 +17,6 @@ const REPUBLISH_BATCH_SIZE = 32;
 
 export interface IndexSyncDeps extends ScanDeps {
   readonly tasks: TaskStore;
-  readonly prefix: string;
   /** Capabilities in the registry. */
   readonly capabilities: () => Iterable<string>;
   /** Whether this process is currently the leader. */

@@ -1,9 +1,11 @@
 // Exports and imports dead letters, one per line with its body. Importing a file twice creates no duplicates.
 
-import { deadLetterQueue, deadLetterTopology, malformedQueue } from '../../base/bus/topology.js';
+import type { IncomingMessage } from '../../base/bus/port.js';
+import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { linesOf, withoutLineNumber } from '../../base/files/lines.js';
+import { compressionOf } from '../../base/json/body.js';
 import { readJson } from '../../base/json/parse.js';
 import { NAME_PATTERN } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
@@ -13,11 +15,12 @@ import {
   exportedLetter,
   type LetterEdit,
 } from '../../core/queue/dead-letters/contract.js';
-import { letterMessage, tenantIn } from '../../core/queue/dead-letters/letter.js';
+import { letterMessage, ownHeaders, readLetter, tenantIn } from '../../core/queue/dead-letters/letter.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
-import { needQueues } from '../../core/queue/tasks/dispatch/agent-queues.js';
+import { type Correction, Corrections } from './corrections.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { withInput, withoutLargeInput } from './large-input.js';
+import { createRestorer, type RestoreMessage } from './restore-message.js';
 
 /**
  * Writes each dead letter with its body, awaiting each `write`. Dead tasks come first, a page at a time, then the
@@ -33,7 +36,7 @@ export async function exportLetters(
   let [exported, missing] = [0, 0];
   const record = (outcome: string): Promise<void> =>
     addToJournal(deps, { action: 'letter.export', object: `${of} letters`, outcome });
-  const take = async ({ letter, body: stored, edited }: LetterWithBody): Promise<void> => {
+  const take = async ({ letter, body: stored, edited, message }: LetterWithBody): Promise<void> => {
     if (stored === undefined) {
       missing += 1;
       return;
@@ -42,12 +45,13 @@ export async function exportLetters(
     const body = await withInput(deps, letter, stored);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
-    // The body has the tenant, and earlier versions reject a line with this field.
-    const { tenant: _, ...portable } = letter;
+    // The message has these two fields, and earlier versions reject a line with them.
+    const { tenant: _, published_as: _published, ...portable } = letter;
     const line: ExportedLetter = {
       letter: portable,
       ...(isText ? { encoding: 'utf8', body: text } : { encoding: 'base64', body: body.toString('base64') }),
       ...(edited === undefined ? {} : { edits: [...edited.edits] }),
+      ...(message && letter.death === 0 && propertiesOf(message)),
     };
     await write(line, of);
     exported += 1;
@@ -73,6 +77,17 @@ export async function exportLetters(
   return { exported, missing };
 }
 
+/** The id of a CloudEvent, the type of a report and the compression of a body are outside the body. */
+function propertiesOf(message: IncomingMessage): Pick<ExportedLetter, 'message'> {
+  const { traceparent: _, ...headers } = ownHeaders(message);
+  const properties = {
+    type: message.type,
+    content_encoding: compressionOf(message),
+    headers: Object.keys(headers).length === 0 ? undefined : headers,
+  };
+  return Object.values(properties).some((value) => value !== undefined) ? { message: properties } : {};
+}
+
 /** A line that could not be imported. Line numbers start at 1. */
 export interface BadLine {
   readonly line: number;
@@ -85,6 +100,8 @@ export interface Imported {
   readonly imported: number;
   /** Dead letters that already existed. */
   readonly known: number;
+  /** How many lines had a changed body, which became an edit of their dead letter, if any. */
+  readonly corrected?: number;
   /** Dead letters whose tasks have since been redriven. */
   readonly refused: readonly string[];
   /** Lines that are invalid or cannot be published. */
@@ -111,6 +128,7 @@ export async function importLetters(
 ): Promise<Imported> {
   const done = { imported: 0, known: 0, refused: [] as string[], bad: [] as BadLine[] };
   const importLine = createImporter(deps);
+  const corrections = new Corrections(deps, done.bad);
   // Base64 makes a binary body a third longer, and the metadata needs space too.
   const lines = linesOf(source, (await deps.values.maxBytes()) * 2 + 262_144);
   let [at, stopped, problem]: [number, BadLine | undefined, unknown] = [0, undefined, undefined];
@@ -122,9 +140,12 @@ export async function importLetters(
     for await (const { line, end, isLast } of resultsInOrder(lines, begin)) {
       at = line;
       if (end.status === 'fulfilled') {
-        const { became, id } = end.value;
-        if (became === 'refused') done.refused.push(id);
+        const { became, letter, body, edits } = end.value;
+        if (became === 'refused') done.refused.push(letter.id);
         else done[became] += 1;
+        // The body of a restored task comes from its record, and not from the imported message.
+        if (became === 'known' || (became === 'imported' && letter.task !== undefined))
+          await corrections.add({ line, letter, body, edits });
         continue;
       }
       const { code, message } = errorRecord(end.reason);
@@ -132,6 +153,7 @@ export async function importLetters(
       problem ??= end.reason;
       done.bad.push({ line, code, why: message });
     }
+    await corrections.flush();
   } catch (error) {
     const { code, message } = errorRecord(error);
     problem = error;
@@ -152,7 +174,7 @@ export async function importLetters(
   });
   // The store may be unavailable for the journal too. The report is returned anyway.
   await (stopped === undefined ? record : record.catch(() => undefined));
-  return { ...done, stopped };
+  return { ...done, ...(corrections.count > 0 && { corrected: corrections.count }), stopped };
 }
 
 interface LineResult<T> {
@@ -198,27 +220,16 @@ async function* resultsInOrder<T>(
   }
 }
 
-interface ImportedLine {
+interface ImportedLine extends Omit<Correction, 'line'> {
   readonly became: 'imported' | 'known' | 'refused';
-  readonly id: string;
 }
 
 /**
- * Returns a function that imports one line. It declares each queue once, and serializes lines for the same dead letter.
+ * Returns a function that imports one line. It serializes lines for the same dead letter.
  */
 function createImporter(deps: LetterDeps): (text: string | Error, line: number) => Promise<ImportedLine> {
-  const { bus, prefix } = deps;
-  const declared = new Map<string, Promise<void>>();
+  const restore = createRestorer(deps);
   const inFlight = new Map<string, Promise<ImportedLine>>();
-  const declare = (capability: string): Promise<void> => {
-    const known = declared.get(capability);
-    if (known !== undefined) return known;
-    const declaring = needQueues(deps, [capability]).then(() =>
-      bus.declare(deadLetterTopology(prefix, capability), 'once'),
-    );
-    declared.set(capability, declaring);
-    return declaring;
-  };
   return async (text, line) => {
     if (text instanceof Error) throw text;
     const exported = readLine(text, line);
@@ -226,7 +237,7 @@ function createImporter(deps: LetterDeps): (text: string | Error, line: number) 
     const before = inFlight.get(id);
     const work = (async () => {
       await before?.catch(() => undefined);
-      return importLetter(deps, exported, declare);
+      return importLetter(deps, exported, restore);
     })();
     inFlight.set(id, work);
     try {
@@ -239,30 +250,39 @@ function createImporter(deps: LetterDeps): (text: string | Error, line: number) 
 
 async function importLetter(
   deps: LetterDeps,
-  { letter: given, body: text, encoding, edits = [] }: ExportedLetter,
-  declare: (capability: string) => Promise<void>,
+  { letter: given, body: text, encoding, edits = [], message = {} }: ExportedLetter,
+  restore: RestoreMessage,
 ): Promise<ImportedLine> {
-  const { letters, bus, prefix, emitter } = deps;
+  const { letters, prefix, emitter } = deps;
   const isOfTask = NAME_PATTERN.test(given.capability) && given.task !== undefined;
   const queue = isOfTask ? deadLetterQueue(prefix, given.capability) : malformedQueue(prefix);
-  const tenant = given.task === undefined ? undefined : tenantIn(Buffer.from(text, encoding));
-  const { tenant: _, ...rest } = given;
+  const whole = Buffer.from(text, encoding);
+  const tenant = given.task === undefined ? undefined : tenantIn(whole);
+  const { tenant: _, published_as: _published, ...rest } = given;
   const letter = { ...rest, queue, ...(tenant !== undefined && { tenant }) };
   const { id, capability, reason } = letter;
+  const line = { letter, body: whole, edits: edits.length };
   await letters.restore([keyOf(letter)]);
   const [status] = await letters.check([keyOf(letter)]);
-  const body = await withoutLargeInput(deps, letter, Buffer.from(text, encoding));
+  const body = await withoutLargeInput(deps, letter, whole);
   // An earlier import was interrupted before it restored the edit.
   if (status === 'known') await restoreEdit(deps, letter, body, edits);
-  if (status !== 'missing') return { became: status === 'gone' ? 'refused' : 'known', id };
-  if (isOfTask) await declare(capability);
-  // Publish first: the index must never have a dead letter without a body.
+  if (status !== 'missing') return { became: status === 'gone' ? 'refused' : 'known', ...line };
   const original = edits.length > 0 && letter.task !== undefined ? await deps.tasks.body(letter.task) : undefined;
-  await bus.publish(letterMessage(letter, original === undefined ? body : Buffer.from(original)));
-  const [kept] = await letters.keep([letter]);
+  const outgoing = letterMessage(prefix, letter, {
+    body: original === undefined ? body : Buffer.from(original),
+    type: message.type,
+    contentEncoding: message.content_encoding,
+    headers: message.headers ?? {},
+  });
+  // Publish first: the index must never have a dead letter without a body.
+  await restore(outgoing);
+  const { published_as } = readLetter({ ...outgoing, headers: outgoing.headers!, queue, redelivered: false }, queue);
+  const indexed = { ...letter, ...(published_as && { published_as }) };
+  const [kept] = await letters.keep([indexed]);
   if (kept === 'kept') emitter.emit('letter.kept', { letter: id, capability, reason, queue });
   await restoreEdit(deps, letter, body, edits);
-  return { became: 'imported', id };
+  return { became: 'imported', ...line };
 }
 
 /** Restores a dead letter's edits, unless it has been edited since. */

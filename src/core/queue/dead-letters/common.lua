@@ -59,10 +59,19 @@ local function record_tenant(id, died_at, tenant)
   if tenant ~= '' then redis.call('ZADD', letters_of(tenant), died_at, id) end
 end
 
+local function refusals_of(published_id) return PREFIX .. ':label:#refused:{' .. published_id .. '}' end
+
+-- -> the id under which the message of a dead letter was published | nil. Muster writes this field third.
+local function published_id_in(json)
+  return string.match(json or '', '^{"task":"[^"]*","death":0,"published_as":{"id":"([^"]*)"')
+end
+
 -- Returns true if the dead letter was indexed.
 local function remove(id, died_at)
   if not is_indexed(id, died_at) then return false end
   redis.call('ZREM', LETTERS, id)
+  local published_id = published_id_in(redis.call('HGET', LETTER, id))
+  if published_id then redis.call('HDEL', refusals_of(published_id), id) end
   redis.call('HDEL', LETTER, id)
   redis.call('HDEL', EDITED, id)
   forget_tenant(id)

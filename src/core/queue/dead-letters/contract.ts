@@ -97,6 +97,10 @@ export const deadLetter = z.strictObject({
     .meta({ description: 'For an event: the durable subscription that failed on it.' }),
   /** The AMQP id of the original message. */
   message_id: z.string().optional(),
+  published_as: z
+    .strictObject({ id: taskId, tenant: z.string().optional() })
+    .optional()
+    .meta({ description: 'For a published message that was not stored: the id and tenant of its task or run.' }),
   /** The content type of the original message. */
   content_type: z.string().optional(),
   bytes: z.int().meta({ description: 'Size of the body in bytes.' }),
@@ -114,6 +118,14 @@ export const exportedLetter = z
     encoding: z.enum(['utf8', 'base64']),
     body: z.string(),
     edits: z.array(letterEdit).optional(),
+    message: z
+      .strictObject({
+        type: z.string().optional(),
+        content_encoding: z.string().optional().meta({ description: 'Set if the body could not be decompressed.' }),
+        headers: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])).optional(),
+      })
+      .optional()
+      .meta({ description: 'What a replay needs of the original message besides its body, if anything.' }),
   })
   // If the ids in the index and in the message differed, every queue scan would index the message as a new dead letter.
   .refine(

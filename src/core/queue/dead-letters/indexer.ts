@@ -143,7 +143,7 @@ export class LetterIndexer implements Service {
     const exists = (await bus.inspect(queue)) !== undefined;
     if (!exists && capability !== undefined) {
       await bus.declare(deadLetterTopology(prefix, capability), 'once');
-      await bus.publish(letterMessage(letter, message.body));
+      await bus.publish(letterMessage(prefix, letter, message));
     }
     if (this.#seenQueues.size >= MAX_SEEN) this.#seenQueues.clear();
     this.#seenQueues.set(queue, clock.monotonic() + SEEN_MS);
@@ -154,7 +154,8 @@ export class LetterIndexer implements Service {
    * the task is still waiting, it dies here and gets its own dead letter.
    */
   async #giveUp({ task, death, reason }: DeadLetter, { message }: Delivery): Promise<void> {
-    if (task === undefined || death > 0) return;
+    // The copy that an import publishes says nothing about the task as it is now.
+    if (task === undefined || death > 0 || message.headers['x-muster-given-up'] === true) return;
     const { tasks, taskCommands, emitter } = this.#deps;
     const expired = reason === 'expired' ? examine(message).decoded : undefined;
     if (expired?.foreign) return taskCommands.expire(task, messageFingerprint(message, expired.task));

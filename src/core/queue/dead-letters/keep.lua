@@ -8,14 +8,15 @@
 --   json: the dead letter | '' to check only whether it is indexed
 --   queue | '' with json ''
 --   tenant | ''
+--   refusal: JSON, if the dead letter has `published_as` | ''
 -- Reply, per dead letter: "known": already indexed | "kept": added | "missing": not indexed, with json '' | "gone"
 
 -- @include core/queue/tasks/redis/lua/common
 -- @include common
 
 local answers = {}
-for i = 4, #ARGV, 7 do
-  local id, died_at, task, death, json, queue, tenant = unpack(ARGV, i, i + 6)
+for i = 4, #ARGV, 8 do
+  local id, died_at, task, death, json, queue, tenant, refusal = unpack(ARGV, i, i + 7)
   local answer
   if not is_valid(id, died_at, task, death) then
     remove(id, died_at)
@@ -29,6 +30,8 @@ for i = 4, #ARGV, 7 do
     redis.call('HSET', LETTER, id, json)
     redis.call('HDEL', EDITED, id)
     redis.call('SADD', PREFIX .. ':shelves', queue)
+    local published_id = published_id_in(json)
+    if published_id then redis.call('HSET', refusals_of(published_id), id, refusal) end
     answer = 'kept'
   end
   if answer ~= 'gone' and json ~= '' then record_tenant(id, died_at, tenant) end

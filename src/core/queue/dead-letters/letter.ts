@@ -7,18 +7,20 @@ import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../bas
 import {
   deadLetterQueue,
   eventKey,
+  exchangeName,
   malformedKey,
   malformedQueue,
   plainKey,
   subscriptionQueue,
+  taskKey,
 } from '../../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
+import { compressionOf, decompressed, type EncodedMessage } from '../../../base/json/body.js';
 import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
-import { PRIORITIES } from '../../../base/priority.js';
+import { PRIORITIES, toClass } from '../../../base/priority.js';
 import { subscriptionName } from '../subscriptions/contract.js';
 import { historyIn, innerErrorsOf } from '../tasks/attempts/dead-letter.js';
-import { type DecodedTask, decodeTask } from '../tasks/dispatch/read-message.js';
-import { NO_LIMITS } from '../tasks/prepare.js';
+import { type DecodedTask, decodeTask, MAX_EXAMINED, publishedAs } from '../tasks/dispatch/read-message.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
 import { type Failure, fingerprintText } from './rules/fingerprint.js';
@@ -67,7 +69,9 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
   const message = received.routingKey.startsWith(eventKey(''))
     ? { ...received, headers: { 'x-muster-source': 'event' } }
     : received;
-  const { headers, body } = message;
+  const { headers } = message;
+  const plain = decompressed(message, MAX_EXAMINED);
+  const { body } = plain;
   const key = plainKey(
     textHeader(headers, 'x-muster-key') ?? textHeader(headers, 'x-first-death-key') ?? message.routingKey,
   );
@@ -89,6 +93,7 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
     exchange: textHeader(headers, 'x-muster-exchange') ?? textHeader(headers, 'x-first-death-exchange'),
     subscription: of.source === 'subscription' ? subscriptionOf(message, queue) : undefined,
     message_id: message.messageId,
+    published_as: publishedIn(of, plain),
     content_type: message.contentType,
   };
   return {
@@ -103,6 +108,17 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
     bytes: body.length,
     excerpt: excerptOf(body),
   } as DeadLetter;
+}
+
+/** The sources whose messages are tasks. */
+export const TASK_SOURCES: readonly (string | undefined)[] = ['task', 'rescue', 'unrouted', 'unknown'];
+
+/** The id and tenant of a message from `source`, if that carries tasks or runs. */
+export function publishedIn(
+  { source }: Pick<DeadLetter, 'source'>,
+  message: IncomingMessage,
+): DeadLetter['published_as'] {
+  return source === 'submit' || TASK_SOURCES.includes(source) ? publishedAs(message) : undefined;
 }
 
 const OF_SUBSCRIPTION = malformedKey('subscription');
@@ -161,7 +177,7 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
     (broker !== undefined && /\.task\./.test(from) && message.routingKey !== OF_SUBSCRIPTION);
   const examined = isTask ? examine(message) : undefined;
   // An expired task has a dead letter of its own, which replaces this one even if only the body has the id.
-  const task = examined && ((reason === 'expired' && examined.decoded?.id) || messageId);
+  const task = examined && ((reason === 'expired' && examined.decoded?.id) || (messageId && publishedAs(message)?.id));
   return {
     id,
     ...(task !== undefined && TASK_ID_PATTERN.test(task) ? { task } : {}),
@@ -177,9 +193,6 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
   };
 }
 
-/** Larger bodies are not parsed for diagnosis: 64 MiB would block a manager for seconds. */
-const MAX_EXAMINED = 4 * 1024 * 1024;
-
 /**
  * The task of a message, or why it cannot be decoded. An agent that rejects a message or crashes on it gives no
  * reason.
@@ -188,7 +201,7 @@ export function examine(message: IncomingMessage): { readonly decoded?: DecodedT
   const { length } = message.body;
   if (length > MAX_EXAMINED) return { fault: ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.` };
   try {
-    return { decoded: decodeTask({ ...message, headers: ownHeaders(message) }, NO_LIMITS) };
+    return { decoded: decodeTask({ ...message, headers: ownHeaders(message) }, { maxPayload: MAX_EXAMINED }) };
   } catch (error) {
     return { fault: ` ${errorMessage(error)}` };
   }
@@ -270,7 +283,7 @@ const ADDED_HEADERS =
   /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|expires-at|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
 
 /** The headers that the original sender set. */
-export function ownHeaders({ headers }: IncomingMessage): Headers {
+export function ownHeaders({ headers }: Pick<IncomingMessage, 'headers'>): Headers {
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !ADDED_HEADERS.test(name)));
 }
 
@@ -290,8 +303,15 @@ export function headersOf(letter: DeadLetter): Record<string, HeaderValue> {
   };
 }
 
-/** Encodes a dead letter as a message for its queue. The inverse of `readLetter`. */
-export function letterMessage(letter: DeadLetter, body: Buffer): OutgoingMessage {
+/**
+ * Encodes a dead letter as a message for its queue. The inverse of `readLetter`. It goes through the dead-letter exchange,
+ * because operators may not use the default exchange, which reaches every queue.
+ */
+export function letterMessage(
+  prefix: string,
+  letter: DeadLetter,
+  original: EncodedMessage & Pick<IncomingMessage, 'type'>,
+): OutgoingMessage {
   const {
     task,
     death,
@@ -317,11 +337,15 @@ export function letterMessage(letter: DeadLetter, body: Buffer): OutgoingMessage
   };
   const known = Object.entries(given).filter((entry): entry is [string, string] => entry[1] !== undefined);
   const messageId = task ?? letter.message_id;
+  const capability = letter.queue.slice(deadLetterQueue(prefix, '').length);
   return {
-    exchange: '',
-    routingKey: letter.queue,
-    body,
-    headers: { ...headersOf(letter), ...ofTask, ...ofEvent, ...Object.fromEntries(known) },
+    exchange: exchangeName(prefix, 'dlx'),
+    routingKey:
+      letter.queue === malformedQueue(prefix) ? malformedKey('unknown') : taskKey(capability, toClass(letter.priority)),
+    body: original.body,
+    contentEncoding: compressionOf(original),
+    type: original.type,
+    headers: { ...ownHeaders(original), ...headersOf(letter), ...ofTask, ...ofEvent, ...Object.fromEntries(known) },
     ...(messageId === undefined ? {} : { messageId }),
     ...(run === undefined ? {} : { correlationId: run }),
     contentType: letter.content_type ?? 'application/json',

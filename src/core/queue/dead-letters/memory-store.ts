@@ -11,6 +11,9 @@ import {
   type LetterKey,
   type LetterRange,
   type LetterStatus,
+  newestOf,
+  type Refusal,
+  refusalOf,
   type Success,
 } from './store.js';
 
@@ -136,6 +139,13 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
   async find(id: string): Promise<DeadLetter | undefined> {
     this.#world.tasks.checkAvailable();
     return this.#world.find(id);
+  }
+
+  async refusal(id: string): Promise<Refusal | undefined> {
+    this.#world.tasks.checkAvailable();
+    return newestOf(
+      [...this.#world.letters.values()].filter((letter) => letter.published_as?.id === id).map(refusalOf),
+    );
   }
 
   async queues(): Promise<readonly string[]> {

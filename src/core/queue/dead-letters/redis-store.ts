@@ -12,6 +12,9 @@ import {
   type LetterKey,
   type LetterRange,
   type LetterStatus,
+  newestOf,
+  type Refusal,
+  refusalOf,
   type Success,
 } from './store.js';
 
@@ -51,7 +54,13 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return this.#batches(letters, (some) =>
       this.#run(
         'keep',
-        some.flatMap((letter) => [...keyArguments(keyOf(letter)), stored(letter), letter.queue, letter.tenant ?? '']),
+        some.flatMap((letter) => [
+          ...keyArguments(keyOf(letter)),
+          stored(letter),
+          letter.queue,
+          letter.tenant ?? '',
+          letter.published_as === undefined ? '' : JSON.stringify(refusalOf(letter)),
+        ]),
       ),
     );
   }
@@ -64,7 +73,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return this.#batches(keys, (some) =>
       this.#run(
         'keep',
-        some.flatMap((key) => [...keyArguments(key), '', '', '']),
+        some.flatMap((key) => [...keyArguments(key), '', '', '', '']),
       ),
     );
   }
@@ -96,6 +105,16 @@ export class RedisDeadLetterStore implements DeadLetterStore {
 
   async find(id: string): Promise<DeadLetter | undefined> {
     return (await this.#load([id]))[0];
+  }
+
+  async refusal(id: string): Promise<Refusal | undefined> {
+    const { refusals, letterTenants } = this.#keys;
+    const stored = await callStore('refusal', () => this.#redis.hgetall(refusals(id)));
+    const ids = Object.keys(stored);
+    if (ids.length === 0) return undefined;
+    // An earlier version removes a dead letter and its tenant, but not its refusal.
+    const tenants = await callStore('refusal', () => this.#redis.hmget(letterTenants, ...ids));
+    return newestOf(ids.filter((_, i) => tenants[i] !== null).map((letter) => JSON.parse(stored[letter]!) as Refusal));
   }
 
   async #load(ids: readonly string[]): Promise<DeadLetter[]> {
@@ -175,9 +194,9 @@ export class RedisDeadLetterStore implements DeadLetterStore {
 
 const keyArguments = ({ id, diedAt, task, death }: LetterKey): Argument[] => [id, diedAt, task ?? '', death];
 
-/** `task` and `death` come first, because load.lua reads them from the start of the string. */
-function stored({ task, death, tenant: _, ...rest }: DeadLetter): string {
-  return JSON.stringify({ task: task ?? '', death, ...rest });
+/** Three fields come first, because the scripts read them from the start of the string. */
+function stored({ task, death, published_as, tenant: _, ...rest }: DeadLetter): string {
+  return JSON.stringify({ task: task ?? '', death, published_as, ...rest });
 }
 
 function parsed(text: string): DeadLetter {

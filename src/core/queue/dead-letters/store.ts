@@ -36,6 +36,17 @@ export interface Success {
   readonly schema: string;
 }
 
+/** What any client may read about the dead letter of a published message that was not stored. */
+export interface Refusal {
+  readonly letter: string;
+  /** Time of death, ms. */
+  readonly diedAt: number;
+  readonly reason: string;
+  readonly error: { readonly code: string; readonly message: string };
+  readonly capability: string;
+  readonly tenant?: string | undefined;
+}
+
 export interface LetterRange {
   /** Time of death in ms, inclusive. */
   readonly since?: number;
@@ -67,6 +78,8 @@ export interface DeadLetterStore {
   /** All dead letters in pages, ordered by time of death. */
   all(range?: LetterRange): AsyncIterable<readonly DeadLetter[]>;
   find(id: string): Promise<DeadLetter | undefined>;
+  /** The newest dead letter that was published under this id. It needs no permission to read dead letters. */
+  refusal(id: string): Promise<Refusal | undefined>;
   /** The dead letters that an earlier version indexed without their tenants, in pages. `keep` records those. */
   unattributed(): AsyncIterable<readonly DeadLetter[]>;
   count(): Promise<number>;
@@ -92,3 +105,15 @@ export const keyOf = ({ id, died_at, task, death }: DeadLetter): LetterKey => ({
   death,
   task,
 });
+
+export const refusalOf = ({ id, died_at, reason, error, capability, published_as }: DeadLetter): Refusal => ({
+  letter: id,
+  diedAt: Date.parse(died_at),
+  reason,
+  error: { code: error.code, message: error.message },
+  capability,
+  tenant: published_as?.tenant,
+});
+
+export const newestOf = (refusals: readonly Refusal[]): Refusal | undefined =>
+  refusals.toSorted((a, b) => a.diedAt - b.diedAt || a.letter.localeCompare(b.letter)).at(-1);

@@ -7,6 +7,7 @@ import type { Bus, Delivery, IncomingMessage, Subscription } from '../../../base
 import { baseTopology, feedQueue, feedTopology } from '../../../base/bus/topology.js';
 import { Malformed } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { decompressed, parseMessageBody } from '../../../base/json/body.js';
 import { isTopic } from '../../../base/names.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
@@ -26,6 +27,8 @@ export interface CollectorDeps {
   readonly clock: Clock;
   readonly emitter: Emitter;
   readonly prefix: string;
+  /** The size to which an event may decompress. */
+  readonly maxPayload: number;
   /** Called with events after they were stored. */
   readonly onStored?: (events: readonly NewFeedEvent[]) => void;
 }
@@ -95,10 +98,11 @@ export class FeedCollector {
   }
 
   #read(delivery: Delivery): NewFeedEvent | undefined {
-    const { message } = delivery;
+    const { maxPayload } = this.#deps;
+    const message = decompressed(delivery.message, maxPayload);
     const event = message.routingKey.replace(/^event\./, '');
     try {
-      const content: unknown = JSON.parse(message.body.toString());
+      const content = parseMessageBody(message, maxPayload, 'The event');
       if (
         !isTopic(event) ||
         RESERVED_NAMES.includes(event) ||

@@ -15,6 +15,7 @@ import { MailboxRefused } from '../../../base/errors/denials.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
+import { parseMessageBody } from '../../../base/json/body.js';
 import { validateQuickly } from '../../../base/validation/validate.js';
 import { errorInText } from '../../../base/wire/agent-events.js';
 import { translate } from '../../../base/wire/requests.js';
@@ -39,6 +40,8 @@ const readBody: typeof validateQuickly = (isUsual, schema, body, what) =>
 export interface MailboxDeps {
   readonly bus: Bus;
   readonly prefix: string;
+  /** The size to which a message may decompress. */
+  readonly maxPayload: number;
   readonly instance: string;
   readonly emitter: Emitter;
   /** Whether requests and replies must name the user who sent them. */
@@ -128,7 +131,7 @@ export class Mailbox {
         for (const handlers of this.#handlers) handlers.onAssigned?.(message);
         return;
       }
-      const body: unknown = JSON.parse(message.body.toString());
+      const body = parseMessageBody(message, this.#deps.maxPayload, 'The message');
       // Other programs may name the type only in the body.
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
       switch (isResponse ? 'agent_response' : message.type) {

@@ -1,8 +1,9 @@
 // Calls the handler of a subscription for one message, in a span of its own.
 
 import type { IncomingMessage } from '../../../base/bus/port.js';
-import { InvalidInput, Malformed } from '../../../base/errors/errors.js';
-import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { propertyOf } from '../../../base/errors/record.js';
+import { parseMessageBody } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { deliverySpan } from '../../spans.js';
@@ -67,11 +68,13 @@ export interface Subscriber {
   readonly name: string;
   readonly handler: TopicHandler;
   readonly topics: readonly Topic[];
+  /** The size to which an event may decompress. */
+  readonly maxBytes: number;
 }
 
 /** Resolves to the failure, if there is one. Never rejects. */
 export async function callHandler(
-  { name, handler, topics }: Subscriber,
+  { name, handler, topics, maxBytes }: Subscriber,
   message: IncomingMessage,
   attempt: number,
   signal: AbortSignal,
@@ -80,7 +83,7 @@ export async function callHandler(
   let isRead = false;
   try {
     await deliverySpan(name, message, attempt, () => {
-      const parsed = parseEvent(message);
+      const parsed = parseMessageBody(message, maxBytes, 'The event') as TopicEvent;
       const declared = topics.find((topic) => topic.name === parsed?.event);
       if (topics.length > 0 && declared === undefined) throw unhandledEvent();
       const event = declared === undefined ? parsed : { ...parsed, data: readData(declared, parsed.data) };
@@ -94,14 +97,5 @@ export async function callHandler(
     if (!isRead) return { error: failure.error, retryable: false };
     // That a call of the handler must not be repeated says nothing about the event.
     return propertyOf(error, 'name') === 'MusterError' ? { ...failure, retryable: true } : failure;
-  }
-}
-
-/** Throws MALFORMED. */
-function parseEvent({ body }: IncomingMessage): TopicEvent {
-  try {
-    return JSON.parse(body.toString());
-  } catch (error) {
-    throw Malformed('The event', errorMessage(error));
   }
 }

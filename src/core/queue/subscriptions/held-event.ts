@@ -8,6 +8,7 @@ import { COPY_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue } from '../../../base/bus/port.js';
 import { ladderEntrance, subscriptionKey } from '../../../base/bus/topology.js';
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
+import { decompressed } from '../../../base/json/body.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { deadEventMessage, historyIn, shortHistory } from '../tasks/attempts/dead-letter.js';
@@ -49,7 +50,7 @@ export class HeldEvent {
     this.#instance = instance;
     this.#queue = queue;
     this.delivery = delivery;
-    const { headers, body } = delivery.message;
+    const { headers, body } = decompressed(delivery.message, instance.config.MUSTER_MAX_PAYLOAD);
     this.#hasTenant = body.includes('"tenant":');
     this.#replayOf = headers[REPLAY_HEADER];
     const stated = headers[ATTEMPT_HEADER];

@@ -5,7 +5,7 @@
 import { reportFailure } from '../../../base/async/service.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { within } from '../../../base/bus/within.js';
-import { readJson } from '../../../base/json/parse.js';
+import { decompressed, fieldsOfBody } from '../../../base/json/body.js';
 import type { CoreInstance } from '../../instance.js';
 import { tenantPassedOn } from '../events/topics.js';
 import { type Interest, matchesAny, takerOf } from './releases.js';
@@ -19,11 +19,13 @@ export type Taker = ReturnType<typeof takerOf> | 'erased';
 
 export class EventScreen {
   readonly #instance: CoreInstance;
+  readonly #maxBytes: number;
   #last = Promise.resolve<Taker>('self');
   #skipsUntil = Number.NEGATIVE_INFINITY;
 
   constructor(instance: CoreInstance) {
     this.#instance = instance;
+    this.#maxBytes = instance.config.MUSTER_MAX_PAYLOAD;
   }
 
   /**
@@ -31,7 +33,7 @@ export class EventScreen {
    * start in the order of their events. Never rejects.
    */
   takerOf(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
-    const taker = this.#decide(queue, interest, message);
+    const taker = this.#decide(queue, interest, decompressed(message, this.#maxBytes));
     this.#last = this.#last.then(() => taker);
     return this.#last;
   }
@@ -40,7 +42,7 @@ export class EventScreen {
     if (message.body.includes('"tenant":') && (await this.#isErased(message))) return 'erased';
     // The type of the message is usually its topic, which saves parsing the body.
     if (interest === undefined || matchesAny(interest.patterns, message.type ?? '')) return 'self';
-    const { event: topic } = fieldsOf(message);
+    const { event: topic } = fieldsOfBody(message, this.#maxBytes);
     if (typeof topic !== 'string' || matchesAny(interest.patterns, topic)) return 'self';
     const known = await this.#read(() => (interest.isOrdered ? queue.attended() : queue.indexed()));
     return known === undefined ? 'other' : takerOf(known, interest, topic);
@@ -48,7 +50,7 @@ export class EventScreen {
 
   async #isErased(message: IncomingMessage): Promise<boolean> {
     const { ports, modules } = this.#instance;
-    const fields = fieldsOf(message);
+    const fields = fieldsOfBody(message, this.#maxBytes);
     const tenant = tenantPassedOn(fields, modules.eventNames);
     const erasedAt = tenant === undefined ? undefined : await this.#read(() => ports.subscriptions.erasedAt(tenant));
     return erasedAt !== undefined && Date.parse(String(fields.at)) <= erasedAt;
@@ -70,9 +72,4 @@ export class EventScreen {
     if (answer === undefined) this.#skipsUntil = ports.clock.monotonic() + SKIP_MS;
     return answer?.value;
   }
-}
-
-function fieldsOf({ body }: IncomingMessage): Record<string, unknown> {
-  const read = readJson(body);
-  return Object('value' in read ? read.value : undefined);
 }

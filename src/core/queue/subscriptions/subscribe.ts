@@ -1,9 +1,8 @@
 // Starts a subscription of the SDK. See docs/guides/events.md.
 import { z } from 'zod';
-import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
-import { readJson } from '../../../base/json/parse.js';
+import { fieldsOfBody } from '../../../base/json/body.js';
 import { NAME_PATTERN, taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
@@ -58,7 +57,12 @@ export async function subscribe(
   if (durable !== undefined && root !== undefined)
     throw refuse("'root' cannot be used with 'durable', whose events may outlast the tree; omit one of them");
 
-  const subscriber = { name: durable ?? patterns.join(' '), handler, topics };
+  const subscriber = {
+    name: durable ?? patterns.join(' '),
+    handler,
+    topics,
+    maxBytes: instance.config.MUSTER_MAX_PAYLOAD,
+  };
   if (
     durable !== undefined &&
     instance.listeners.some((one) => one instanceof DurableSubscriber && one.conflictsWith(subscriber, patterns))
@@ -98,10 +102,10 @@ export async function subscribe(
 
 async function treeFilter(instance: CoreInstance, root: string): Promise<TransientOptions['filter']> {
   const tree = await TreeFilter.of(instance, validate(taskId, root, 'The root'));
-  // Any program may publish to the exchange, and one bad message must not fail the batch.
-  const fieldsOf = ({ body }: IncomingMessage): Record<string, unknown> => {
-    const read = readJson(Buffer.from(body), undefined);
-    return Object('value' in read ? read.value : undefined);
-  };
-  return (messages, isOver) => tree.test(messages.map(fieldsOf), isOver);
+  const maxBytes = instance.config.MUSTER_MAX_PAYLOAD;
+  return (messages, isOver) =>
+    tree.test(
+      messages.map((message) => fieldsOfBody(message, maxBytes)),
+      isOver,
+    );
 }

@@ -229,9 +229,14 @@ export const taskEvents = {
     message: (e) => `run ${e.run} ${e.status} in ${e.duration_ms} ms`,
   }),
   /** An unreadable message was dead-lettered, or an unreadable event was dropped. */
-  'message.malformed': event<{ readonly queue: string; readonly problem: string }>({
+  'message.malformed': event<{
+    readonly queue: string;
+    readonly problem: string;
+    /** The id under which the task or run was published, if it has one. */
+    readonly id?: string | undefined;
+  }>({
     level: 'warn',
-    message: (e) => `message from queue ${e.queue} is malformed: ${e.problem}`,
+    message: (e) => `message ${e.id === undefined ? '' : `${e.id} `}from queue ${e.queue} is malformed: ${e.problem}`,
   }),
   /**
    * A task from a newer Muster version has fields that this process ignores. Emitted once per capability and set of

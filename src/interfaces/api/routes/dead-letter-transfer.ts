@@ -14,7 +14,11 @@ const imported = gives(
   'ImportedDeadLetters',
   z.strictObject({
     imported: z.int(),
-    known: z.int().meta({ description: 'The number of dead letters that already existed and were left unchanged.' }),
+    known: z.int().meta({ description: 'The number of dead letters that already existed.' }),
+    corrected: z
+      .int()
+      .optional()
+      .meta({ description: 'The number of lines whose changed body became an edit, if any.' }),
     refused: z.array(z.string()).meta({
       description: 'Ids of dead letters that were not imported because their tasks were redriven after the export.',
     }),

@@ -4,12 +4,12 @@ import { z } from 'zod';
 import { runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { missingPermission } from '../../../core/queue/access/rules.js';
-import { isFinal, run, taskOutcome, taskState } from '../../../core/queue/tasks/contract.js';
+import { findRefusal, refusedOutcome } from '../../../core/queue/dead-letters/refusals.js';
+import { isFinal, run, type TaskOutcome, taskOutcome, taskState } from '../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
 import { forgetWait, recordWaitOverHttp } from '../../../core/queue/tasks/replay/client-waits.js';
-import { areInScope } from '../../../core/queue/tasks/scope.js';
+import { areInScope, isInScope } from '../../../core/queue/tasks/scope.js';
 import { VALUE_ERRORS } from '../../../core/queue/values/errors.js';
-import { OF_TASK, ofRun } from '../../operations/scoping.js';
 import { namedAgent } from '../actor.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
@@ -30,12 +30,14 @@ const pendingRun = gives(
   }),
 );
 
+type Lookup = Pick<Call, 'client' | 'principal'>;
+
 export const taskResult = route({
   method: 'GET',
   path: '/api/v1/tasks/{task_id}/result',
   id: 'taskResult',
   tag: 'tasks',
-  scope: OF_TASK,
+  scope: { work: ({ task_id: id }) => [{ id, orRefusal: true }] },
   summary: 'Get the outcome of a task, or wait for it',
   role: 'viewer',
   params: z.strictObject({ task_id: taskId }),
@@ -47,6 +49,7 @@ export const taskResult = route({
   errors: ['TASK_NOT_FOUND', 'CLOSED', ...VALUE_ERRORS],
   async handle(call) {
     const { client, params, query } = call;
+    if (await isHidden(call, params.task_id)) return ok(await outcomeOfRefusal(call, params.task_id));
     const waiter = await recordWait(call, params.task_id);
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
     // The task may have been in the outbox at first.
@@ -75,9 +78,10 @@ async function recordWait(
 }
 
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
-async function currentState({ client }: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
+async function currentState(call: Lookup, id: string): Promise<RouteResponse> {
+  const { client } = call;
   const task = await client.instance.ports.tasks.find(id);
-  if (task === undefined) throw TaskNotFound(id);
+  if (task === undefined) return ok(await outcomeOfRefusal(call, id));
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
   if (isFinal(task.status)) return ok(await client.outcome(id));
@@ -89,7 +93,7 @@ export const runResult = route({
   path: '/api/v1/runs/{run_id}/result',
   id: 'runResult',
   tag: 'runs',
-  scope: ofRun('run'),
+  scope: { work: ({ run_id: id }) => [{ id, reach: 'run', orRefusal: true }] },
   summary: 'Get the outcome of a run, or wait for it',
   role: 'viewer',
   params: z.strictObject({ run_id: runId }),
@@ -102,16 +106,33 @@ export const runResult = route({
   async handle(call) {
     const { client, params, query } = call;
     const { run_id: id } = params;
+    if (await isHidden(call, id)) return refusedRun(call, id);
     await recordWait(call, id);
     const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
     return ended === undefined ? currentRunState(call, id) : ok(ended);
   },
 });
 
-async function currentRunState(call: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
+async function currentRunState(call: Lookup, id: string): Promise<RouteResponse> {
   const found = await call.client.runState(id);
-  if (found === undefined) throw TaskNotFound(id);
+  if (found === undefined) return refusedRun(call, id);
   const { status, done, total } = found;
   if (status !== 'completed' && status !== 'failed') return { status: 202, body: { run: id, status, done, total } };
   return ok({ run: id, status });
+}
+
+/** Whether the caller's scope has no such work. The request has then been admitted for a refusal, and may read only that. */
+const isHidden = async ({ client, principal: { scope } }: Lookup, id: string): Promise<boolean> =>
+  scope !== undefined && !(await isInScope(client.instance.ports.tasks, scope, id));
+
+/** Rejects with TASK_NOT_FOUND unless a message with this id was refused. */
+async function outcomeOfRefusal({ client, principal }: Lookup, id: string): Promise<TaskOutcome> {
+  const refusal = await findRefusal(client.instance.ports.letters, id, principal.scope);
+  if (refusal === undefined) throw TaskNotFound(id);
+  return refusedOutcome(id, refusal);
+}
+
+async function refusedRun(call: Lookup, id: string): Promise<RouteResponse> {
+  await outcomeOfRefusal(call, id);
+  return ok({ run: id, status: 'failed' });
 }

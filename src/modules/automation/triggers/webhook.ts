@@ -3,6 +3,7 @@
 import { UnreadableRequest } from '../../../base/errors/http-errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
+import { decompress } from '../../../base/json/body.js';
 import { quoteLongNumbers, readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 import { secretFromEnv } from '../../../base/process/secrets.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
@@ -85,16 +86,19 @@ async function readEvent(instance: TriggerHost, name: string, when: WebhookCondi
     reason: 'its body cannot be read as JSON',
     error: UnreadableRequest('The body', problem),
   });
+  const tooLarge = (): Read => ({ reason: `its body exceeds ${limit} bytes`, error: DeliveryTooLarge(limit) });
   try {
-    const body = await readBody(webhook, limit);
-    if (body === undefined) return { reason: `its body exceeds ${limit} bytes`, error: DeliveryTooLarge(limit) };
+    const body = await receiveBytes(webhook, limit);
+    if (body === undefined) return tooLarge();
     const { secrets, problems } = secretsOf(instance, [when.secret_env].flat());
     // The caller is anonymous, so only the log names the variable.
     if (secrets.length === 0) return { reason: problems[0]!, error: HookNotReady(name) };
     const problem = SENDERS[when.webhook].problem(webhook.header, body, secrets, instance.ports.clock.now());
     if (problem !== undefined) return { reason: problem, error: DeliveryRefused(problem) };
-    await webhook.beforeDecoding(body.length);
-    const json = jsonIn(body);
+    const plain = decompress(body, { contentEncoding: webhook.header('content-encoding'), maxBytes: limit });
+    if ('problem' in plain) return plain.isTooLarge ? tooLarge() : unreadable(plain.problem);
+    await webhook.beforeDecoding(plain.bytes.length);
+    const json = jsonIn(plain.bytes);
     if ('problem' in json) return unreadable(json.problem);
     webhook.beforeParsing(json.text);
     // The sender cannot be asked to quote its 64-bit ids.
@@ -110,7 +114,7 @@ async function readEvent(instance: TriggerHost, name: string, when: WebhookCondi
 }
 
 /** undefined: the body exceeds the limit. The rest is not read. */
-async function readBody({ header, body }: Webhook, limit: number): Promise<Buffer | undefined> {
+async function receiveBytes({ header, body }: Webhook, limit: number): Promise<Buffer | undefined> {
   if (Number(header('content-length')) > limit) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;

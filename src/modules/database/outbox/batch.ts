@@ -131,7 +131,7 @@ export class Batch {
       this.failure ??= errorMessage(refusal);
       return { kind: 'defer', blocks: [], isUnsure: false };
     }
-    emitter.emit('message.malformed', { queue: 'outbox', problem: errorMessage(error) });
+    emitter.emit('message.malformed', { queue: 'outbox', problem: errorMessage(error), id: task?.id });
     return fits ? DELETE : { kind: 'park' };
   }
 }

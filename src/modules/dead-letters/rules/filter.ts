@@ -31,11 +31,15 @@ export interface LetterFilter {
   readonly unreadable?: boolean;
 }
 
+/** The ids that select a dead letter. */
+export const namesOf = ({ id, task, published_as }: DeadLetter): string[] =>
+  [id, task, published_as?.id].filter((name) => name !== undefined);
+
 export function matches(letter: DeadLetter, filter: LetterFilter): boolean {
   const { ids, capability, reason, fingerprint, since, until, attempts, text, task, run, agent, version } = filter;
   const died = since === undefined && until === undefined ? 0 : Date.parse(letter.died_at);
   return (
-    (ids === undefined || ids.includes(letter.id) || (letter.task !== undefined && ids.includes(letter.task))) &&
+    (ids === undefined || namesOf(letter).some((name) => ids.includes(name))) &&
     (capability === undefined || letter.capability === capability) &&
     (filter.subscription === undefined || letter.subscription === filter.subscription) &&
     (filter.tenant === undefined || letter.tenant === filter.tenant) &&

@@ -53,7 +53,15 @@ export type PlannedAction =
 export interface Planned {
   readonly deed: PlannedAction;
   /** Why it is refused. A closed set. */
-  readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema' | 'forgotten' | 'run_expired' | 'deduplicated';
+  readonly refusal?:
+    | 'superseded'
+    | 'fell'
+    | 'no_body'
+    | 'schema'
+    | 'forgotten'
+    | 'run_expired'
+    | 'deduplicated'
+    | 'unreadable';
   /** The dead letter was replayed already, and can leave the index. */
   readonly isObsolete?: true;
   readonly says: string;

@@ -5,7 +5,7 @@ import { fractionOf } from '../../../base/redis/memory.js';
 import type { BudgetStore } from '../../../core/queue/budgets/store.js';
 import type { CostStore } from '../../../core/queue/costs/store.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
-import type { DeadLetterStore, LetterKey } from '../../../core/queue/dead-letters/store.js';
+import { type DeadLetterStore, type LetterKey, newestOf } from '../../../core/queue/dead-letters/store.js';
 import type { FormatStore } from '../../../core/queue/formats/store.js';
 import type { OutputStore } from '../../../core/queue/output/store.js';
 import type { AuditStore } from '../../views/audit/store.js';
@@ -78,6 +78,10 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
       for (const store of stores) yield* store.unattributed();
     },
     find: async (id) => (await router.all((store) => store.find(id))).find((letter) => letter !== undefined),
+    async refusal(id) {
+      const found = await Promise.all([...new Set([first, router.of(id)])].map((store) => store.refusal(id)));
+      return newestOf(found.filter((refusal) => refusal !== undefined));
+    },
     async count() {
       return (await router.all((store) => store.count())).reduce((sum, count) => sum + count, 0);
     },

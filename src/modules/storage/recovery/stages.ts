@@ -175,7 +175,9 @@ async function* deadLetters(deps: StageDeps): Steps {
       const { messages = 0, consumers = 0 } = (await ports.bus.inspect(queue)) ?? {};
       // RabbitMQ does not count the messages that a consumer holds.
       const hasMessages = messages + consumers > 0;
-      const scan = hasMessages ? await scanQueue({ ...ports, emitter }, queue, { signal }) : undefined;
+      const scan = hasMessages
+        ? await scanQueue({ ...ports, emitter, prefix: config.MUSTER_PREFIX }, queue, { signal })
+        : undefined;
       if (scan?.isWhole !== false) left.delete(queue);
       else reportFailure(emitter, 'recovery', Recovering(`another program holds messages of queue '${queue}'`));
       yield { count: scan?.seen ?? 0 };

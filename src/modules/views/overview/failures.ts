@@ -1,10 +1,16 @@
 // Groups the dead letters that are not superseded by fingerprint. Caches what it has read, since few change between
 // calls.
+
+import { Memoized } from '../../../base/async/memoized.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
 import { remedyCommand } from '../../../core/queue/tasks/replay/advice.js';
 import type { AncestryStores } from '../../../core/queue/tasks/replay/ancestry.js';
+import type { CoreReader } from '../../../core/stores.js';
+import { mayBeRefused } from '../../dead-letters/plan.js';
+import { editCommand, needsEdit } from '../../dead-letters/rules/advice.js';
 import { callerOf, type Positioned, withSuperseded } from '../../dead-letters/superseded.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
@@ -13,8 +19,8 @@ import type { LetterAt, OverviewStore } from './store.js';
 const MAX_LETTERS = 5000;
 /** The whole index is reread at this interval, even if its size and its newest entry are unchanged. */
 const RESCAN_MS = 10_000;
-/** The release of a task is read for this many of the newest groups. */
-const MAX_PINS = 20;
+/** The newest task is examined for this many of the newest groups. */
+const MAX_EXAMINED = 20;
 
 interface Seen {
   readonly failures: readonly FailureGroup[];
@@ -23,10 +29,11 @@ interface Seen {
 }
 
 type Known = Positioned &
-  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at' | 'death' | 'subscription'> & {
+  Pick<DeadLetter, 'id' | 'fingerprint' | 'capability' | 'died_at' | 'death' | 'subscription'> & {
     readonly code: string;
     readonly message: string;
     readonly isTask: boolean;
+    readonly needsEdit: boolean;
     readonly remedy: string | undefined;
     isWanted?: boolean;
     caller?: string | undefined;
@@ -40,15 +47,20 @@ export class Failures {
   #judgedAtMs = Number.NEGATIVE_INFINITY;
 
   /** `nowMs` is a monotonic time. */
-  async read(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
+  async read(stores: AncestryStores, overviews: OverviewStore, nowMs: number, isRefused?: RefusalCheck): Promise<Seen> {
     const [count, [newest]] = await Promise.all([stores.letters.count(), overviews.newestLetters(1)]);
     const mark = `${count} ${newest === undefined ? '' : nameOf(newest)}`;
     if (this.#last?.mark !== mark || nowMs - this.#last.atMs > RESCAN_MS)
-      this.#last = { mark, atMs: nowMs, seen: await this.#readAll(stores, overviews, nowMs) };
+      this.#last = { mark, atMs: nowMs, seen: await this.#readAll(stores, overviews, nowMs, isRefused) };
     return this.#last.seen;
   }
 
-  async #readAll(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
+  async #readAll(
+    stores: AncestryStores,
+    overviews: OverviewStore,
+    nowMs: number,
+    isRefused?: RefusalCheck,
+  ): Promise<Seen> {
     const listed = await overviews.newestLetters(MAX_LETTERS + 1);
     const newest = listed.slice(0, MAX_LETTERS);
     const missing = newest.filter((letter) => !this.#known.has(nameOf(letter)));
@@ -65,13 +77,18 @@ export class Failures {
     }
     const callers = new Set(valid.flatMap(({ caller }) => caller ?? []));
     const wanted = valid.filter(({ isWanted }) => isWanted);
-    const withRelease = async (each: FailureGroup): Promise<FailureGroup> => {
-      const id = wanted.find(({ fingerprint }) => fingerprint === each.fingerprint)!.task;
-      const task = id === undefined ? undefined : await stores.tasks.find(id);
-      return task?.pinned ? { ...each, pinnedTo: task.release } : each;
+    const withTask = async (each: FailureGroup): Promise<FailureGroup> => {
+      const newest = wanted.find(({ fingerprint }) => fingerprint === each.fingerprint)!;
+      if (newest.task === undefined) return each;
+      const [task, letter] = await Promise.all([stores.tasks.find(newest.task), stores.letters.find(newest.id)]);
+      const needsPreview = each.instead === undefined && letter !== undefined && (await isRefused?.(letter));
+      return { ...each, ...(task?.pinned && { pinnedTo: task.release }), ...(needsPreview && { needsPreview }) };
     };
     const groups = group(wanted, callers);
-    const failures = [...(await Promise.all(groups.slice(0, MAX_PINS).map(withRelease))), ...groups.slice(MAX_PINS)];
+    const failures = [
+      ...(await Promise.all(groups.slice(0, MAX_EXAMINED).map(withTask))),
+      ...groups.slice(MAX_EXAMINED),
+    ];
     return { failures, failuresAreMore: listed.length > MAX_LETTERS };
   }
 
@@ -86,6 +103,8 @@ export class Failures {
         const known = { fingerprint, capability, died_at, death, code: error.code, message: error.message };
         found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
           ...known,
+          id,
+          needsEdit: needsEdit(letter),
           task,
           root,
           position,
@@ -100,6 +119,24 @@ export class Failures {
 }
 
 const nameOf = ({ id, diedAt }: LetterAt): string => `${id}@${diedAt}`;
+
+function remedyOf(all: readonly Known[]): string | undefined {
+  const { id, fingerprint, needsEdit: isMalformed, remedy } = all[0]!;
+  return isMalformed ? editCommand(id, fingerprint, all.length) : remedy;
+}
+
+export type RefusalCheck = (letter: DeadLetter) => Promise<boolean>;
+
+/** Asks the planner of replays. A status must also work while PostgreSQL, which the planner reads, is unavailable. */
+export function refusalCheck(stores: CoreReader, nowMs: number): RefusalCheck {
+  const agents = new Memoized(() => stores.agents.all());
+  const deps = { ...stores, clock: { now: () => nowMs } };
+  return async (letter) =>
+    mayBeRefused(deps, await agents.get(), letter).catch((error) => {
+      if (!isStoreOutage(error)) throw error;
+      return false;
+    });
+}
 
 /** `letters` must be sorted newest first. `callers`: the tasks that wait for superseded ones. */
 function group(letters: readonly Known[], callers: ReadonlySet<string>): FailureGroup[] {
@@ -116,7 +153,7 @@ function group(letters: readonly Known[], callers: ReadonlySet<string>): Failure
     const firstAt = all.at(-1)!.died_at;
     const waiting = all.filter(({ task }) => callers.has(task ?? ''));
     const stuck = all.every(({ death }) => death > 1) && waiting.length === all.length;
-    const instead = stuck ? `muster task why ${all[0]!.task}` : all[0]!.remedy;
+    const instead = stuck ? `muster task why ${all[0]!.task}` : remedyOf(all);
     return {
       fingerprint,
       count: all.length,

@@ -12,7 +12,7 @@ import { readOutbox } from '../../database/outbox/state.js';
 import { readWaits, WorkReader } from '../backlog/read.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { withPaths } from '../tree/paths.js';
-import { Failures } from './failures.js';
+import { Failures, refusalCheck } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
 import type { OverviewReader } from './ports.js';
 import { probeServers, readProblems } from './problems.js';
@@ -68,7 +68,7 @@ export class FleetReader {
       deferred,
     ] = await Promise.all([
       Promise.all([stores.broker(), readWaits(stores, nowMs)]).then((seen) => this.#work.read(stores, ...seen)),
-      this.#failures.read(stores, overviews, systemClock.monotonic()),
+      this.#failures.read(stores, overviews, systemClock.monotonic(), refusalCheck(stores, nowMs)),
       tasks.approvals(MAX_NEEDS),
       overviews.countApprovals(),
       throughput.read(minute - MINUTES + 1, minute),

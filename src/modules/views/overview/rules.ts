@@ -63,6 +63,8 @@ export interface FailureGroup {
   readonly awaitsSuperseded?: boolean;
   /** The command to suggest if a replay would fail again. */
   readonly instead?: string;
+  /** A replay of the newest task may be refused. A dry run says why. */
+  readonly needsPreview?: boolean;
   /** The release that the newest task is pinned to. */
   readonly pinnedTo?: string | undefined;
 }
@@ -290,7 +292,8 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
       : `No task of ${names} has completed since.`;
   const advice = group.awaitsSuperseded ? ` ${supersededAdvice(`--fingerprint ${fingerprint}`)}.` : '';
   const isRolledBack = releases?.some(({ name, rolled_back }) => name === group.pinnedTo && rolled_back !== undefined);
-  const replay = `muster dlq replay --fingerprint ${fingerprint}${isRolledBack ? ' --current-release' : ''}${group.count > 1 ? ' --canary 1' : ''}`;
+  const selected = `muster dlq replay --fingerprint ${fingerprint}${isRolledBack ? ' --current-release' : ''}`;
+  const replay = `${selected}${group.count > 1 ? ' --canary 1' : ''}`;
   // A raised budget leaves the dead letters of other trees, and all those of a tenant.
   const afterRaise = group.code === 'BUDGET_SPENT' ? ` Once their budgets are raised, run '${replay}'.` : '';
   return {
@@ -305,7 +308,7 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
     ...(capabilities.length === 1 && subscriptions === undefined ? { capability: capabilities[0] } : {}),
     ...(subscriptions?.length === 1 && { subscription: subscriptions[0] }),
     fingerprint,
-    command: group.instead ?? replay,
+    command: group.instead ?? (group.needsPreview ? `${selected} --dry-run` : replay),
   };
 }
 

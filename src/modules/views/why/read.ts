@@ -5,6 +5,7 @@ import { tenantOf } from '../../../core/queue/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
 import { approvalKeyOf } from '../../../core/queue/budgets/rules.js';
 import type { StoredBudget } from '../../../core/queue/budgets/store.js';
+import { findRefusal, refusalText } from '../../../core/queue/dead-letters/refusals.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { standingOf } from '../../../core/queue/releases/rules.js';
 import { dataTermsOf, questionsOf } from '../../../core/queue/tasks/approvals/questions.js';
@@ -47,10 +48,12 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
   const whereabouts = run === undefined ? await pendingTasksOf(stores).locate(id) : undefined;
   const relayed = whereabouts === 'stored' ? await findOrSurvivor(stores.tasks, id) : undefined;
   if (relayed !== undefined) return why(await snapshotOf(stores, relayed.id, relayed));
+  const refusal = run === undefined ? await findRefusal(stores.letters, id) : undefined;
   return why({
     ...(await readFleet(stores)),
     id,
     whereabouts,
+    refusal: refusal && refusalText(refusal),
     open: run?.status === 'open',
     dependencies: [],
     ...NONE_AHEAD,

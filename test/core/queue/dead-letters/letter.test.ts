@@ -92,7 +92,7 @@ it('produces the same dead letter from a re-imported message', () => {
         QUEUE,
       );
       expect(made).toMatchObject({ error, fingerprint: fingerprintOf(made.reason, error) });
-      const again = readLetter(arrived(letterMessage(made, Buffer.from(body))), QUEUE);
+      const again = readLetter(arrived(letterMessage('muster', made, { body: Buffer.from(body), headers: {} })), QUEUE);
       expect(again).toEqual({ ...made, content_type: 'application/json' });
     }),
     RUNS,

@@ -25,7 +25,7 @@ afterEach(async () => {
 async function collect(into: (feed: FeedStore) => FeedStore = (feed) => feed): Promise<void> {
   const { ports, emitter } = w.client.instance;
   const { bus, clock, feed } = ports;
-  collector = new FeedCollector({ bus, clock, emitter, feed: into(feed), prefix: w.prefix });
+  collector = new FeedCollector({ bus, clock, emitter, feed: into(feed), prefix: w.prefix, maxPayload: 2 ** 20 });
   await collector.start();
 }
 /** Publishes as an authenticated user who ignores the protocol. */

@@ -165,7 +165,7 @@ it('reaches packs, parked messages, waiting events and what outlives a task, and
   // As its retention would.
   await ports.tenantData!.at(-1)!.deleteTree(dead.id, [dead.id]);
   await ports.tenantData![0]!.deleteTree(dead.id, [dead.id]);
-  const collector = new FeedCollector({ ...ports, emitter, prefix: w.prefix });
+  const collector = new FeedCollector({ ...ports, emitter, prefix: w.prefix, maxPayload: 2 ** 20 });
   await collector.start();
   await collector.stop();
   await client.onBehalfOf({ traceparent: '', tenant: A }).publish('order.placed', markerOf(A));

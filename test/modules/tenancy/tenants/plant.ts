@@ -104,7 +104,7 @@ export async function tenantWorld(settings: Settings = {}): Promise<Planted> {
     settings: { MUSTER_BLOBS: blobs, MUSTER_MAX_PAYLOAD: 4096, MUSTER_ARCHIVE_AFTER_MS: HOUR_MS, ...settings },
   });
   const { ports, emitter } = w.client.instance;
-  const collector = new FeedCollector({ ...ports, emitter, prefix: w.prefix });
+  const collector = new FeedCollector({ ...ports, emitter, prefix: w.prefix, maxPayload: 2 ** 20 });
   await collector.start();
   await Promise.all([w.manager(), w.join('ann', offers, { concurrency: 20 })]);
   await w.client.notifications.set({ name: 'ops', on: ['breaker.opened'], url_env: 'MUSTER_SECRET_NOWHERE' });

@@ -18,7 +18,7 @@ import { validate } from '../../../../base/validation/validate.js';
 import { publishedTaskSpan } from '../../../spans.js';
 import { type PublishedTask, publishedTask, type TaskMessage } from '../contract.js';
 import { orderedBy } from '../dispatch/arrival-order.js';
-import { parseBody } from '../dispatch/read-message.js';
+import { parseBody, publishedAs } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { copyOf } from '../recovery/left-inboxes.js';
 import type { ReadyTask } from '../store-types.js';
@@ -152,7 +152,12 @@ export async function deadLetter(
   delivery: Delivery,
   error: unknown,
 ): Promise<void> {
-  emitter.emit('message.malformed', { queue: delivery.message.queue, problem: errorMessage(error) });
+  const { message } = delivery;
+  emitter.emit('message.malformed', {
+    queue: message.queue,
+    problem: errorMessage(error),
+    id: publishedAs(message)?.id,
+  });
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
   try {
     await deadLetterMalformed({ ...ports, prefix, maxPayload, by: id }, delivery, 'task', error);

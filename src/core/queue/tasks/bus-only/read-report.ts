@@ -3,6 +3,7 @@
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { decompressed, MAX_BODY_BYTES } from '../../../../base/json/body.js';
 import { salvageFields } from '../../../../base/json/parse.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { REPORT_ALIASES, translate } from '../../../../base/wire/requests.js';
@@ -43,7 +44,7 @@ export function readReport(message: IncomingMessage): Report | StartRequest {
  * final report, or does not name its task and agent.
  */
 export function failureInPlaceOf(message: IncomingMessage, refusal: unknown): Report | undefined {
-  const fields = salvageFields(message.body.toString());
+  const fields = salvageFields(decompressed(message, MAX_BODY_BYTES).body.toString());
   const type = fields.get('type') ?? message.type ?? message.routingKey;
   if (type !== 'task.completed' && type !== 'task.failed') return undefined;
   const { code, message: why } = errorRecord(refusal);

@@ -6,8 +6,9 @@ import { addressOf } from '../../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../../base/errors/errors.js';
 import { extended } from '../../../../base/extended.js';
-import { readJson } from '../../../../base/json/parse.js';
-import { NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
+import { decompressed, MAX_BODY_BYTES, parseMessageBody } from '../../../../base/json/body.js';
+import { readJson, salvageFields } from '../../../../base/json/parse.js';
+import { limitKey, NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { withAlternatives } from '../../../../base/validation/alternatives.js';
 import { depthExceeds, MAX_DEPTH, validate } from '../../../../base/validation/validate.js';
@@ -29,8 +30,8 @@ import { MAX_LINEAGE_BYTES } from '../lineage.js';
 import { type Limits, type Stated, validateRunSpec } from '../prepare.js';
 import { withAddress, withPriorityOfKey } from './envelope.js';
 
-/** The size limit for a run or report. A run of 200,000 small tasks is 20 MiB. Parsing 64 MiB takes about 200 MiB. */
-const MAX_BYTES = 64 * 1024 * 1024;
+/** More of a refused message is not searched for its id: 64 MiB would block a manager for seconds. */
+export const MAX_EXAMINED = 4 * 1024 * 1024;
 
 /** A larger body could be nested deeply enough to make parsing use excessive memory. */
 const MAX_UNCHECKED_BYTES = 65_536;
@@ -56,10 +57,10 @@ export interface DecodedTask {
 /** The JSON value in a message body, without its CloudEvents envelope if there is one. Throws MALFORMED. */
 export function parseBody(message: IncomingMessage): unknown {
   const { length } = message.body;
-  if (length > MAX_BYTES)
+  if (length > MAX_BODY_BYTES)
     throw InvalidInput(
       'The message',
-      `it has ${length} bytes, and the most is ${MAX_BYTES}; submit a large run in parts`,
+      `it has ${length} bytes, and the most is ${MAX_BODY_BYTES}; submit a large run in parts`,
     );
   return unwrapped(message).data;
 }
@@ -82,9 +83,9 @@ export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTas
 }
 
 function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask, 'stated'> {
-  if (message.body.length > limits.maxPayload + MAX_LINEAGE_BYTES + 4096)
-    throw PayloadTooLarge('The task message', message.body.length, limits.maxPayload);
-  const { data, event } = ownBody(message) ?? unwrapped(message);
+  const maxBytes = limits.maxPayload + MAX_LINEAGE_BYTES + 4096;
+  if (message.body.length > maxBytes) throw PayloadTooLarge('The task message', message.body.length, limits.maxPayload);
+  const { data, event } = ownBody(message) ?? unwrapped(message, Math.min(maxBytes, MAX_BODY_BYTES));
   // Any program can set the app id 'muster'. If the store has no record of the task, claim.ts validates all of it.
   const capability = (data as { capability?: unknown } | null)?.capability;
   if (message.appId === 'muster' && message.messageId !== undefined && typeof capability === 'string') {
@@ -102,18 +103,13 @@ function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask,
     const names = TASK_ID_PATTERN.test(event.id) ? { id: event.id, otherId: made } : { id: made };
     return { ...names, task: { ...task, event_source: event.source }, foreign: true, unknown: [] };
   }
+  // The body wins, because aio-pika and Spring generate a message_id for every publish.
   const id = task.id ?? message.messageId;
   if (id === undefined)
     throw InvalidInput(
       'The task message',
       "it has no id: set the AMQP property message_id, the field 'id', or the header cloudEvents_id",
     );
-  if (message.messageId !== undefined && message.messageId !== id && event === undefined) {
-    throw InvalidInput(
-      'The task message',
-      `its id '${id}' differs from its AMQP property message_id '${message.messageId}'; set only one of them`,
-    );
-  }
   if (task.id === undefined) validate(taskMessage.shape.id, id, 'The task id');
   if (task.parameters_blob !== undefined && rootOfBlob(task.parameters_blob) !== splitTaskId(id).run)
     throw InvalidInput(
@@ -121,6 +117,31 @@ function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask,
       "its 'parameters_blob' belongs to another tree, and is deleted with that tree; submit the input with POST /api/v1/tasks",
     );
   return { id, task, foreign: true, unknown: [] };
+}
+
+/**
+ * The id that the task or run of a message would have had, and its tenant, even if the message cannot be decoded.
+ * Undefined if it has no valid id. Never throws.
+ */
+export function publishedAs(received: IncomingMessage): { readonly id: string; readonly tenant?: string } | undefined {
+  const message = decompressed(received, MAX_EXAMINED);
+  const { data, event } = unwrappedOrSalvaged(message);
+  const fields = isFields(data) ? data : {};
+  const ofEvent = event && (TASK_ID_PATTERN.test(event.id) ? event.id : idOf(event));
+  const candidates = message.appId === 'muster' ? [message.messageId] : [fields.id, ofEvent, message.messageId];
+  const id = candidates.map(text).find((candidate) => matches(TASK_ID_PATTERN, candidate));
+  const tenant = limitKey.safeParse(fields.tenant).data;
+  return id === undefined ? undefined : { id, ...(tenant !== undefined && { tenant }) };
+}
+
+function unwrappedOrSalvaged(message: IncomingMessage): ReturnType<typeof unwrapped> {
+  const body = message.body.subarray(0, MAX_EXAMINED);
+  try {
+    return unwrapped({ ...message, body }, MAX_EXAMINED);
+  } catch {
+    // The refusal reports this error.
+    return { data: Object.fromEntries(salvageFields(body.toString())), event: eventInHeaders(message) };
+  }
 }
 
 /**
@@ -245,20 +266,26 @@ const text = (value: unknown): string | undefined =>
  * The data of a message and, for a CloudEvent, its id and source. In structured mode the body is an envelope around the
  * data; in binary mode the attributes are headers with one of three prefixes.
  */
-function unwrapped(message: IncomingMessage): { readonly data: unknown; readonly event?: EventName } {
+function unwrapped(
+  message: IncomingMessage,
+  maxBytes = MAX_BODY_BYTES,
+): { readonly data: unknown; readonly event?: EventName } {
   const contentType = message.contentType?.trim().toLowerCase() ?? '';
   const isStructured = contentType.startsWith('application/cloudevents');
   if (contentType.startsWith('application/cloudevents-batch')) throw batched();
   if (isStructured && !/^application\/cloudevents(\+json)?\s*(;|$)/.test(contentType))
     throw Malformed('The CloudEvent', `its format is '${contentType.slice(0, 80)}'; send application/cloudevents+json`);
-  const body = read(message.body, 'The message body');
+  const body = parseMessageBody(message, maxBytes, 'The message body');
   if (isStructured) return unwrappedEnvelope(body);
-  const { headers } = message;
+  return { data: body, event: eventInHeaders(message) };
+}
+
+function eventInHeaders({ headers }: IncomingMessage): EventName | undefined {
   for (const prefix of ['cloudEvents_', 'cloudEvents:', 'ce-']) {
     const id = text(headers[`${prefix}id`]);
-    if (id !== undefined) return { data: body, event: { id, source: text(headers[`${prefix}source`]) ?? '' } };
+    if (id !== undefined) return { id, source: text(headers[`${prefix}source`]) ?? '' };
   }
-  return { data: body };
+  return undefined;
 }
 
 const batched = (): Error =>

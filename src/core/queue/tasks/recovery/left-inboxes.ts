@@ -4,6 +4,7 @@
 import { inBackground, listener, repeat, type Service } from '../../../../base/async/service.js';
 import type { Bus, Delivery, OutgoingMessage } from '../../../../base/bus/port.js';
 import { exchangeName, inboxQueue } from '../../../../base/bus/topology.js';
+import { fieldsOfBody } from '../../../../base/json/body.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { RegistryChange } from '../../registry/store.js';
 
@@ -95,11 +96,7 @@ async function replace(bus: Bus, delivery: Delivery, exchange: string, routingKe
  * that only its routing key assigns, and dead-letters a malformed message.
  */
 function isAddressed({ message }: Delivery): boolean {
-  try {
-    return (JSON.parse(message.body.toString()) as { assigned_to?: unknown } | null)?.assigned_to != null;
-  } catch {
-    return false;
-  }
+  return fieldsOfBody(message).assigned_to != null;
 }
 
 /** A copy of the message for another exchange and routing key. */

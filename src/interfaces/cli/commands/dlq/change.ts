@@ -27,20 +27,38 @@ import { withClient } from '../../runtime/connections.js';
 import { listenForInterrupt } from '../../runtime/end-signals.js';
 import { filterOf, requireFilter, warnIfIncomplete } from './options.js';
 
-type Args = readonly (string | readonly string[] | undefined)[];
+export type Args = readonly (string | readonly string[] | undefined)[];
 const MAX_COUNT = 10_000_000;
-const MAX_SHOWN = 20;
+export const MAX_SHOWN = 20;
 /** An export updates its progress every this many dead letters. */
 const PROGRESS_LETTERS = 100;
-const idsOf = ([ids]: Args): readonly string[] => (Array.isArray(ids) ? ids : []);
+export const idsOf = ([ids]: Args): readonly string[] => (Array.isArray(ids) ? ids : []);
+
+export function pacingOf(options: Options): Pick<ReplayOptions, 'limit' | 'rate' | 'canary' | 'canaryTimeoutMs'> {
+  const number = (option: string): number | undefined => {
+    const given = text(options, option);
+    return given === undefined ? undefined : readCount(given, `--${option}`, MAX_COUNT);
+  };
+  const timeout = text(options, 'canaryTimeout');
+  return {
+    limit: number('limit'),
+    rate: number('rate'),
+    canary: number('canary'),
+    ...(timeout === undefined ? {} : { canaryTimeoutMs: readDuration(timeout, '--canary-timeout') }),
+  };
+}
+
+export const replayProgress =
+  (output: Output): ReplayOptions['onProgress'] =>
+  ({ step, done, refused, of }) =>
+    output.progress(
+      step === 'arriving'
+        ? progressBar(done, of, 'waiting for dead letters to be indexed')
+        : progressBar(done + refused, of, `${step}: ${done} redriven, ${refused} refused`),
+    );
 
 export async function dlqReplay(output: Output, words: Args, options: Options): Promise<number> {
-  const number = (option: string, name: string): number | undefined => {
-    const given = text(options, option);
-    return given === undefined ? undefined : readCount(given, name, MAX_COUNT);
-  };
-  const [limit, rate, canary] = [number('limit', '--limit'), number('rate', '--rate'), number('canary', '--canary')];
-  const timeout = text(options, 'canaryTimeout');
+  const pacing = pacingOf(options);
   const [capability, agent] = [text(options, 'toCapability'), text(options, 'toAgent')];
   const to = {
     ...(capability === undefined ? {} : { capability: readName(capability, '--to-capability') }),
@@ -56,19 +74,11 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
     const filter = requireFilter(filterOf(idsOf(words), options, instance.ports.clock.now()), options, 'The replay');
     const asked: ReplayOptions = {
       filter,
-      limit,
-      rate,
-      canary,
-      ...(timeout === undefined ? {} : { canaryTimeoutMs: readDuration(timeout, '--canary-timeout') }),
+      ...pacing,
       ...(Object.keys(to).length === 0 ? {} : { to }),
       force,
       signal: interruption.signal,
-      onProgress: ({ step, done, refused, of }) =>
-        output.progress(
-          step === 'arriving'
-            ? progressBar(done, of, 'waiting for dead letters to be indexed')
-            : progressBar(done + refused, of, `${step}: ${done} redriven, ${refused} refused`),
-        ),
+      onProgress: replayProgress(output),
     };
     const replay = options.withSuperseded === true ? await deadLetters.withSuperseded(asked) : asked;
     if (options.dryRun === true) {
@@ -92,7 +102,11 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
 
 type Replayed = ReplayReport & { readonly coming: number };
 
-function exitOf({ stopped, refused, selected, coming }: Replayed, filter: LetterFilter, interrupted: boolean): number {
+export function exitOf(
+  { stopped, refused, selected, coming }: Replayed,
+  filter: LetterFilter,
+  interrupted: boolean,
+): number {
   if (interrupted) return EXITS.interrupted.code;
   if (stopped === 'unreachable') return EXITS.unreachable.code;
   if (stopped !== undefined) return EXITS.failed.code;
@@ -102,7 +116,7 @@ function exitOf({ stopped, refused, selected, coming }: Replayed, filter: Letter
 }
 
 /** The exit code if nothing matches: a failure only if a dead letter or task was named. */
-const exitOfNone = ({ ids, task }: LetterFilter): number =>
+export const exitOfNone = ({ ids, task }: LetterFilter): number =>
   (ids === undefined && task === undefined ? EXITS.ok : EXITS.notFound).code;
 
 function printPlan(output: Output, plan: readonly PlannedLetter[], filter: LetterFilter): number {
@@ -122,12 +136,13 @@ function printPlan(output: Output, plan: readonly PlannedLetter[], filter: Lette
 
 function nextStep({ stopped, canary }: ReplayReport): string {
   if (stopped !== 'canary') return 'run it again for the rest';
-  return canary?.failed
+  if (canary === undefined) return "remove the cause of the refusals; 'muster dlq edit' takes the same filters";
+  return canary.failed
     ? "the rest would probably fail too, so fix the cause that 'muster dlq groups' shows before you replay again"
     : "find out with 'muster status' why the canaries have not finished, or allow more time with --canary-timeout";
 }
 
-function replayText(report: ReplayReport): string[] {
+export function replayText(report: ReplayReport): string[] {
   const { selected, superseded, awaiting_approval, redriven, refused, left, stopped, why, canary, duration_ms } =
     report;
   const skipped = superseded ? [`${count(superseded, 'superseded dead letter')} skipped: see 'muster dlq list'`] : [];
@@ -214,7 +229,7 @@ export async function dlqImport(output: Output, [file]: Args): Promise<number> {
   });
 }
 
-function importText({ imported, known, refused, bad, stopped }: Imported): string[] {
+function importText({ imported, known, corrected, refused, bad, stopped }: Imported): string[] {
   const left = bad
     .slice(0, MAX_SHOWN)
     .map(({ line, code, why }) => `${paint.yellow('skipped')} line ${line} (${code}): ${why}`);
@@ -226,7 +241,8 @@ function importText({ imported, known, refused, bad, stopped }: Imported): strin
       ? []
       : ['Next: correct this and import the whole file again. Existing dead letters are not imported twice.'];
   const counts = `${imported} imported, ${known} already existed, ${refused.length} refused because their tasks were redriven after the export`;
-  return [...left, ...rest, ...ended, counts, ...again];
+  const edited = corrected ? [`${count(corrected, 'correction')} stored for the next replay`] : [];
+  return [...left, ...rest, ...ended, counts, ...edited, ...again];
 }
 
 export async function dlqRebuild(output: Output, _: Args, options: Options): Promise<number> {

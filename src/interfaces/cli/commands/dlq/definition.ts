@@ -47,7 +47,7 @@ export function registerDeadLetters(program: Command): void {
       .option('--background', "hand the replay to a manager and print its id, for 'muster replay show'")
       .option('-n, --limit <count>', 'maximum number to replay, oldest first')
       .option('--rate <count>', 'replays per second (default: no limit)')
-      .option('--canary <count>', 'replay this many first, and continue only if all of them complete')
+      .option('--canary <count>', 'replay this many of each cause first, and continue only if all of them complete')
       .option('--canary-timeout <duration>', 'how long to wait for the canaries (default: 60s)')
       .option('--to-capability <name>', 'send the tasks to this capability instead')
       .option('--to-agent <id>', 'let only this agent run them')
@@ -60,15 +60,28 @@ export function registerDeadLetters(program: Command): void {
     async () => (await change()).dlqReplay,
   );
   withAction(
-    dlq
-      .command('edit')
-      .argument('<letter>', 'a dead letter id or task id')
-      .description("edit a dead letter's payload in $EDITOR or with options; the original message is kept")
+    withFilterOptions(
+      dlq
+        .command('edit')
+        .argument('[letters...]', 'dead letter ids or task ids')
+        .description(
+          'edit the payloads of dead letters with options, or one in $EDITOR; the original messages are kept',
+        ),
+    )
+      .option('--all', 'edit all dead letters')
+      .option('--dry-run', 'check the edit of each dead letter, without changing anything')
+      .option('-n, --limit <count>', 'maximum number to edit, oldest first')
       .option('--patch <json>', 'a JSON Patch (RFC 6902): JSON, @file, or - for stdin')
       .option('--set <path=value>', 'set one field, such as repo.branch=main; may be repeated', collect)
       .option('-i, --input <json>', 'replace the whole payload: JSON, @file, or - for stdin')
       .option('--force <reason>', 'save it even if it does not match the schema; the reason is for the journal')
-      .option('--replay', 'replay the dead letter after editing'),
+      .option('--replay', 'replay the dead letters after editing')
+      .option('--rate <count>', 'with --replay: replays per second (default: no limit)')
+      .option(
+        '--canary <count>',
+        'with --replay: replay this many of each cause first, and continue only if all complete',
+      )
+      .option('--canary-timeout <duration>', 'how long to wait for the canaries (default: 60s)'),
     async () => (await import('./edit.js')).dlqEdit,
   );
   withAction(
@@ -96,7 +109,7 @@ export function registerDeadLetters(program: Command): void {
     dlq
       .command('import')
       .argument('<file>', "a file from 'muster dlq export', or - for stdin")
-      .description('import exported dead letters, skipping existing ones'),
+      .description('import exported dead letters; a changed body becomes an edit of an existing one'),
     async () => (await change()).dlqImport,
   );
   withAction(

@@ -19,19 +19,43 @@ import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
+import { type Args, idsOf } from './change.js';
+import { dlqEditMany } from './edit-many.js';
+import { filterOf } from './options.js';
 
-type Args = readonly (string | undefined)[];
+const PACING = ['canary', 'canaryTimeout', 'rate'];
 
-export async function dlqEdit(output: Output, [id = '']: Args, options: Options): Promise<number> {
+export async function dlqEdit(output: Output, words: Args, options: Options): Promise<number> {
   const ways = ['patch', 'set', 'input'].filter((way) => options[way] !== undefined);
   if (ways.length > 1)
     throw InvalidInput('The edit', `--${ways.join(' and --')} are mutually exclusive; use one of them`);
+  if (options.replay !== true && PACING.some((option) => options[option] !== undefined))
+    throw InvalidInput('The edit', '--canary, --canary-timeout and --rate apply to the replay; add --replay');
+  const change = ways.length === 0 ? undefined : changeOf(options);
+  const ids = idsOf(words);
+  const hasFilter = Object.keys(filterOf([], options, 0)).length > 0;
+  const isSingle =
+    ids.length === 1 &&
+    !hasFilter &&
+    ['all', 'dryRun', 'limit', ...PACING].every((option) => options[option] === undefined);
+  if (isSingle) return editOne(output, ids[0]!, options, change);
+  if (change === undefined)
+    throw InvalidInput(
+      'The edit',
+      'the editor opens one dead letter; give only its id, or use --patch, --set or --input',
+    );
+  return dlqEditMany(output, ids, options, change);
+}
+
+type Change = (opened: Editable) => unknown;
+
+async function editOne(output: Output, id: string, options: Options, change: Change | undefined): Promise<number> {
   const force = text(options, 'force');
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
     const letter = await deadLetters.show(id);
     const save = (payload: unknown): Promise<Edited> => deadLetters.edit(letter, payload, force);
-    const edited = await (ways.length > 0 ? save(editByOptions(letter, options)) : editInEditor(output, letter, save));
+    const edited = await (change ? save(change(letter)) : editInEditor(output, letter, save));
     const notes = (edited.notes ?? []).map((note) => `Note: ${note}.`);
     if (options.replay !== true) {
       output.result(edited, () => [
@@ -54,15 +78,14 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
   });
 }
 
-function editByOptions({ payload }: Editable, options: Options): unknown {
-  const patch = text(options, 'patch');
-  if (patch !== undefined) return applyPatch(payload, readInput(patch));
-  const input = text(options, 'input');
-  if (input !== undefined) return readInput(input);
-  return (options.set as readonly string[]).reduce(
-    (edited, assignment) => applyAssignment(edited, assignment),
-    payload,
-  );
+/** Reads the option once, since it may come from stdin. */
+function changeOf(options: Options): Change {
+  const given = text(options, 'patch') ?? text(options, 'input');
+  const document = given === undefined ? undefined : readInput(given);
+  if (options.patch !== undefined) return ({ payload }) => applyPatch(payload, structuredClone(document));
+  if (options.input !== undefined) return () => document;
+  const assignments = options.set as readonly string[];
+  return ({ payload }) => assignments.reduce((edited, assignment) => applyAssignment(edited, assignment), payload);
 }
 
 /** Opens the payload in an editor and saves the result. An invalid file is kept, so that the changes are not lost. */

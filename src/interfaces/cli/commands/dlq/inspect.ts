@@ -11,6 +11,7 @@ import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/queue/tasks/r
 import type { TaskLookup } from '../../../../core/queue/tasks/store.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
+import { editCommand, needsEdit } from '../../../../modules/dead-letters/rules/advice.js';
 import { capabilitiesOf } from '../../../../modules/dead-letters/rules/groups.js';
 import type { Judged } from '../../../../modules/dead-letters/superseded.js';
 import { withPaths } from '../../../../modules/views/tree/paths.js';
@@ -80,7 +81,7 @@ function groupText(group: LetterGroup, now: number, remedy: string | undefined):
   const { fingerprint, reason, code, message, first_seen, last_seen, agents, versions, sample, changed } = group;
   const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
   const isWanted = group.superseded !== group.count;
-  const correction = isInputError(reason) ? `muster dlq edit ${sample} --replay` : remedy;
+  const correction = isInputError(reason) ? editCommand(sample, fingerprint, group.count) : remedy;
   const facts = pairs([
     ['  reason', reason],
     ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
@@ -97,7 +98,7 @@ function groupText(group: LetterGroup, now: number, remedy: string | undefined):
     ['  correct', isWanted ? correction : undefined],
     isWanted
       ? [
-          remedy === undefined ? '  replay' : '  then replay',
+          correction === undefined ? '  replay' : '  then replay',
           `muster dlq replay --fingerprint ${fingerprint} --canary 3`,
         ]
       : ['  discard', `muster dlq discard --fingerprint ${fingerprint} --because superseded`],
@@ -174,11 +175,13 @@ function showText(
   { notes, readsInput }: Notice,
 ): string[] {
   const { error, history } = letter;
-  const replays = `muster dlq replay ${letter.id}${readsInput ? ` | muster dlq edit ${letter.id} --replay` : ''}`;
+  const edit = `muster dlq edit ${letter.id} --replay`;
+  const replays = needsEdit(letter) ? edit : `muster dlq replay ${letter.id}${readsInput ? ` | ${edit}` : ''}`;
   return [
     ...pairs([
       ['dead letter', letter.id],
       letter.subscription === undefined ? ['task', letter.task ?? 'unknown'] : ['subscription', letter.subscription],
+      ['published as', letter.task === undefined ? letter.published_as?.id : undefined],
       ['name', letter.path],
       ['capability', letter.subscription === undefined ? letter.capability : undefined],
       ['reason', letter.reason],

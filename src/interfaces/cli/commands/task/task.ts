@@ -9,6 +9,8 @@ import { redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, shorten } from '../../../../base/wording.js';
 import { costText } from '../../../../core/queue/costs/report.js';
+import { findRefusal, refusedOutcome } from '../../../../core/queue/dead-letters/refusals.js';
+import type { Refusal } from '../../../../core/queue/dead-letters/store.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
 import { questionsOf } from '../../../../core/queue/tasks/approvals/questions.js';
@@ -130,6 +132,8 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
       // The id may be that of a run.
       if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
     }
+    const refusal = (await stores.tasks.findRun(id)) === undefined ? await findRefusal(stores.letters, id) : undefined;
+    if (refusal !== undefined) return showRefusal(output, id, refusal);
     const run = await showRun.run(stores, { run_id: id });
     const tasks = await stores.tasks.list({ run: id, limit: run.total });
     output.redactedResult({ run, tasks: tasks.map(short) }, (shown) =>
@@ -137,6 +141,19 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     );
     return EXITS.ok.code;
   });
+}
+
+function showRefusal(output: Output, id: string, refusal: Refusal): number {
+  output.redactedResult(refusedOutcome(id, refusal), ({ error }) =>
+    pairs([
+      ['task', paint.bold(id)],
+      ['state', `${painted('dead')}: its message was refused, and no task is stored`],
+      ...errorPairs(error!),
+      ['dead letter', refusal.letter],
+      ['next', `muster dlq show ${refusal.letter}`],
+    ]),
+  );
+  return EXITS.ok.code;
 }
 
 async function summary(output: Output, stores: StoreReader, id: string): Promise<number> {

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { deadLetterQueue } from '../../../../base/bus/topology.js';
 import { BrokerUnavailable } from '../../../../base/errors/errors.js';
+import { fieldsOfBody } from '../../../../base/json/body.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import type { DeadLetter } from '../../../../core/queue/dead-letters/contract.js';
@@ -14,7 +15,6 @@ import { parametersOf } from '../../../dead-letters/large-input.js';
 import { nameOf } from '../../../dead-letters/scan-queue.js';
 import { type QueuedLetter, walkQueue } from '../../../dead-letters/walk.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
-import { fieldsOf } from './queues.js';
 import type { Fields } from './store.js';
 import { selected, type Visit } from './visit.js';
 
@@ -30,7 +30,9 @@ export async function visitLetters(visit: Visit): Promise<void> {
   const isOwn = async ({ letter, message }: QueuedLetter): Promise<boolean> =>
     letter.source === 'outbox'
       ? isRowOf(parametersOf(message.body), visit.tenant, (id) => owns.task(id))
-      : (await owns.message(fieldsOf(message))) || owns.task(letter.task ?? letter.message_id);
+      : letter.published_as?.tenant === visit.tenant ||
+        (await owns.message(fieldsOfBody(message))) ||
+        owns.task(letter.task ?? letter.message_id);
   for (const queue of queues) {
     const { isWhole } = await walkQueue(instance.ports, queue, async (some) => {
       const own = await selected(some, isOwn);
@@ -60,7 +62,7 @@ async function visitLetter(visit: Visit, { letter, message }: QueuedLetter): Pro
   const { letters, tasks } = visit.instance.ports;
   const { id, task, capability } = letter;
   const edited = (await letters.edited([id])).get(id)?.body;
-  const bodies = [message.body, Buffer.from(edited ?? '')].map((body) => fieldsOf({ body }));
+  const bodies = [message, { body: Buffer.from(edited ?? ''), headers: {} }].map((one) => fieldsOfBody(one));
   const roots = [letter.root, letter.run, task].filter((root) => root !== undefined);
   // With PostgreSQL, visitHistories() has dealt with the history.
   if (task !== undefined && (await tasks.missing([task])).length > 0)

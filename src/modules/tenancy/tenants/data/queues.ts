@@ -16,7 +16,7 @@ import {
 } from '../../../../base/bus/topology.js';
 import { BrokerRefused, BrokerUnavailable } from '../../../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
-import { readJson } from '../../../../base/json/parse.js';
+import { fieldsOfBody } from '../../../../base/json/body.js';
 import { pack, unpack } from '../../../../core/queue/tasks/dispatch/packs/message.js';
 import { copyOf } from '../../../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Survey } from './stop.js';
@@ -89,12 +89,6 @@ async function reportUnprocessed({ instance: { ports, config }, problem }: Visit
   }
 }
 
-/** The body of a message, if that is a JSON object. */
-export function fieldsOf({ body }: Pick<IncomingMessage, 'body'>): Fields {
-  const read = readJson(body);
-  return 'value' in read && typeof read.value === 'object' && read.value !== null ? (read.value as Fields) : {};
-}
-
 /**
  * Takes the messages that are ready now, and returns those of others in their order. Agents may take some meanwhile,
  * and drop those of cancelled tasks themselves.
@@ -115,7 +109,7 @@ async function siftQueue(
     const { message } = delivery;
     const all = unpack(message) ?? [message];
     const others = await selected(all, async (one) => {
-      const body = fieldsOf(one);
+      const body = fieldsOfBody(one);
       const isOwn = await owns.message(body);
       if (isOwn) onFound({ id: one.messageId, ...body });
       return !isOwn;

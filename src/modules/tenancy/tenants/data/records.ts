@@ -47,7 +47,14 @@ async function collectEvents({ ports, emitter, config }: TenantHost): Promise<vo
   const prefix = config.MUSTER_PREFIX;
   const state = await bus.inspect(feedQueue(prefix));
   if (state === undefined || state.consumers > 0 || state.messages === 0) return;
-  const collector = new FeedCollector({ bus, feed, clock, emitter, prefix });
+  const collector = new FeedCollector({
+    bus,
+    feed,
+    clock,
+    emitter,
+    prefix,
+    maxPayload: config.MUSTER_MAX_PAYLOAD,
+  });
   await collector.start();
   try {
     const until = clock.monotonic() + COLLECT_MS;

@@ -51,6 +51,8 @@ export interface Relative {
 export interface WhySnapshot {
   /** Only for an id that is not stored. */
   readonly whereabouts?: Whereabouts | undefined;
+  /** For a missing task whose message was refused: what happened to it. */
+  readonly refusal?: string | undefined;
   readonly id: string;
   readonly nowMs: number;
   readonly task?: Task;

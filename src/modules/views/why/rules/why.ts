@@ -71,7 +71,7 @@ function answer(snapshot: WhySnapshot): Explained {
   };
 }
 
-function explainMissing({ id, open, whereabouts }: WhySnapshot): Explained {
+function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explained {
   if (whereabouts === 'outbox') {
     const sentence = `Committed, and waiting in the outbox of the application. If that lasts, ${RELAY_ADVICE}`;
     return { reason: 'submission_unfinished', sentence, facts: {} };
@@ -89,7 +89,7 @@ function explainMissing({ id, open, whereabouts }: WhySnapshot): Explained {
   }
   return {
     reason: 'unknown_id',
-    sentence: `No task '${id}' is stored: it was never accepted, or its retention period has expired`,
+    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, or its retention period has expired'}`,
     facts: {},
   };
 }
