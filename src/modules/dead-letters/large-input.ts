@@ -25,7 +25,7 @@ export function parametersOf(body: Buffer | undefined): Partial<TaskMessage> | u
 
 /** Keeps the reference if the blob is lost, so that the dead letter can still be shown and given a new input. */
 export async function loadUnlessLost(
-  { values }: Pick<Deps, 'values'>,
+  { values }: { readonly values: Pick<Values, 'load'> },
   message: Partial<TaskMessage>,
   maxBytes?: number,
 ): Promise<Partial<TaskMessage>> {

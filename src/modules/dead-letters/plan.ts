@@ -70,7 +70,8 @@ type Inspected = Pick<PlanInput, 'problems' | 'expiredResults'> & { readonly uni
 
 const MAX_RUN_TASKS = 5000;
 
-export type PlannerDeps = Pick<LetterDeps, 'tasks' | 'workflows' | 'letters' | 'turns' | 'values'> & {
+export type PlannerDeps = Pick<LetterDeps, 'tasks' | 'workflows' | 'letters' | 'turns'> & {
+  readonly values: Pick<LetterDeps['values'], 'load'>;
   readonly clock: Pick<LetterDeps['clock'], 'now'>;
 };
 type ReadBodies = (letters: readonly DeadLetter[], take: (found: LetterWithBody) => Promise<void>) => Promise<void>;

@@ -109,7 +109,7 @@ describe('a replay', () => {
     const of = (id: string | undefined) =>
       plan.find(({ letter }) => letter.task === id && (id !== undefined || letter.source === 'submit'));
     expect(of(`${run.id}.a`)).toMatchObject({ deed: 'redrive', revives: 2, liftsDeadline: true });
-    expect(of(undefined)).toMatchObject({ deed: 'resend' });
+    expect(of(undefined)).toMatchObject({ deed: 'refuse', refusal: 'unreadable' });
     expect(await fleet.client.task(`${run.id}.a`)).toMatchObject({ status: 'dead' });
     expect(await desk.select({})).toHaveLength(3);
   });

@@ -8,10 +8,10 @@ import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
 import { remedyCommand } from '../../../core/queue/tasks/replay/advice.js';
 import type { AncestryStores } from '../../../core/queue/tasks/replay/ancestry.js';
-import type { CoreReader } from '../../../core/stores.js';
 import { mayBeRefused } from '../../dead-letters/plan.js';
 import { editCommand, needsEdit } from '../../dead-letters/rules/advice.js';
 import { callerOf, type Positioned, withSuperseded } from '../../dead-letters/superseded.js';
+import type { OverviewReader } from './ports.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
 
@@ -128,7 +128,7 @@ function remedyOf(all: readonly Known[]): string | undefined {
 export type RefusalCheck = (letter: DeadLetter) => Promise<boolean>;
 
 /** Asks the planner of replays. A status must also work while PostgreSQL, which the planner reads, is unavailable. */
-export function refusalCheck(stores: CoreReader, nowMs: number): RefusalCheck {
+export function refusalCheck(stores: OverviewReader, nowMs: number): RefusalCheck {
   const agents = new Memoized(() => stores.agents.all());
   const deps = { ...stores, clock: { now: () => nowMs } };
   return async (letter) =>

@@ -39,6 +39,33 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
     return found;
   }
 
+  describe('refusals', () => {
+    const refused = (id: string, died_at: string): DeadLetter =>
+      aLetter(id, { died_at, reason: 'malformed', published_as: { id: 'order-1', tenant: 'acme' } });
+    const [older, newer] = [refused('b', '2026-01-01T00:00:00.000Z'), refused('a', '2026-01-02T00:00:00.000Z')];
+
+    it('finds the newest dead letter that was published under an id', async () => {
+      await letters.keep([newer, older, aLetter('other')]);
+      expect(await letters.refusal('order-1')).toEqual({
+        letter: 'a',
+        diedAt: Date.parse(newer.died_at),
+        reason: 'malformed',
+        error: newer.error,
+        capability: 'build',
+        tenant: 'acme',
+      });
+      expect(await letters.refusal('other')).toBeUndefined();
+    });
+
+    it('forgets each refusal with its dead letter', async () => {
+      await letters.keep([newer, older]);
+      await letters.settle([keyOf(newer)], 'discarded');
+      expect(await letters.refusal('order-1')).toMatchObject({ letter: 'b' });
+      await letters.settle([keyOf(older)], 'redriven');
+      expect(await letters.refusal('order-1')).toBeUndefined();
+    });
+  });
+
   describe('retention', () => {
     async function expire(): Promise<void> {
       world.pass(2 * RETENTION);

@@ -1,6 +1,8 @@
 // Webhook triggers over HTTP, in memory.
+import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
+import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { agent, type Client, connect, workflow } from '../../../../src/index.js';
 import type { TriggerSpec } from '../../../../src/modules/automation/triggers/contract.js';
@@ -13,6 +15,7 @@ import {
   fromStripe,
   GITHUB,
   post,
+  SECRET,
   type Signed,
   STANDARD,
   standard,
@@ -402,4 +405,29 @@ it.each<[Partial<TriggerSpec>, string]>([
   [{ when: { capability: 'a' }, most_per_minute: 1 }, 'only for triggers on a webhook or a topic'],
 ])('rejects the definition %j', async (spec, problem) => {
   await expect(hook(spec)).rejects.toThrow(problem);
+});
+
+describe('a compressed webhook', () => {
+  async function postCompressed(name: string, json: string): Promise<number> {
+    const body = gzipSync(json);
+    const signature = `sha256=${createHmac('sha256', SECRET).update(body).digest('hex')}`;
+    const headers = { ...(await fromGitHub({})).headers, 'x-hub-signature-256': signature, 'content-encoding': 'gzip' };
+    const response = await fetch(`${http.api.url}/hooks/${name}`, {
+      method: 'POST',
+      body: new Uint8Array(body),
+      headers,
+    });
+    return response.status;
+  }
+
+  it('is verified as it was sent, and then read like a plain one', async () => {
+    const { name, tasks } = await hook({ task: { capability: 'inflated', parameters: { order: '${event.order}' } } });
+    expect(await postCompressed(name, '\ufeff{"order":1152921504606846977}')).toBe(202);
+    const [task] = await tasks();
+    expect(await client.task(task!.id)).toMatchObject({ parameters: { order: '1152921504606846977' } });
+  });
+
+  it('is refused if it decompresses beyond the limit', async () => {
+    expect(await postCompressed((await hook()).name, `"${'a'.repeat(26 * 2 ** 20)}"`)).toBe(413);
+  });
 });
