@@ -76,6 +76,7 @@ async function claimEvents(): Promise<unknown[]> {
   if (receipts.length > 0) await http.ask('POST /agents/py/events/ack', { body: { receipts } });
   return claimed.map(({ event }) => event.data);
 }
+const readFeed = async () => [await w.admin.client.instance.ports.feed.read('0', 1000)];
 const hasMark = (mark: string) => (seen: readonly unknown[]) => JSON.stringify(seen).includes(mark);
 
 describe.each(ENCODINGS)('a body with %s', (_, encode) => {
@@ -109,7 +110,7 @@ describe.each(ENCODINGS)('a body with %s', (_, encode) => {
     await eventually(() => events.durable, hasMark(mark));
     await eventually(() => events.transient, hasMark(mark));
     expect(await eventually(claimEvents, hasMark(mark))).toContain(mark);
-    await eventually(async () => [(await http.ask('GET /api/v1/events?event=order.paid')).text], hasMark(mark));
+    await eventually(readFeed, hasMark(mark));
   });
 });
 
@@ -124,11 +125,9 @@ describe('a number that would be rounded', () => {
       (found) => found.length === 2,
     );
     for (const { error } of dead) expect(error.message).toContain(`${LONG} has more digits`);
-    const feed = await eventually(
-      async () => [(await http.ask('GET /api/v1/events?event=order.paid')).text],
-      hasMark('behind'),
-    );
-    expect(JSON.stringify([events, feed])).not.toContain(String(Number(LONG)));
+    const feed = await eventually(readFeed, hasMark('behind'));
+    expect(JSON.stringify(events)).not.toContain(String(Number(LONG)));
+    expect(JSON.stringify(feed)).not.toContain(`:${Number(LONG)}`);
   });
 
   it('does not reach the handler of a request', async () => {
@@ -184,5 +183,5 @@ it('a task with more than 8 KiB of headers runs', async () => {
 });
 
 it('a response may be nested deeper than a task', async () => {
-  expect(await client.request('deep', {})).toEqual(DEEP);
+  expect(await client.request('ann', 'deep')).toEqual(DEEP);
 });

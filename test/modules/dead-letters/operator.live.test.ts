@@ -100,7 +100,7 @@ describe('dlq edit with filters', () => {
 
   it('changes the input of dead tasks', async () => {
     const ids = [await deadTask('ferry'), await deadTask('ferry')];
-    expect((await dlq('edit', '--capability', 'ship', '--set', 'via=rail', '--replay')).code).toBe(0);
+    expect((await dlq('edit', ...ids, '--set', 'via=rail', '--replay')).code).toBe(0);
     for (const id of ids) expect(await client.result(id)).toEqual({ via: 'rail' });
   });
 

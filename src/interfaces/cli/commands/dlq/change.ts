@@ -32,7 +32,7 @@ const MAX_COUNT = 10_000_000;
 export const MAX_SHOWN = 20;
 /** An export updates its progress every this many dead letters. */
 const PROGRESS_LETTERS = 100;
-export const idsOf = ([ids]: Args): readonly string[] => (Array.isArray(ids) ? ids : []);
+const idsOf = ([ids]: Args): readonly string[] => (Array.isArray(ids) ? ids : []);
 
 export function pacingOf(options: Options): Pick<ReplayOptions, 'limit' | 'rate' | 'canary' | 'canaryTimeoutMs'> {
   const number = (option: string): number | undefined => {

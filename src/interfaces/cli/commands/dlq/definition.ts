@@ -63,7 +63,8 @@ export function registerDeadLetters(program: Command): void {
     withFilterOptions(
       dlq
         .command('edit')
-        .argument('[letters...]', 'dead letter ids or task ids')
+        .argument('[letter]', 'a dead letter id or task id')
+        .argument('[letters...]', 'further ids')
         .description(
           'edit the payloads of dead letters with options, or one in $EDITOR; the original messages are kept',
         ),

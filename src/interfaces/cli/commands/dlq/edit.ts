@@ -19,7 +19,7 @@ import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
-import { type Args, idsOf } from './change.js';
+import type { Args } from './change.js';
 import { dlqEditMany } from './edit-many.js';
 import { filterOf } from './options.js';
 
@@ -32,7 +32,7 @@ export async function dlqEdit(output: Output, words: Args, options: Options): Pr
   if (options.replay !== true && PACING.some((option) => options[option] !== undefined))
     throw InvalidInput('The edit', '--canary, --canary-timeout and --rate apply to the replay; add --replay');
   const change = ways.length === 0 ? undefined : changeOf(options);
-  const ids = idsOf(words);
+  const ids = words.flat().filter((word) => word !== undefined);
   const hasFilter = Object.keys(filterOf([], options, 0)).length > 0;
   const isSingle =
     ids.length === 1 &&
