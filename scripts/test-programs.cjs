@@ -8,6 +8,7 @@ const ALL_PACKAGES = [
   'postgresql',
   'amqp-tools',
   'python3-aio-pika',
+  'python3-celery',
   'chromium-headless-shell',
   'lua-check',
 ];

@@ -26,7 +26,7 @@ const works = (command: string, args: string[]): boolean => spawnSync(command, a
 export type Program = string | readonly [string, ...string[]];
 
 /** Why the tests of an external client cannot run here, or undefined if they can. */
-export function missing(client: 'pika' | 'aio-pika' | 'amqp-tools'): string | undefined {
+export function missing(client: 'pika' | 'aio-pika' | 'celery' | 'amqp-tools'): string | undefined {
   if (client === 'amqp-tools') return missingProgram(client, works('sh', ['-c', 'command -v amqp-consume amqp-get']));
   return missingProgram(`python3-${client}`, works(PYTHON, ['-c', `import ${client.replace('-', '_')}`]));
 }
