@@ -122,6 +122,29 @@ describeWithPostgres('a transaction with a key', () => {
     expect(await app.entries('late')).toEqual([]);
   });
 
+  test.each<[string, (tx: PoolClient, value: unknown) => unknown]>([
+    ['assigns', (tx, value) => Object.assign(tx, { query: value })],
+    ['defines', (tx, value) => Object.defineProperty(tx, 'query', { value, configurable: true, writable: true })],
+  ])('work that %s a wrapper of query() leaves its connection intact', async (how, replace) => {
+    const connection = await app.pool.connect();
+    const database = async (work: (client: PoolClient) => Promise<unknown>) => {
+      await connection.query('BEGIN');
+      await work(connection);
+      await connection.query('COMMIT');
+    };
+    let counted = 0;
+    for (const isRestored of [true, false])
+      await app.w.client.transaction(database, `${how} ${isRestored}`, async (tx) => {
+        const { query } = tx;
+        replace(tx, (...args: unknown[]) => ++counted && Reflect.apply(query, tx, args));
+        await tx.query(ENTER, [how]);
+        if (isRestored) replace(tx, query);
+      });
+    expect([counted, Object.hasOwn(connection, 'query')]).toEqual([2, false]);
+    connection.release();
+    expect(await app.entries(how)).toHaveLength(2);
+  });
+
   test('an adapter commits a key once, or is refused and leaves it unused', async () => {
     const forms = {
       rows: (rows: object[]) => rows,

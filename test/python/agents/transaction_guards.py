@@ -2,7 +2,7 @@
 
 import inspect
 import os
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 import psycopg
 import pytest
@@ -57,6 +57,19 @@ def check_ended_handle(client):
             client.submit("note", transaction=handle)
 
 
+def check_restored_members(client):
+    def work(connection):
+        factory, execute = connection.row_factory, connection.execute
+        connection.row_factory = psycopg.rows.dict_row
+        connection.execute = lambda query: execute(f"{query} AS one")
+        assert connection.execute("SELECT 1").fetchone() == {"one": 1}
+        connection.row_factory, connection.execute = factory, execute
+
+    with connect() as connection:
+        client.transaction(lambda: nullcontext(connection), "restored", work)
+        assert connection.execute("SELECT 2").fetchone() == (2,)
+
+
 def check_wrong_adapters(client):
     def database(shape, autocommit=False):
         @contextmanager
@@ -77,6 +90,7 @@ def check_wrong_adapters(client):
 with Client() as client:
     check_every_method(client)
     check_ended_handle(client)
+    check_restored_members(client)
     check_wrong_adapters(client)
     with connect() as connection:
         order = client.submit("await-payment", transaction=connection)

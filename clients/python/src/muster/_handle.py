@@ -2,6 +2,9 @@
 
 Invariant: once the function has ended, neither its handle nor a cursor of that handle starts a statement. That
 statement would follow the COMMIT or ROLLBACK, and so commit on its own or join another caller's transaction.
+
+The connection outlives the handle, so nothing that is guarded may be stored on it. A method that the function replaces
+usually calls the guarded one, and is therefore replaced only on the handle.
 """
 
 import functools
@@ -42,12 +45,23 @@ class _Handle:
         return type(self._muster_target)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        setattr(self._muster_target, name, value)
+        if _is_method(self._muster_target, name):
+            vars(self)[name] = value
+        else:
+            setattr(self._muster_target, name, _unguarded(value))
+
+    def __delattr__(self, name: str) -> None:
+        if name in vars(self):
+            del vars(self)[name]
+        else:
+            delattr(self._muster_target, name)
 
     def __getattr__(self, name: str) -> Any:
         target, check = self._muster_target, self._muster_check
         member = getattr(target, name)
-        if not inspect.isroutine(member) or name in _CLEANUP:
+        # A plain function that the connection only holds, such as its row_factory, is data.
+        is_method = inspect.isroutine(member) and (hasattr(member, "__self__") or _is_method(target, name))
+        if not is_method or name in _CLEANUP:
             return member
 
         def guard(result: Any) -> Any:
@@ -63,7 +77,18 @@ class _Handle:
             check()
             return guard(await member(*args, **options))
 
-        return call_async if inspect.iscoroutinefunction(member) else call
+        guarded = call_async if inspect.iscoroutinefunction(member) else call
+        vars(guarded)["_muster_target"] = member
+        return guarded
+
+
+def _is_method(target: Any, name: str) -> bool:
+    return inspect.isroutine(getattr(target.__class__, name, None))
+
+
+def _unguarded(value: Any) -> Any:
+    is_ours = isinstance(value, _Handle) or inspect.isfunction(value)
+    return vars(value).get("_muster_target", value) if is_ours else value
 
 
 def _guarded(target: Any, check: Callable[[], None]) -> Any:

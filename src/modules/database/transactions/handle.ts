@@ -2,6 +2,9 @@
 //
 // Invariant: once the work has settled, its handle starts no statement. That statement would follow the COMMIT or
 // ROLLBACK, and so commit on its own or join another caller's transaction.
+//
+// The connection outlives the handle, so nothing that is guarded may be stored on it. A method that the work replaces
+// usually calls the guarded one, and is therefore replaced only on the handle.
 
 import { types } from 'node:util';
 import { NotSupported } from '../../../base/errors/errors.js';
@@ -14,13 +17,34 @@ export async function withHandle<Tx extends object>(
 ): Promise<unknown> {
   let isOpen = true;
   const targets = new WeakMap<object, object>();
+  const replaced = new Map<object, Record<string | symbol, unknown>>();
+  /** The object on which an assignment to this member takes effect. */
+  const ownerOf = (target: object, member: string | symbol, given: unknown): object => {
+    const isMethod = typeof given === 'function' && typeof Reflect.get(target, member) === 'function';
+    if (!isMethod) {
+      delete replaced.get(target)?.[member];
+      return target;
+    }
+    if (!replaced.has(target)) replaced.set(target, Object.create(null));
+    return replaced.get(target)!;
+  };
   const guarded = <T extends object>(value: T, name?: string | symbol): T => {
     const proxy = new Proxy(value, {
       get(target, member) {
+        const replacement = replaced.get(target)?.[member];
+        if (replacement !== undefined) return replacement;
         const found: unknown = Reflect.get(target, member);
         return leadsToStatements(target, member, found) ? guarded(found, member) : found;
       },
-      set: (target, member, given) => Reflect.set(target, member, given),
+      set(target, member, given) {
+        const owner = ownerOf(target, member, given);
+        return Reflect.set(owner, member, owner === target ? (targets.get(given) ?? given) : given);
+      },
+      defineProperty: (target, member, how) => Reflect.defineProperty(ownerOf(target, member, how.value), member, how),
+      deleteProperty(target, member) {
+        const own = replaced.get(target);
+        return Reflect.deleteProperty(own !== undefined && member in own ? own : target, member);
+      },
       apply(target, self, args) {
         // The library gets its own object, which may have private fields. A bound method stays guarded.
         const receiver = name === 'bind' ? self : (targets.get(self) ?? self);
