@@ -1,7 +1,6 @@
 // agent(): defines an agent and starts it.
 
 import { defaultsLevel } from '../../base/defaults.js';
-import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
@@ -63,12 +62,8 @@ export function agent(
     }
   };
   const start = async (over: Client | ConnectOptions, surplus: unknown): Promise<RunningAgent> => {
-    if (propertyOf(surplus, 'hooks') !== undefined)
-      throw InvalidInput(
-        "The option 'hooks'",
-        'an agent that starts on a client has the hooks of that client; pass them to connect()',
-      );
-    warnOfOptions('start', surplus);
+    const hasHooks = propertyOf(surplus, 'hooks') !== undefined;
+    warnOfOptions(hasHooks ? 'start, whose hooks are those that you pass to connect(),' : 'start', surplus);
     // The id becomes part of queue, key and connection names.
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {

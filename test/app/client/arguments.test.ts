@@ -71,10 +71,14 @@ it('the methods of the client and of its workflows warn of options behind their 
   warn.mockRestore();
 });
 
-it('an agent that starts on a client refuses hooks', async () => {
+it('an agent that starts on a client warns that it ignores hooks', async () => {
   const { start } = agent(
     'shop',
     capability('book').handle(() => 1),
   );
-  expect(await failureOf(start as Call, [client, { hooks: {} }])).toContain('pass them to connect()');
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation();
+  const running = await (start as (...args: unknown[]) => ReturnType<typeof start>)(client, { hooks: {} });
+  expect(warn.mock.calls.join()).toMatch(/pass to connect\(\).*ignores: hooks/);
+  warn.mockRestore();
+  await running.stop();
 });
