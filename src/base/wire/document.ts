@@ -4,11 +4,12 @@ import { ENVELOPE_TYPES, envelopeFields } from './envelope.js';
 import { ACTING_AGENT, type BodyAliases, fieldOf, REQUEST_ALIASES } from './requests.js';
 import { RESPONSE_ALIASES, type ResponseAliases } from './responses.js';
 
-interface Schema {
+export interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
+  readonly oneOf?: readonly Schema[];
   readonly [keyword: string]: unknown;
 }
 
@@ -37,7 +38,8 @@ function or(schema: Schema, type: string): Schema {
   return { description, default: rest.default, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
 }
 
-function ofRequest(body: BodyAliases, schema: Schema): Schema {
+/** The schema of a request's body with its aliases. */
+export function ofRequest(body: BodyAliases, schema: Schema): Schema {
   const { aliases = {}, widened = {}, nested = {}, lists = {}, constants = {}, envelope, derived } = body;
   const { required = [] } = schema;
   const properties = { ...schema.properties };

@@ -25,6 +25,7 @@ import { handleOnceRelayed } from './committed-ids.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
 import { handleForSurvivor } from './merged-ids.js';
+import { refuseMisplacedOptions } from './misplaced-options.js';
 import { challengeOf } from './oauth.js';
 import { toMusterError, withoutInternals } from './problem.js';
 import { canonicalUrl } from './public-url.js';
@@ -288,6 +289,7 @@ class Server {
     requireNamedAgent(route, principal, headers);
     const read = (schema: Route['body'], value: unknown, what: string): unknown =>
       schema === undefined ? undefined : validate(schema, value ?? {}, what);
+    refuseMisplacedOptions(route, request.query as object, request.body);
     const params = read(route.params, { ...(request.params as object) }, 'The path');
     const query = read(route.query, { ...(request.query as object) }, 'The query');
     checkBodyType(route, request);
