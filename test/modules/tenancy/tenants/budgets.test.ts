@@ -40,6 +40,16 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     return needs.filter(({ kind }) => kind === 'tenant_spent');
   };
 
+  it('starts no task of a paused tenant that has neither a concurrency nor a rate', async () => {
+    await start(pay);
+    await client.tenants.create({ name: tenant });
+    await client.limits.pause(`tenant:${tenant}`, 3_600_000);
+    const task = await client.submit('pay', {}, { tenant });
+    expect(await client.task(task)).toMatchObject({ status: 'limited' });
+    await client.limits.resume(`tenant:${tenant}`);
+    expect(await client.outcome(task)).toMatchObject({ status: 'completed' });
+  });
+
   it('stops a spent tenant before its handlers, explains that, and continues after a raise', async () => {
     await start(pay);
     // Usage counts even before the tenant is created.

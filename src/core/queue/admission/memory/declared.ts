@@ -18,7 +18,8 @@ export function declarationOf(model: TaskModel, { capability, tenant }: TaskReco
   const declared = model.declared.get(capability);
   if (tenant === undefined || !model.tenants.has(tenant)) return declared;
   const key = tenantLimitKey(tenant);
-  if (model.limits.get(key)?.definition === undefined) return declared;
+  const limit = model.limits.get(key);
+  if ((limit?.definition ?? limit?.pausedUntil) === undefined) return declared;
   return declared === undefined ? key : `${declared},${key}`;
 }
 

@@ -360,8 +360,8 @@ local function declaration_of(capability, tenant)
   end
   local declared, key = declarations[capability] or nil, tenant and 'tenant:' .. tenant
   if key and declarations[key] == nil then
-    local of_tenant = HMGET(PREFIX .. ':limit:' .. key, LIMIT.concurrency, LIMIT.tokens)
-    declarations[key] = (of_tenant.concurrency or of_tenant.tokens or false)
+    local of_tenant = HMGET(PREFIX .. ':limit:' .. key, LIMIT.concurrency, LIMIT.tokens, LIMIT.paused_until)
+    declarations[key] = (of_tenant.concurrency or of_tenant.tokens or of_tenant.paused_until or false)
       and redis.call('HEXISTS', PREFIX .. ':budget:tenants', tenant) == 1
   end
   return key and declarations[key] and (declared and declared .. ',' or capability .. ' ') .. key or declared
