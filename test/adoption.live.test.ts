@@ -31,7 +31,10 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
     Object.fromEntries(Object.entries(locked.settings(login)).map(([name, value]) => [name, String(value)]));
 
   async function startManager(): Promise<void> {
-    manager = start([], { ...environmentOf('manager'), MUSTER_METRICS_PORT: '0' }, '', undefined, [...BUILT, 'manager']);
+    manager = start([], { ...environmentOf('manager'), MUSTER_METRICS_PORT: '0' }, '', undefined, [
+      ...BUILT,
+      'manager',
+    ]);
     await eventually(
       () => manager.out() + manager.err(),
       (text) => text.includes('is running'),
@@ -110,7 +113,10 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
     }
     const attributes = { specversion: '1.0', source: '/desk', type: 'ticket.opened' };
     const binary = (id: string, separator: string) => {
-      const headers = Object.entries({ ...attributes, id }).map(([name, value]) => [`cloudEvents${separator}${name}`, value]);
+      const headers = Object.entries({ ...attributes, id }).map(([name, value]) => [
+        `cloudEvents${separator}${name}`,
+        value,
+      ]);
       send('tickets', { ticket: id }, { contentType: 'application/json', headers: Object.fromEntries(headers) });
     };
     const structured = (id: string) =>
