@@ -10,7 +10,6 @@ import { type Caller, serving } from '../support/http.js';
 import { type Publisher, publisherIn } from '../support/publisher.js';
 
 const LONG = '1152921504606846977';
-const DEEP: unknown = JSON.parse(`${'['.repeat(100)}${']'.repeat(100)}`);
 const MAX_PAYLOAD = 100_000;
 type Encoded = readonly [body: Buffer, properties: Options.Publish];
 const ENCODINGS: readonly (readonly [string, (json: string) => Encoded])[] = [
@@ -37,8 +36,7 @@ beforeAll(async () => {
     inputs.push(input);
     return input;
   });
-  const deep = capability('deep').handle(() => DEEP);
-  await w.join('ann', [echo, deep], { subscriptions: ['billing'] });
+  await w.join('ann', [echo], { subscriptions: ['billing'] });
   [client, publisher] = await Promise.all([w.connect(), publisherIn(w)]);
   http = await serving(await w.connect('manager'));
   letters = await DeadLetters.of((await w.connect('operator')).instance, 'test');
@@ -180,8 +178,4 @@ it('a task with more than 8 KiB of headers runs', async () => {
   await publisher.publish('task', 'task.echo.p2', { id: 'heavy', capability: 'echo' }, { headers });
   await stored('heavy');
   expect(await client.outcome('heavy')).toMatchObject({ status: 'completed' });
-});
-
-it('a response may be nested deeper than a task', async () => {
-  expect(await client.request('ann', 'deep')).toEqual(DEEP);
 });

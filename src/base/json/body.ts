@@ -13,8 +13,6 @@ export interface BodyOptions {
   readonly contentEncoding?: string | undefined;
   /** Decompression stops at this size. The caller limits the size of the bytes that it receives. */
   readonly maxBytes: number;
-  /** The limit on nesting. Default: that of a task. */
-  readonly maxLevels?: number | undefined;
 }
 
 export type EncodedMessage = Pick<IncomingMessage, 'body' | 'contentEncoding' | 'headers'>;
@@ -31,7 +29,7 @@ const NO_COMPRESSION = /^(identity|none|binary|[78]bit|(us-)?ascii|(utf|ucs|iso|
 /** The JSON value of a body, or what is wrong with it. */
 export function readBody(body: Buffer, options: BodyOptions): ReadJson {
   const plain = decompress(body, options);
-  return 'problem' in plain ? { problem: plain.problem } : readJson(plain.bytes, undefined, options.maxLevels);
+  return 'problem' in plain ? { problem: plain.problem } : readJson(plain.bytes);
 }
 
 /** Like readBody(), with the compression that an AMQP message declares. */
@@ -61,8 +59,8 @@ export function fieldsOfBody(message: EncodedMessage, maxBytes = MAX_BODY_BYTES)
 }
 
 /** Like readMessageBody(), but throws MALFORMED. `what` begins the error's message. */
-export function parseMessageBody(message: EncodedMessage, maxBytes: number, what: string, maxLevels?: number): unknown {
-  const read = readBody(message.body, { contentEncoding: compressionOf(message), maxBytes, maxLevels });
+export function parseMessageBody(message: EncodedMessage, maxBytes: number, what: string): unknown {
+  const read = readMessageBody(message, maxBytes);
   if ('problem' in read) throw Malformed(what, read.problem);
   return read.value;
 }

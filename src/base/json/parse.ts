@@ -19,11 +19,11 @@ export function parseJson(given: string | Uint8Array, what: string): unknown {
 }
 
 /** The value, or what is wrong with it. Bytes are decoded as `charset`, by default UTF-8. */
-export function readJson(given: string | Uint8Array, charset?: string, maxLevels = MAX_LEVELS): ReadJson {
+export function readJson(given: string | Uint8Array, charset?: string): ReadJson {
   const read = typeof given === 'string' ? { text: given.replace(/^\ufeff/, '') } : readText(given, charset);
   if ('problem' in read) return read;
   const { text } = read;
-  const { members, suspect } = scan(text, maxLevels);
+  const { members, suspect } = scan(text);
   // Excessive nesting is rejected before JSON.parse, which would use a lot of memory on it.
   if (!suspect) {
     try {
@@ -33,7 +33,7 @@ export function readJson(given: string | Uint8Array, charset?: string, maxLevels
       // Not JSON: findSyntaxProblem() locates the error.
     }
   }
-  const found = findSyntaxProblem(text, maxLevels);
+  const found = findSyntaxProblem(text);
   return found === undefined ? { value: JSON.parse(text) } : { problem: `${positionOf(text, found.at)}: ${found.is}` };
 }
 
@@ -121,7 +121,7 @@ function endOfString(text: string, from: number): number {
  * A fast scan, run on every body. Counts the members of all objects, and detects excessive nesting and numbers that
  * parsing would change. Does not check the syntax.
  */
-function scan(text: string, maxLevels: number): { members: number; suspect: boolean } {
+function scan(text: string): { members: number; suspect: boolean } {
   let members = 0;
   let levels = 0;
   for (let at = 0; at < text.length; at++) {
@@ -131,7 +131,7 @@ function scan(text: string, maxLevels: number): { members: number; suspect: bool
       if (at < 0) return { members, suspect: true };
     } else if (code === 0x3a) members++;
     else if (code === 0x7b || code === 0x5b) {
-      if (++levels > maxLevels) return { members, suspect: true };
+      if (++levels > MAX_LEVELS) return { members, suspect: true };
     } else if (code === 0x7d || code === 0x5d) levels--;
     else if (isDigit(code)) {
       const from = at;
@@ -177,7 +177,7 @@ const isOfNumber = (code: number): boolean => code > 0x20 && code !== 0x2c && co
 
 /**
  * Counts the members of a parsed value. Fewer than in the source means a duplicate name. Recursion is bounded by
- * the limit on nesting.
+ * MAX_LEVELS.
  */
 function membersOf(value: unknown): number {
   let members = 0;
@@ -242,7 +242,7 @@ interface Container {
 }
 
 /** The first problem that readJson rejects. Slower than JSON.parse, so it runs only on suspect input. */
-function findSyntaxProblem(text: string, maxLevels: number): SyntaxProblem | undefined {
+function findSyntaxProblem(text: string): SyntaxProblem | undefined {
   const inside: Container[] = [];
   let wanted: Expected = 'value';
   let at = 0;
@@ -281,8 +281,8 @@ function findSyntaxProblem(text: string, maxLevels: number): SyntaxProblem | und
     if (wanted === 'value' || wanted === 'value or ]') {
       if (wanted === 'value or ]' && next === ']') leave();
       else if (next === '{' || next === '[') {
-        if (inside.length === maxLevels)
-          return { at, is: `it is nested too deep: at most ${maxLevels} levels are read` };
+        if (inside.length === MAX_LEVELS)
+          return { at, is: `it is nested too deep: at most ${MAX_LEVELS} levels are read` };
         inside.push(next === '{' ? { names: new Map(), now: '' } : { now: 0 });
         at += 1;
         wanted = next === '{' ? 'name or }' : 'value or ]';

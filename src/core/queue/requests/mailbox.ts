@@ -32,9 +32,6 @@ import {
 import { REQUEST_PACK, unpackRequest } from './request-packs.js';
 import { RESPONSE_PACK } from './response-packs.js';
 
-/** An agent's response may be nested deeper than a task. Requests are limited when they are validated. */
-const MAX_LEVELS = 2000;
-
 const receivedResponse = responseEvent.extend({ error: responseEvent.shape.error.or(errorInText).optional() });
 
 const readBody: typeof validateQuickly = (isUsual, schema, body, what) =>
@@ -134,7 +131,7 @@ export class Mailbox {
         for (const handlers of this.#handlers) handlers.onAssigned?.(message);
         return;
       }
-      const body = parseMessageBody(message, this.#deps.maxPayload, 'The message', MAX_LEVELS);
+      const body = parseMessageBody(message, this.#deps.maxPayload, 'The message');
       // Other programs may name the type only in the body.
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
       switch (isResponse ? 'agent_response' : message.type) {
