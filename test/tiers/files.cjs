@@ -32,6 +32,7 @@ const EXTENDED = [
   'e2e/runtimes.test.ts',
   'faults/backup-restore.test.ts',
   'interfaces/cli/init.live.test.ts',
+  'protocol/clients.test.ts',
   'python/changes/move.test.ts',
   // The longest scenarios of the reference agents.
   'e2e/research.test.ts',

@@ -289,8 +289,21 @@ export type TriggerBacklog = z.infer<typeof triggerBacklog>;
 
 export const TRIGGER_STATES = ['watching', 'working', 'stopped'] as const;
 
+/**
+ * The condition of a stored trigger. Released programs take every condition that is none of the others for a topic. So
+ * that they still compile, the type of a queue's condition has `topic` too, which is never set.
+ */
+export type ShownCondition =
+  | z.output<typeof whenUrl | typeof whenFailing | typeof whenWebhook | typeof whenTopic>
+  | (z.output<typeof whenQueue> & {
+      /** Never set. Check for `queue` first. */
+      topic: string;
+    });
+
 export const trigger = z.strictObject({
   ...triggerSpec.shape,
+  /** What fires it: a failing URL or capability, a webhook, a topic or a queue. */
+  when: triggerSpec.shape.when as unknown as z.ZodType<ShownCondition>,
   task: triggerTask.extend({ limits: z.array(z.string()).optional() }).meta({ description: 'The task to submit.' }),
   most_per_hour: z.int().meta({ description: 'The maximum number of tasks per hour.' }),
   path: z.string().optional().meta({ description: 'The path of the API that receives its webhooks.' }),
@@ -308,7 +321,9 @@ export const trigger = z.strictObject({
   last_task: taskId.optional(),
   last_reason: z.string().optional().meta({ description: 'Why it submitted that task.' }),
   problem: z.string().optional().meta({ description: 'Why the health check cannot run, or no events arrive.' }),
+  /** The events, messages and stored deliveries that wait. */
   backlog: triggerBacklog.shape.backlog,
+  /** Why they wait, such as its rate limit or a cap. */
   waiting_for: triggerBacklog.shape.waiting_for,
   /** When it stopped itself. */
   stopped_at: z.string().optional(),

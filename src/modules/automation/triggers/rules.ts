@@ -137,6 +137,7 @@ export function toTrigger(stored: StoredTrigger, activity?: Activity): Trigger {
 function ofEvents({ spec, isSubscribed, setBy, setAt }: StoredTrigger<EventTrigger>, activity?: Activity): Trigger {
   return {
     ...spec,
+    when: spec.when as Trigger['when'],
     task: withLimitTexts(spec.task),
     most_per_hour: spec.most_per_minute * 60,
     ...('webhook' in spec.when && { path: `/hooks/${spec.name}` }),

@@ -212,8 +212,8 @@ function action(trigger: Trigger): string {
 function when({ when: what, url }: Shown): string {
   if ('webhook' in what)
     return `${url} receives a ${what.webhook} webhook${what.types ? ` (${what.types.join(', ')})` : ''}`;
-  if ('topic' in what) return `${what.topic} is published`;
   if ('queue' in what) return `the queue ${what.queue} has a message`;
+  if ('topic' in what) return `${what.topic} is published`;
   return 'url' in what
     ? `${what.url} fails ${what.fails} times in a row`
     : `over ${what.failed_percent} % of ${what.capability} fail in ${formatDuration(what.within_ms)}`;

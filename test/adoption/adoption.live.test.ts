@@ -5,11 +5,11 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { capability, NonRetryableError } from 'muster';
-import { LockedWorld } from './access/locked-world.js';
-import { BUILT, type Started, start } from './interfaces/cli/terminal.js';
-import { missing, PYTHON } from './protocol/foreign.js';
-import { eventually } from './support/eventually.js';
-import { describeUnless } from './support/skip.js';
+import { LockedWorld } from '../access/locked-world.js';
+import { BUILT, type Started, start } from '../interfaces/cli/terminal.js';
+import { missing, PYTHON } from '../protocol/foreign.js';
+import { eventually } from '../support/eventually.js';
+import { describeUnless } from '../support/skip.js';
 
 const COUNT = 500;
 const PATIENCE = { withinMs: 240_000, everyMs: 200 };
@@ -44,7 +44,7 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
   /** Resolves when the program has sent half of its messages, to a function that lets it finish. */
   async function sendHalf(file: string, AMQP_URL: string): Promise<() => Promise<string>> {
     const env = { ...process.env, AMQP_URL, MUSTER_PREFIX: locked.prefix };
-    const child = spawn(PYTHON, [join(__dirname, 'adoption', file), String(COUNT)], { env });
+    const child = spawn(PYTHON, [join(__dirname, file), String(COUNT)], { env });
     programs.push(child);
     let [out, err] = ['', ''];
     child.stdout.on('data', (text) => (out += text));
@@ -86,7 +86,7 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
     );
     await locked.w.join('worker', offers, { concurrency: 20 }, locked.settings('agent.worker'));
     const env = { ...process.env, ...environmentOf('operator') };
-    await promisify(execFile)(process.execPath, [join(__dirname, '../examples/existing-queues.mjs')], { env });
+    await promisify(execFile)(process.execPath, [join(__dirname, '../../examples/existing-queues.mjs')], { env });
   });
 
   afterAll(async () => {
