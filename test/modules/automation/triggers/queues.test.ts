@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import type { OutgoingMessage } from '../../../../src/base/bus/port.js';
-import { agent, capability, type TriggerSpec } from '../../../../src/index.js';
+import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { caseCount } from '../../../support/seeds.js';
 
@@ -27,7 +27,7 @@ function publish(body: unknown, more: Partial<OutgoingMessage> = {}): Promise<vo
   return w.until(ports().bus.publish({ exchange: '', routingKey: QUEUE, body: bytes, ...more }));
 }
 
-const set = ({ when, task, ...rest }: { when?: object; task?: object } & Partial<TriggerSpec> = {}) =>
+const set = ({ when, task, ...rest }: { when?: object; task?: object; name?: string; most_per_minute?: number } = {}) =>
   w.until(
     w.client.triggers.set({
       name: 'a',

@@ -2,17 +2,11 @@
 
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { TASK_ID_PATTERN } from '../../../../base/names.js';
-import { isFields } from '../../../../base/wire/values.js';
 import type { DeadLetter } from '../../dead-letters/contract.js';
-import { parseBody } from '../dispatch/read-message.js';
 import { ReplyUnavailable } from '../errors.js';
 import type { Refusal } from './contract.js';
 import { type ReplyRequest, replyRequestOf } from './request.js';
 import { NO_TASK, type ReplyStore } from './store.js';
-
-/** A larger body is not parsed for its id, because that would block the manager. */
-const MAX_PARSED_BYTES = 4 * 1024 * 1024;
 
 export const refusalOf = (
   id: string | undefined,
@@ -39,24 +33,13 @@ export async function oweForDeadLetter(
   tasks: ReplyStore,
   prefix: string,
   message: IncomingMessage,
-  { reason, error, source }: DeadLetter,
+  { reason, error, source, task, published_as }: DeadLetter,
 ): Promise<void> {
   const request = source === 'subscription' ? undefined : replyRequestOf(prefix, message);
   if (request === undefined) return;
-  const id = idInBody(message) ?? message.messageId;
+  const id = published_as?.id ?? task ?? message.messageId;
   // A task that is stored outlives its message, and replies with its outcome.
   const mayBeStored = id !== undefined && (reason === 'expired' || reason === 'delivery_limit');
   if (mayBeStored && (await tasks.oweReply(id, JSON.stringify(request))).outcome === 'owed') return;
   await oweRefusal(tasks, request, refusalOf(id, error));
-}
-
-function idInBody(message: IncomingMessage): string | undefined {
-  if (message.body.length > MAX_PARSED_BYTES) return undefined;
-  try {
-    const body = parseBody(message);
-    return isFields(body) && typeof body.id === 'string' && TASK_ID_PATTERN.test(body.id) ? body.id : undefined;
-  } catch {
-    // The refusal says why the body is unreadable.
-    return undefined;
-  }
 }
