@@ -83,6 +83,7 @@ const EXCEPTIONS = {
 const CORE_EXCEPTIONS = {
   'core/ports/client.ts -> app/client/client.ts': 'the type of `context.client`, which has every module',
   'core/queue/breakers/counted.ts -> app/catalog.ts': "a breaker ignores Muster's own error codes, of any module",
+  'core/queue/tasks/attempts/begun-work.ts -> app/catalog.ts': "it rewords only Muster's own messages",
 };
 
 /** All that the modules import from app/. */

@@ -3,9 +3,10 @@
 // A step that would run behind the history gets a placeholder for its result, so that the check finds the later ones too.
 
 import { nextMicrotask } from '../../base/async/event-loop.js';
-import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
 import { type Cancel, systemClock } from '../../base/time/clock.js';
+import { withoutReassurance } from '../../core/queue/tasks/attempts/begun-work.js';
 import { type Numbered, questionOf, type StepEntry } from '../../core/runtime/adapter/history.js';
 import {
   type Execution,
@@ -277,7 +278,7 @@ export class CheckTrial implements Case {
     const execution = this.#execution;
     this.hasFailedToClone ||= causesOf(error).some((each) => propertyOf(each, 'name') === 'DataCloneError');
     const kind = KINDS[String(propertyOf(error, 'code'))];
-    const message = shortened(errorMessage(error), 600);
+    const message = shortened(withoutReassurance(errorRecord(error)).message, 600);
     const changed = kind === 'prompt' && propertyOf(propertyOf(error, 'details'), 'step');
     if (typeof changed === 'string') {
       const difference = propertyOf(propertyOf(error, 'details'), 'difference');

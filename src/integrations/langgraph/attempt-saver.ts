@@ -176,7 +176,7 @@ export class AttemptSaver extends MusterSaver {
     const removed = found && removedNode(this.#graph, namespaceOf(config), found);
     if (removed !== undefined)
       throw new NonRetryableError(
-        `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+        `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work.`,
         { code: 'GRAPH_CHANGED' },
       );
     if (this.#takeover?.has(namespaceOf(config)) === false) {

@@ -88,7 +88,7 @@ export class Refusals extends BaseCallbackHandler {
     const unread = this.#refused.find((asked) => isAhead(asked, node) && count > (asked.effects[effect] ?? 0));
     if (unread === undefined) return;
     this.#stop ??= changed(
-      `A person has refused '${unread.key}', but its node was about to begin ${effect} without asking that. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+      `A person has refused '${unread.key}', but its node was about to begin ${effect} without asking that. The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work.`,
     );
     this.check();
   }
@@ -143,7 +143,7 @@ export class Refusals extends BaseCallbackHandler {
       const isAffected = namespace === starting || (isWithin(namespace, starting) && outcome !== 'read');
       if (isAffected && code && this.#graph && codeOf(this.#graph, namespace) !== code)
         return changed(
-          `A person has refused '${key}', but the code that asked has changed, so its node was not resumed. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+          `A person has refused '${key}', but the code that asked has changed, so its node was not resumed. The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work.`,
         );
     }
     return undefined;

@@ -4,7 +4,8 @@ import { defineError } from '../../../base/errors/muster-error.js';
 export const Unauthenticated = defineError(
   'UNAUTHENTICATED',
   { status: 401, retryable: false },
-  (why: string) => `The caller could not be authenticated: ${why}. Send 'Authorization: Bearer <key or token>'.`,
+  (why: string) =>
+    `The caller could not be authenticated: ${why}. Send a key or token in the header Authorization, after the word Bearer.`,
 );
 export const TooManyFailures = defineError(
   'TOO_MANY_FAILURES',

@@ -29,13 +29,13 @@ export const BlobMissing = defineError(
   'BLOB_MISSING',
   { status: 410, retryable: false, exit: 'notFound' },
   (key: string, where: string) =>
-    `Blob '${key}' is not in ${where}. It was deleted with its tree, or removed by another program. Next: restore it from a backup, or run the task again.`,
+    `Blob '${key}' is not in ${where}. It was deleted with its tree, or removed by another program. Next: restore it from a backup, or run the task again if its effects are safe to repeat.`,
 );
 export const BlobCorrupt = defineError(
   'BLOB_CORRUPT',
   { status: 500, retryable: false },
   (key: string, where: string) =>
-    `Blob '${key}' in ${where} does not have the size and SHA-256 digest of its reference. Next: restore it from a backup, or run the task again.`,
+    `Blob '${key}' in ${where} does not have the size and SHA-256 digest of its reference. Next: restore it from a backup, or run the task again if its effects are safe to repeat.`,
 );
 export const BlobStoreUnavailable = defineError(
   'STORE_UNAVAILABLE',

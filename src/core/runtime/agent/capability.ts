@@ -155,6 +155,7 @@ function offer(
           ? { value: input === undefined ? value : validate(input, given, `The input of '${name}'`) }
           : await readInput(input!, given, name, readings);
       pulse();
+      if (context?.kind === 'task') (context as Attempt).hasCalledHandler = true;
       const returned = await handler(checked, context);
       const what = `What the handler of '${name}' returned`;
       const result = output === undefined ? returned : validate(output, returned, what);

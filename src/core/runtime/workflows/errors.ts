@@ -81,7 +81,7 @@ export const UndoFailed = defineError(
   'UNDO_FAILED',
   { status: 409, retryable: false },
   (id: string, undo: string) =>
-    `Workflow '${id}' failed earlier, and task '${undo}' failed to undo its steps. No step was run. Run 'muster dlq replay ${undo}' first, then replay the workflow.`,
+    `Workflow '${id}' failed earlier, and task '${undo}' failed to undo its steps. No further step was run. Run 'muster dlq replay ${undo}' first, then replay the workflow.`,
 );
 export const CannotUndo = defineError(
   'CANNOT_UNDO',
@@ -123,7 +123,7 @@ export const WorkspaceLost = defineError(
   'WORKSPACE_LOST',
   { status: 410, retryable: false },
   (task: string, path: string, why: string) =>
-    `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise submit it again (docs/guides/large-values.md).`,
+    `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise restore the workflow to before the step that wrote it. A new task would repeat all finished steps (docs/guides/large-values.md).`,
 );
 export const UnreadableExport = defineError(
   'INVALID_INPUT',

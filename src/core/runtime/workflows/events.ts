@@ -56,7 +56,7 @@ export const workflowEvents = {
   'workflow.stranded': event<OfWorkflow>({
     level: 'warn',
     message: (e) =>
-      `workflow ${e.workflow} (${e.workflow_type}) is unfinished, but its task is lost and cannot be recovered; submit it again`,
+      `workflow ${e.workflow} (${e.workflow_type}) is unfinished, but its task is lost and cannot be recovered; its finished steps stand, so submit it again only if they are safe to repeat`,
   }),
   /**
    * The code does not fit the history. `kind`: `behind` for a new step before finished ones, or `unreached` for a

@@ -33,7 +33,7 @@ export const PromptChanged = defineError(
   (step: string, followsUndone?: boolean, difference?: string, keys?: string) => {
     const remedy = keys ? namingRecords(keys) : '';
     return followsUndone
-      ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Cancel the task and submit another.${remedy}`
+      ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Restore the earlier prompt, or cancel the task. A new task would repeat its finished steps.${remedy}`
       : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task.${remedy} If calls were added, removed or reordered, do that only where flow.patched() is true. If a retry skips finished conversations, let it make them again: they replay without effects.`;
   },
 );
@@ -42,14 +42,14 @@ export const PriceUnknown = defineError(
   'PRICE_UNKNOWN',
   { status: 409, retryable: false },
   (model: string) =>
-    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
+    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens, with ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );
 
 export const PriceNotListed = defineError(
   'PRICE_UNKNOWN',
   { status: 409, retryable: false },
   (model: string) =>
-    `The price of the model '${model}' is unknown. State it in USD per million tokens: priceOf(model, tokens, { prices: { '${model}': { input: 1, output: 4 } } }).`,
+    `The price of the model '${model}' is unknown. State it in USD per million tokens, with priceOf(model, tokens, { prices: { '${model}': { input: 1, output: 4 } } }).`,
 );
 
 /** No tool has been called, so a retry is safe. */
@@ -57,7 +57,7 @@ export const McpUnavailable = defineError(
   'MCP_UNAVAILABLE',
   { status: 503, retryable: true },
   (server: string, why: string) =>
-    `The MCP server '${server}' is unavailable: ${why}. No tool was called. Check its command or URL, and its credentials.`,
+    `The MCP server '${server}' is unavailable: ${why}. This call reached no tool. Check its command or URL, and its credentials.`,
 );
 
 /** Not retryable, since the tool may have had an effect. The model is told the message. */

@@ -6,7 +6,7 @@ export const GraphChanged = defineError(
   'GRAPH_CHANGED',
   { status: 409, retryable: true },
   (id: string, before: string, now: string) =>
-    `Task '${id}' was started by ${before}, but this agent has ${now}, which may be incompatible with its state. The state was kept. Start an agent with the original version, and run 'muster dlq replay ${id}' if the task is dead. To start over, submit the task again.`,
+    `Task '${id}' was started by ${before}, but this agent has ${now}, which may be incompatible with its state. The state was kept. Start an agent with the original version, and run 'muster dlq replay ${id}' if the task is dead. A new task would repeat its finished nodes.`,
 );
 
 export const QuestionRefused = defineError(

@@ -250,7 +250,7 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
     needs.push({
       kind: 'no_manager',
       title: 'No manager is running',
-      note: 'Tasks of dead agents are not recovered, schedules do not fire, and lost messages are not republished.',
+      note: 'Tasks of dead agents are not recovered, timers and schedules do not fire, and lost messages are not republished.',
       count: 0,
       command: 'muster manager',
     });

@@ -98,6 +98,12 @@ export const unfinished: readonly Case[] = [
     "Waiting for workflow 'r1' to finish: if it fails or is cancelled, this task undoes its steps.",
   ],
   [
+    'no_manager',
+    'its timer is overdue',
+    snapshot({ status: 'suspended', waiting_for: [], due_at: ago(60_000) }, { managers: 0 }),
+    "Suspended: its timer was due 1 min ago, but no manager is running to resume it: start one with 'muster manager'.",
+  ],
+  [
     'suspended',
     'its handler sleeps',
     snapshot({ status: 'suspended', waiting_for: [], due_at: ago(-8000) }),

@@ -306,5 +306,5 @@ class Delivery(GraphCallbackHandler):
         return self._stop(f"A person has decided '{seen.text[:200]}', but the graph no longer asks that")
 
     def _stop(self, what: str) -> Exception:
-        advice = "The state was kept. Next: replay the task with the earlier graph, or submit it again."
+        advice = "The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work."
         return self._saver.stop(NonRetryable(f"{what}. {advice}", code="GRAPH_CHANGED"))

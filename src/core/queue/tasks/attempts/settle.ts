@@ -26,6 +26,7 @@ import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
 import type { SettleAnswer, Settlement, Verdict } from '../store-types.js';
+import { forBegunWork } from './begun-work.js';
 import { pauseLimit } from './pause-limit.js';
 
 export interface SettleDeps {
@@ -59,6 +60,8 @@ export interface EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   readonly isWorkflow?: boolean;
+  /** The input matched its schema. Only agents with the SDK report it. */
+  readonly hasCalledHandler?: boolean;
   /** The agent's level of defaults, for a task that it takes next. */
   readonly defaults?: DefaultsLevel | undefined;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
@@ -95,7 +98,7 @@ export async function settleAttempt(
     await pauseLimit(deps, end, policyOf(attempt), attempt.pausable);
     rateLimited = await countRateLimited(deps, attempt);
   }
-  let verdict = verdictOf(end, {
+  const decided = verdictOf(end, {
     message,
     offered,
     attempt: attempt.attempt,
@@ -104,6 +107,7 @@ export async function settleAttempt(
     maxAttempts,
     random: random(),
   });
+  let verdict = forBegunWork(decided, attempt);
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';

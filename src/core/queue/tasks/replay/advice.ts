@@ -23,12 +23,19 @@ export const DEAD_TASK = 'DEAD_TASK';
 /** The code of the cause of GRAPH_CHANGED, if a later turn has continued the thread. */
 export const TURN_OVERTAKEN = 'TURN_OVERTAKEN';
 
+/** Precedes the next step in the error of a task that died of a refused call. */
+export const STEPS_STAND = 'Any finished steps stand, unless they have an undo, and a new task would repeat them.';
+
+/** For INVALID_INPUT: the error names a next step other than an edit, so the code has passed a wrong value. */
+export const isFaultOfCode = (error: Pick<ErrorRecord, 'message'> | undefined): boolean =>
+  error?.message.includes(' Next: ') === true && !error.message.includes('muster dlq edit');
+
 export const CODES_WITH_REMEDY: readonly string[] = ['FAILURE_IS_FINAL', 'BUDGET_SPENT', 'UNDO_FAILED'];
 
 /** The command that removes the cause of a death. Undefined unless a replay alone would fail in the same way. */
 export function remedyCommand({ task, root, reason, error }: Death): string | undefined {
   if (error?.code === 'FAILURE_IS_FINAL') return `muster workflow restore ${task} STEP`;
-  if (reason === 'invalid_input') return `muster dlq edit ${task} --replay`;
+  if (reason === 'invalid_input' && !isFaultOfCode(error)) return `muster dlq edit ${task} --replay`;
   if (error?.code === 'UNDO_FAILED' && error.cause?.code === DEAD_TASK)
     return `muster dlq replay ${shellQuote(error.cause.message)}`;
   if (error?.code === 'GRAPH_CHANGED' && error.cause?.code === TURN_OVERTAKEN)

@@ -11,7 +11,7 @@ export const TaskCancelled = defineError(
   'TASK_CANCELLED',
   { status: 409, retryable: false, exit: 'failed' },
   (id: string, reason: string) =>
-    `Task '${id}' was cancelled (${reason}), so it has no result. If you need one, submit it again, with a new idempotency key if it had one.`,
+    `Task '${id}' was cancelled (${reason}), so it has no result. Its finished steps stand, unless they have an undo. If they are safe to repeat, submit it again, with a new idempotency key if it had one.`,
 );
 export const WaitTimeout = defineError(
   'WAIT_TIMEOUT',

@@ -99,6 +99,8 @@ export class Attempt implements Context, Host {
   workGuard: WorkGuard | undefined;
   /** Set by a library that can say more about the error with which the attempt fails. It amends the error. */
   explain: ((error: unknown) => void) | undefined;
+  /** The input has matched its schema, so a later INVALID_INPUT is about something else. */
+  hasCalledHandler = false;
   /** Set by the executor. */
   caching: Caching | undefined;
   readonly #deps: AttemptDeps;

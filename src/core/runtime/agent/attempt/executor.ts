@@ -345,6 +345,7 @@ class Ended implements EndedAttempt {
   readonly durationMs: number;
   readonly assigns: boolean;
   readonly isWorkflow: boolean;
+  readonly hasCalledHandler: boolean;
   readonly defaults: DefaultsLevel;
   readonly #executor: Executor;
   readonly #slot: Slot;
@@ -366,6 +367,7 @@ class Ended implements EndedAttempt {
     this.durationMs = attempt.durationMs;
     this.assigns = deps.assigns();
     this.isWorkflow = executor.isWorkflow;
+    this.hasCalledHandler = attempt.hasCalledHandler;
     this.defaults = deps.defaults;
     this.#executor = executor;
     this.#slot = slot;

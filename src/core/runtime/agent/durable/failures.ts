@@ -4,6 +4,7 @@
 
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { withoutReassurance } from '../../../queue/tasks/attempts/begun-work.js';
 import { errorsIn } from '../../../queue/tasks/replay/blame.js';
 import { StepFailed } from '../../workflows/errors.js';
 import type { StepEntry } from '../../workflows/history.js';
@@ -96,7 +97,7 @@ export class Failures {
 
 /** The end of a step that failed with this error. */
 export const failedWith = (error: unknown, classes = new ErrorClasses()): StepEnd => ({
-  error: errorRecord(error),
+  error: withoutReassurance(errorRecord(error)),
   thrown: encodeError(error, classes),
 });
 

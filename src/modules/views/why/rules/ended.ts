@@ -5,7 +5,7 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list } from '../../../../base/wording.js';
 import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
 import { TASK_REASONS, type TaskReason } from '../../../../core/queue/tasks/contract.js';
-import { supersededAdvice } from '../../../../core/queue/tasks/replay/advice.js';
+import { isFaultOfCode, supersededAdvice } from '../../../../core/queue/tasks/replay/advice.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/queue/tasks/rules/error-line.js';
 import { retiredText } from '../../../../core/queue/tasks/rules/of-workflow.js';
@@ -74,7 +74,9 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
     budgetDeath(snapshot) ??
     `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed with a non-retryable error${lastError(snapshot)}`,
   invalid_input: (snapshot) =>
-    `its input does not match the schema of '${snapshot.task.capability}'${lastError(snapshot)}`,
+    isFaultOfCode(snapshot.task.error)
+      ? `its code has used an invalid value${lastError(snapshot)}`
+      : `its input does not match the schema of '${snapshot.task.capability}'${lastError(snapshot)}`,
   deadline: (snapshot) =>
     snapshot.task.error?.code === MESSAGE_EXPIRED
       ? "it did not start within the 'expiration' of its AMQP message"

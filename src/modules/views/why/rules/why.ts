@@ -190,6 +190,12 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   });
   const dueMs = task.due_at === undefined ? undefined : Date.parse(task.due_at) - nowMs;
   const facts = { waiting_for: task.waiting_for, attempt: task.attempt, due_in_ms: dueMs };
+  if (dueMs !== undefined && dueMs < -LATE_MS && snapshot.managers === 0)
+    return {
+      reason: 'no_manager',
+      sentence: `Suspended: its timer was due ${formatDuration(-dueMs)} ago, but no manager is running to resume it${commandText(snapshot, START_MANAGER)}`,
+      facts,
+    };
   const resumes = dueMs === undefined ? '' : dueMs <= 0 ? 'it resumes now' : `it resumes in ${formatDuration(dueMs)}`;
   if (task.waiting_for.length === 0) {
     const note = task.progress?.note === undefined ? '' : `. Last progress note: ${shorten(task.progress.note)}`;
