@@ -59,9 +59,12 @@ it('refuses a prompt that the budget does not cover, and shortens an answer to f
   const { limit } = (await pay({ usage, words: 3000 }, { budget })).output;
   expect(limit).toBeGreaterThan(1000);
   expect(limit).toBeLessThan(2000);
-  const cutOff = await pay({ usage, ends: 'cut off' }, { budget });
-  expect(cutOff).toMatchObject({ error: { code: 'BUDGET_SPENT' }, cost: { tokens: 1100 } });
-  expect((await pay({ usage, ends: 'cut off' }, { budget: { usd: 1 } })).error?.code).toBe('MODEL_CALL_FAILED');
+  const cutOff = (output: number) => ({ usage: { input: 10, output }, ends: 'cut off' });
+  expect(await pay(cutOff(4900), { budget })).toMatchObject({
+    error: { code: 'BUDGET_SPENT' },
+    cost: { tokens: 4910 },
+  });
+  expect((await pay(cutOff(8192), { budget: { usd: 1 } })).error?.code).toBe('MODEL_CALL_FAILED');
 });
 
 it('estimates the usage of an answer that broke off', async () => {

@@ -46,7 +46,7 @@ const OVERRULING: Signs = [
     'too_large',
     anyOf(
       'context_length_exceeded|exceed_context_size|request_too_large|request too large for',
-      '(prompt|input) is too long|maximum (context|prompt) length|exceeds? (the )?context (window|limit)',
+      '(prompt|input) is too long|maximum (context|prompt) length|exceeds? (the )?(available )?context (window|limit|length|size)',
       'exceeds the maximum number of tokens',
     ),
   ],
@@ -76,10 +76,19 @@ const BY_STATUS: Readonly<Record<number, Meaning>> = {
 
 const find = (signs: Signs, text: string): Meaning | undefined => signs.find(([, pattern]) => pattern.test(text))?.[0];
 
+/** Every local server words an overflow differently. Most name the context, and the others compare two sizes. */
+const CONTEXT = /context[ _-]?(length|size|window)|\bn_ctx\b|max_(model|seq)_len/i;
+/** From 512, which excludes statuses, and not the port of an address. */
+const SIZE = /(?<![\w./-]|\w:)(?:\d{4,7}|51[2-9]|5[2-9]\d|[6-9]\d\d)(?![\w/-])/g;
+
+const comparesSizes = (text: string): boolean =>
+  /prompt|input/i.test(text) && /token|length/i.test(text) && new Set(text.match(SIZE)).size > 1;
+
 /** `text`: the codes and messages of the error. */
 export const overrulingMeaning = (text: string): Meaning | undefined => find(OVERRULING, text);
 
 export function usualMeaning(status: number | undefined, text: string): Meaning | undefined {
-  if (status === undefined) return find(WITHOUT_STATUS, text);
+  if (status === undefined) return find(WITHOUT_STATUS, text) ?? (CONTEXT.test(text) ? 'too_large' : undefined);
+  if ((status === 400 || status === 422) && (CONTEXT.test(text) || comparesSizes(text))) return 'too_large';
   return BY_STATUS[status] ?? (status >= 500 ? 'unavailable' : 'bad_request');
 }

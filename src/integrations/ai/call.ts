@@ -4,7 +4,8 @@
 // Invariant: each request that a provider has accepted is charged exactly once, by estimate if its usage is unknown.
 // Every reservation is released, and no run of the step buys an answer that an earlier run has a receipt for.
 
-import { propertyOf } from '../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { NO_BUDGET } from '../../core/queue/budgets/store.js';
 import { addAmounts } from '../../core/queue/costs/rules.js';
@@ -21,9 +22,11 @@ import { type Answers, isComplete, type Paid, type Question, questioner } from '
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
 import { type Choice, choose, type Miss } from './choice.js';
 import { nameOf } from './endpoint.js';
+import { describeFailure } from './failure-text.js';
 import { inModelSpan, tagUsage } from './model-span.js';
 import type { CallOutcome, ChoiceReason } from './models/contract.js';
 import { ModelCallFailed } from './models/errors.js';
+import { hasFullContext } from './output-limit.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
 import { type Interruption, Meter, type Quote } from './quote.js';
@@ -77,6 +80,8 @@ export interface CallResult {
   readonly cost: Amounts;
   /** Set if the answer came from the cache: what it had cost. */
   readonly saved?: Amounts;
+  /** Set if the answer is incomplete, because the context of the model was full. */
+  readonly contextFull?: true;
   /** Set if several models were asked. */
   readonly tries?: readonly Try[];
 }
@@ -86,18 +91,25 @@ interface Chosen extends Candidate, Question, Choice, Quote {
   readonly meter: Meter;
 }
 
-type Asked = Choice & Question;
+type Asked = Choice & Question & Candidate;
 
 interface Answered extends Paid {
-  readonly outcome: Extract<CallOutcome, 'answered' | 'cached' | 'invalid'>;
+  /** 'unavailable': the context was full, and the call has other models. */
+  readonly outcome: Exclude<CallOutcome, 'failed'>;
+  readonly contextFull?: true;
 }
 
 export const callModel = async (call: ModelCall): Promise<CallResult> =>
   new Call(call, await Account.of(call.context)).run();
 
 /** The caller asked for no limit, and would not expect an incomplete answer. */
-const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
-  cap !== undefined && finishReason.unified === 'length';
+const isCutOff = ({ cap, meter }: Chosen, answer: Answer, tokens: Tokens): boolean =>
+  cap !== undefined &&
+  !meter.outputLimit.isOmitted &&
+  answer.finishReason.unified === 'length' &&
+  !hasFullContext(answer, tokens, cap);
+
+const isMiss = (outcome: CallOutcome): outcome is Miss['outcome'] => outcome === 'invalid' || outcome === 'unavailable';
 
 class Call {
   readonly #call: ModelCall;
@@ -150,7 +162,7 @@ class Call {
       const asked = { ...this.#candidates[index]!, index, reason };
       const answered = await this.#judge(asked, { answer, tokens, cost });
       this.#note(asked, answered.outcome);
-      if (answered.outcome !== 'invalid') return this.#resultOf(asked, answered);
+      if (!isMiss(answered.outcome)) return this.#resultOf(asked, answered);
       invalid = [asked, answered];
     }
     for (let chosen = await this.#choose(); chosen !== undefined; chosen = await this.#choose()) {
@@ -160,18 +172,19 @@ class Call {
       } catch (error) {
         const signal = this.#call.request.abortSignal;
         if (signal?.aborted && !isTimeout(signal.reason)) throw error;
-        if (chosen.meter.lowersCap(chosen, error)) continue;
+        if (chosen.meter.outputLimit.adapts(chosen.cap, error)) continue;
         const mayFallBack = isUnavailable(error);
+        this.#reportFailure(chosen.model, error);
         this.#record(chosen, mayFallBack ? 'unavailable' : 'failed');
         if (!mayFallBack || signal?.aborted) throw error;
         errors.push(error);
       }
       if (answered === undefined) continue;
       this.#record(chosen, answered.outcome);
-      if (answered.outcome !== 'invalid') return this.#resultOf(chosen, answered);
+      if (!isMiss(answered.outcome)) return this.#resultOf(chosen, answered);
       [invalid, errors] = [[chosen, answered], []];
     }
-    // The SDK reports an invalid answer that no stronger model could replace.
+    // The caller gets an invalid or incomplete answer that no other model could replace.
     if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
     throw mostHopeful(errors, this.#services.clock.now());
   }
@@ -202,7 +215,8 @@ class Call {
     const paid = await this.#pay(chosen);
     if (paid === undefined) return undefined;
     chosen.meter.requirePrice(paid.cost);
-    if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
+    if (paid.tokens.estimated && this.#call.request.maxOutputTokens !== 0) warnOfEstimate(model);
+    if (!isCutOff(chosen, paid.answer, paid.tokens)) return this.#judge(chosen, paid);
     if (uncapped !== undefined) throw await account.spentError(uncapped);
     throw ModelCallFailed(
       model.modelId,
@@ -210,7 +224,24 @@ class Call {
     );
   }
 
-  async #judge(question: Question, paid: Paid): Promise<Answered> {
+  /** The error of a step shows only its last try, and only when the step has ended. */
+  #reportFailure(model: Model, error: unknown): void {
+    const meaning = meaningOf(error);
+    if (meaning === undefined) return;
+    describeFailure(error, model);
+    if (meaning !== 'rate_limit')
+      this.#call.context.log.warn(`A try of model '${nameOf(model)}' failed: ${errorMessage(error)}`);
+  }
+
+  async #judge(question: Question & Candidate, paid: Paid): Promise<Answered> {
+    const { context, request } = this.#call;
+    if (hasFullContext(paid.answer, paid.tokens, request.maxOutputTokens)) {
+      const { input, output } = paid.tokens;
+      context.log.warn(
+        `The answer of model '${nameOf(question.model)}' is incomplete: its context was full after ${input} input and ${output} output tokens, or its server has a lower limit. Shorten the prompt, enlarge the context, or list a larger model as a fallback`,
+      );
+      return { ...paid, contextFull: true, outcome: this.#candidates.length > 1 ? 'unavailable' : 'answered' };
+    }
     if (this.#checksAnswers && !isValid(this.#call.request, paid.answer)) return { ...paid, outcome: 'invalid' };
     if (isComplete(paid.answer)) await this.#cache?.keep(question, paid);
     return { ...paid, outcome: 'answered' };
@@ -218,7 +249,8 @@ class Call {
 
   async #pay(chosen: Chosen): Promise<Paid | undefined> {
     const { model, digest, reason, meter, fit, cap } = chosen;
-    const request: ModelRequest = { ...this.#call.request, ...(cap !== undefined && { maxOutputTokens: cap }) };
+    const sendsCap = cap !== undefined && !meter.outputLimit.isOmitted;
+    const request: ModelRequest = { ...this.#call.request, ...(sendsCap && { maxOutputTokens: cap }) };
     const { abortSignal: signal } = request;
     const reserving = this.#reserves
       ? this.#account.reserve(chosen, { model: nameOf(model), cost: meter.costIfLost(chosen) })
@@ -234,7 +266,8 @@ class Call {
     const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Paid, 'answer'> => {
       const measured = meter.measure(received, report, cut);
       const { tokens, cost } = measured;
-      receipt = { model: nameOf(model), digest, reason, tokens, cost, answer };
+      const usable = answer === undefined || isCutOff(chosen, answer, tokens) ? undefined : answer;
+      receipt = { model: nameOf(model), digest, reason, tokens, cost, answer: usable };
       tagUsage(received, measured);
       return { tokens, cost };
     };
@@ -249,7 +282,7 @@ class Call {
         if (receipt !== undefined && isSilent) receipt = { ...receipt, timedOut: true };
         throw error;
       });
-      return { answer, ...measure(answer, isCutOff(chosen, answer) ? undefined : answer) };
+      return { answer, ...measure(answer, answer) };
     };
     try {
       return await guarded(this.#services, this.#metering, chosen, signal, () =>
@@ -273,7 +306,7 @@ class Call {
   }
 
   #note({ index, model, reason }: Asked, outcome: CallOutcome): Try {
-    if (outcome === 'invalid' || outcome === 'unavailable') this.#misses.push({ index, outcome });
+    if (isMiss(outcome)) this.#misses.push({ index, outcome });
     const done = { model: nameOf(model), reason, outcome };
     this.#tries.push(done);
     return done;
@@ -285,7 +318,7 @@ class Call {
     this.#services.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
   }
 
-  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome }: Answered): CallResult {
+  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome, contextFull }: Answered): CallResult {
     return {
       provider: model.provider,
       model: model.modelId,
@@ -294,7 +327,14 @@ class Call {
       tokens,
       cost: this.#cost,
       ...(outcome === 'cached' && { saved: cost }),
+      ...(contextFull && { contextFull }),
       ...(this.#tries.length > 1 && { tries: this.#tries }),
     };
   }
+}
+
+function warnOfEstimate({ modelId }: Model): void {
+  warnOnce(
+    `model '${modelId}' has reported no usage, so its tokens and cost are estimated. If it streams through createOpenAICompatible(), set includeUsage to true`,
+  );
 }

@@ -65,7 +65,7 @@ export function durableEmbeddingModel(steps: Steps, given: EmbeddingModel, optio
     };
     const begin = (guard: Guard) =>
       steps.effect(step, () => guard(act), { of: 'model' }, { ...steps.policy, ...options.retry });
-    const failed = (error: unknown) => Promise.reject(forCaller(steps, modelId, error));
+    const failed = (error: unknown) => Promise.reject(forCaller(steps, step, modelId, error));
     const { answer } = fromExact(await underSignal(steps, step, request, false, begin).catch(failed));
     receipts?.discard();
     const { usage, warnings, providerMetadata } = answer;

@@ -177,7 +177,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const step = modelStep(position);
     const failed = (error: unknown): never => {
       if (needsAnswer && !isAbort(error)) session.failedStreams.set(step, { modelId, error });
-      throw forCaller(steps, modelId, error);
+      throw forCaller(steps, step, modelId, error);
     };
     const role: AiRole = {
       of: 'model',
@@ -314,11 +314,13 @@ function checkModel(model: Model): void {
 }
 
 /** The error that the SDK receives for a failed step. */
-export function forCaller({ context }: Steps, modelId: string, error: unknown): unknown {
+export function forCaller({ context, ended }: Steps, step: string, modelId: string, error: unknown): unknown {
   if (context.signal.aborted || isMusterError(error) || isControlError(error)) return error;
   if (isAbort(error)) return propertyOf(error, 'cause');
+  const attempts = ended(step)?.attempts;
+  const tries = attempts === undefined ? '' : `, after ${attempts} ${attempts === 1 ? 'try' : 'tries'}`;
   // The SDK would retry the provider's own error, and so multiply the retries of the step.
-  return ModelCallFailed(modelId, errorMessage(error), { cause: error });
+  return ModelCallFailed(modelId, errorMessage(error) + tries, { cause: error });
 }
 
 /** A failed step records its error. The SDK's errors hold the whole request, where a replay needs only the digests. */

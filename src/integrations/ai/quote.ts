@@ -2,8 +2,7 @@
 //
 // Invariant: the likely cost decides whether a call is made, and the highest cost decides which calls run together.
 // A call whose highest cost exceeds the rest of the budget runs alone, so only that one call can exceed the budget.
-import { errorMessage, propertyOf } from '../../base/errors/record.js';
-import { adviceOf } from '../../base/errors/retry-advice.js';
+import { propertyOf } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
@@ -12,16 +11,12 @@ import type { StoredBudget } from '../../core/queue/budgets/store.js';
 import type { Contender } from './choice.js';
 import { Calibration, type Estimate, estimateInput } from './estimate.js';
 import { PriceUnknown } from './models/errors.js';
+import { DEFAULT_OUTPUT_TOKENS, OutputLimit } from './output-limit.js';
 import { type Price, type Pricing, pricingOf, rounded, type Service, serviceIn } from './prices.js';
 import type { Answer, Model, ModelRequest, NamedModel } from './protocol.js';
 import type { Report } from './report.js';
 import { advisorsOf, count, type Tokens, tokensOf, valueAt } from './tokens.js';
 
-/** The limit of a request that has none, under a budget. */
-const DEFAULT_OUTPUT_TOKENS = 8192;
-/** The default is halved for a server that rejects it, down to this limit. */
-const MIN_DEFAULT_OUTPUT_TOKENS = 256;
-const OUTPUT_LIMIT = /max(imum)?[_ ]?(completion|output|new)?[_ ]?tokens/i;
 /** A budget that covers less of an answer counts as spent. */
 const MIN_OUTPUT_TOKENS = 64;
 /** Assumed for a model whose context window is unknown. */
@@ -67,13 +62,13 @@ export interface MeterDeps {
 
 /** Quotes and measures one request to one model. */
 export class Meter {
+  readonly outputLimit: OutputLimit;
   readonly #model: NamedModel;
   readonly #request: ModelRequest;
   readonly #deps: MeterDeps;
   readonly #calibration: Calibration;
   #estimate: Estimate | undefined;
   #needsPrice = false;
-  #defaultOutput: number;
   /** The calibration on which the last quote rests. */
   #basis: string | undefined;
 
@@ -83,7 +78,7 @@ export class Meter {
     this.#deps = deps;
     this.#calibration = deps.calibration ?? new Calibration();
     this.#estimate = deps.estimate;
-    this.#defaultOutput = deps.defaultOutput ?? DEFAULT_OUTPUT_TOKENS;
+    this.outputLimit = new OutputLimit(deps.defaultOutput);
   }
 
   /** Throws PRICE_UNKNOWN or PACKAGE_MISSING if the budget needs a price that is unknown. */
@@ -105,7 +100,7 @@ export class Meter {
     });
 
     const needsCap = this.#request.maxOutputTokens === undefined;
-    const limit = this.#request.maxOutputTokens ?? this.#defaultOutput;
+    const limit = this.#request.maxOutputTokens ?? this.outputLimit.tokens;
     const whole = { ...termsFor(limit), ...(needsCap && { cap: limit }) };
     const isCovered = (output: number): boolean => !isSpent(budget, likely(output));
     if (isCovered(limit)) return { fit: 'full', ...whole };
@@ -128,14 +123,6 @@ export class Meter {
   /** Throws PRICE_UNKNOWN if the budget needs a price, and the response has not revealed one either. */
   requirePrice(cost: Amounts): void {
     if (this.#needsPrice && cost.usd === undefined) throw PriceUnknown(this.#model.modelId);
-  }
-
-  /** Lowers the default limit if the server has rejected it. The caller did not set it, and could not correct it. */
-  lowersCap({ cap }: Quote, error: unknown): boolean {
-    const text = `${errorMessage(error)} ${propertyOf(error, 'responseBody')}`;
-    const lower = loweredCap(cap, text, adviceOf(error, 0).status);
-    this.#defaultOutput = lower ?? this.#defaultOutput;
-    return lower !== undefined;
   }
 
   /** What the call counts as if nothing is ever known of its response. */
@@ -250,13 +237,6 @@ const thinkingOf = ({ providerOptions }: ModelRequest): number =>
 function isAllSeen({ content = [] }: Partial<Answer>, { isSilent }: Interruption, modelId: string): boolean {
   const hasReasoned = HIDES_REASONING.test(modelId) || content.some(({ type }) => type === 'reasoning');
   return !isSilent && !hasReasoned && content.some((part) => part.text || part.input);
-}
-
-/** The next limit to try, if a server has rejected `cap` with this text and status. */
-export function loweredCap(cap: number | undefined, text: string, status: number | undefined): number | undefined {
-  if (cap === undefined || cap <= MIN_DEFAULT_OUTPUT_TOKENS || ![400, 422].includes(status ?? 0)) return undefined;
-  const isAboutCap = OUTPUT_LIMIT.test(text) || new RegExp(`\\b${cap} in the (completion|output)`).test(text);
-  return isAboutCap ? 2 ** (Math.ceil(Math.log2(cap)) - 1) : undefined;
 }
 
 function warnUnpriced(modelId: string): void {

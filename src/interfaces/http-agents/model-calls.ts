@@ -13,7 +13,7 @@ import { limitKeyOf } from '../../integrations/ai/candidates.js';
 import { measureUsage, meterOf, modelOf } from '../../integrations/ai/described.js';
 import { nameOf } from '../../integrations/ai/endpoint.js';
 import type { CallOutcome } from '../../integrations/ai/models/contract.js';
-import { loweredCap } from '../../integrations/ai/quote.js';
+import { loweredCap } from '../../integrations/ai/output-limit.js';
 import type { Begin, Begun, End, Ended } from '../../integrations/ai/remote-contract.js';
 import { type AttemptRef, httpAgentsOf } from './agents.js';
 import { drainFor, HttpBudgets, type HttpPayer, type HttpReservation, WouldSuspend } from './budget.js';

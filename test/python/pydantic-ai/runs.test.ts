@@ -188,6 +188,20 @@ describe('providers', () => {
     expect(items).toMatchObject([{ key: 'gpt-4o-mini', cost: { usd: 0.0000045 } }]);
   });
 
+  it('sends no limit to a model whose context has no room for it', async () => {
+    s.server.next({ status: 400, errorType: 'the context size is 4096' });
+    const id = await s.submit([{ prompt: 'Hi' }], { budget: { usd: 1 } });
+    expect(await s.result(id)).toEqual(['Hi?']);
+    expect(s.server.calls.map(({ body }) => body.max_completion_tokens)).toEqual([8192, undefined]);
+  });
+
+  it('falls back after an answer that has filled the context', async () => {
+    s.server.next({ text: 'I am so', ending: 'truncated', usage: { input: 224, output: 32 } });
+    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
+    expect(await s.result(id)).toEqual(['Hi?']);
+    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o-mini']);
+  });
+
   it('limits answers under a budget, and stops when it is spent', async () => {
     s.server.next({ status: 400, errorType: 'max_tokens is too large' }, (call) => ({
       ...followPlan(call),

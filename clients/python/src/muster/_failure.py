@@ -55,6 +55,11 @@ def is_refusal(error: BaseException) -> bool:
     return any(map(_response_in, _chain_of(error)))
 
 
+def is_too_large(error: BaseException) -> bool:
+    """Whether a server has rejected a request because of its size."""
+    return any(response.meaning == "too_large" for response in filter(None, map(_response_in, _chain_of(error))))
+
+
 def is_outage(error: BaseException) -> bool:
     """Whether the exception or one of its causes says that a service is unavailable, or limits its callers."""
     responses = filter(None, map(_response_in, chain := _chain_of(error)))

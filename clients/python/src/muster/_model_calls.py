@@ -5,6 +5,7 @@ loop of the attempt.
 """
 
 import asyncio
+import logging
 import re
 import uuid
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -12,9 +13,10 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal, Protocol
+from urllib.parse import urlsplit
 
 from ._attempt import Attempt, Failed
-from ._failure import failure_of, is_refusal
+from ._failure import failure_of, is_refusal, is_too_large
 from ._json import present
 from ._loop import unobserved
 from ._step_code import not_supported
@@ -29,10 +31,18 @@ _WAIT = 30
 MAX_DRAIN = 300
 _SAMPLES, _SAMPLE_LENGTH = 16, 500
 _MAX_RECEIVED = 4_000_000
+_DEFAULT_OUTPUT_TOKENS = 8192
+# An answer that ends below this share of its limit has not reached it. An estimate needs a wider margin.
+_SHORT_SHARE, _ESTIMATED_SHORT_SHARE = 0.9, 0.25
+# No context is smaller, so a lower usage is no evidence of a full one.
+_MIN_CONTEXT_TOKENS = 128
 # In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
 _UNSENT = re.compile("Connect|Transport|Credentials|^(OS|User|Client|ModelAPI|Muster)Error$")
 _TIMEOUTS = {"TimeoutError", "ReadTimeout", "APITimeoutError"}
 _RESETS = {"ReadError", "RemoteProtocolError", "ConnectionResetError", "ServerDisconnectedError"}
+
+_log = logging.getLogger("muster.models")
+_estimated_models: set[str] = set()
 
 node_name: ContextVar[Callable[[], str | None] | None] = ContextVar("muster.node_name", default=None)
 """Set in a graph, for the calls of other frameworks."""
@@ -136,7 +146,12 @@ class ModelCall:
         """Set by end() and fail()."""
         self.has_reasoned = False
         """Set it if reasoning has arrived, of which a stream shows only a summary."""
+        self.has_full_context = False
+        """Set by end() if the answer ran out of room well below its limit."""
         self._attempt = attempt
+        self._own_limit = prompt.max_output_tokens
+        # After an overflow, the context ends the answer before the reserved limit, as in output-limit.ts.
+        self._omits_limit = self._has_omitted_limit = False
         self._model = model
         self._is_in_graph = is_in_graph
         self._prices_syntax = prices_syntax
@@ -147,6 +162,7 @@ class ModelCall:
         )
         self._labels = present(step=step and step[:200], reason=reason)
         self._grant: dict[str, Any] = {}
+        self._lower: int | None = None
         self._lowered: int | None = None
         self._received = 0
 
@@ -226,6 +242,8 @@ class ModelCall:
     async def _settle(self, usage: Usage | None, is_cut_off: bool) -> Charge:
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
+        self._judge(is_cut_off)
+        is_cut_off = is_cut_off and not self.has_full_context and not self._omits_limit
         if is_cut_off and "uncapped" in self._grant:
             if self._attempt.requester is None:
                 # The API refuses this, and so announces that the budget has stopped the task.
@@ -241,10 +259,31 @@ class ModelCall:
             )
         return self.charge
 
+    def _judge(self, is_cut_off: bool) -> None:
+        tokens, name = self.charge.tokens, self._model.name
+        # An embedding receives no text, and no setting makes it report its usage.
+        if tokens.get("estimated") and self._received > 0 and name not in _estimated_models:
+            _estimated_models.add(name)
+            _log.warning(
+                "Model '%s' has reported no usage, so its tokens and cost are estimated. Next: if it streams, make it "
+                "report its usage, such as with stream_usage=True in LangChain.",
+                name,
+            )
+        limit = self._own_limit or self._limit or _DEFAULT_OUTPUT_TOKENS
+        self.has_full_context = is_cut_off and _is_short(tokens, limit)
+        if self.has_full_context:
+            _log.warning(
+                "The answer of model '%s' is incomplete: its context was full after %d input and %d output tokens, or "
+                "its server has a lower limit. Next: shorten the prompt, enlarge the context, or add a fallback.",
+                name,
+                tokens["input"],
+                tokens["output"],
+            )
+
     async def fail(self, error: BaseException, usage: Usage | None = None) -> bool:
         """Ends a call that has raised or was cancelled, and charges it if the provider does.
 
-        True if the provider has rejected the limit from begin(). Another begin() then returns a lower one.
+        True if the provider has rejected the limit from begin(). Another begin() then returns a lower one, or none.
         """
         advice = failure_of(error)
         failure = present(
@@ -258,12 +297,35 @@ class ModelCall:
         # The API counts a call of which nothing was seen with its limit.
         if self.has_reasoned or not _names_in(error).isdisjoint(_TIMEOUTS):
             self._received = 0
-        self._lowered = (await self._end(usage, failure)).get("default_output_tokens")
-        return self._lowered is not None
+        lower = (await self._end(usage, failure)).get("default_output_tokens")
+        if usage is None and failure.get("status") in (400, 422) and self._adapts_limit(error, lower):
+            return True
+        if isinstance(error, Exception) and not isinstance(error, MusterError) and not advice.get("rate_limited"):
+            self._log_failure(failure)
+        return False
+
+    def _adapts_limit(self, error: BaseException, lower: int | None) -> bool:
+        if self._grant.get("max_output_tokens") is None:
+            return False
+        # Some clients send a larger limit of their own in place of a missing one, so a lower one may still fit.
+        if not self._omits_limit:
+            self._lower = lower
+        self._omits_limit = is_too_large(error) and not self._has_omitted_limit
+        self._has_omitted_limit |= self._omits_limit
+        if not self._omits_limit:
+            self._lowered = self._lower
+        return self._omits_limit or self._lowered is not None
+
+    def _log_failure(self, failure: Mapping[str, Any]) -> None:
+        """The exception of a framework names no address. The rest of a URL may hold a key."""
+        url = urlsplit(self._model.url or "")
+        address = f" at {url.scheme}://{url.netloc.rpartition('@')[2]}{url.path}" if url.netloc else ""
+        status = f" with HTTP {failure['status']}" if "status" in failure else ""
+        _log.warning("A try of model '%s'%s failed%s.", self._model.name, address, status)
 
     @property
     def _limit(self) -> int | None:
-        return self._grant.get("max_output_tokens")
+        return None if self._omits_limit else self._grant.get("max_output_tokens")
 
     async def _end(self, usage: Usage | None, failure: Mapping[str, Any] | None) -> Mapping[str, Any]:
         if "key" not in self._call:
@@ -283,6 +345,13 @@ class ModelCall:
             f"state it in USD per million tokens, as {example}.",
             code="PRICE_UNKNOWN",
         )
+
+
+def _is_short(tokens: Mapping[str, Any], limit: int) -> bool:
+    output: int = tokens.get("output", limit)
+    if tokens.get("estimated"):
+        return output < limit * _ESTIMATED_SHORT_SHARE
+    return output < limit * _SHORT_SHARE and tokens["input"] + output >= _MIN_CONTEXT_TOKENS
 
 
 def _described(prompt: Prompt) -> dict[str, Any]:

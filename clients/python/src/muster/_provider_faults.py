@@ -20,7 +20,8 @@ _OVERRULING = {
     "|exceeded_current_quota|credit balance is too low|credits are depleted|used all available credits"
     "|reached your specified (workspace )?API usage limits",
     "too_large": "context_length_exceeded|exceed_context_size|request_too_large|request too large for"
-    "|(prompt|input) is too long|maximum (context|prompt) length|exceeds? (the )?context (window|limit)"
+    "|(prompt|input) is too long|maximum (context|prompt) length"
+    "|exceeds? (the )?(available )?context (window|limit|length|size)"
     "|exceeds the maximum number of tokens",
 }
 # For errors in streams, which have no status.
@@ -30,6 +31,10 @@ _WITHOUT_STATUS = {
     "authentication": "authentication_error|permission_(error|denied)|invalid_api_key|unauthenticated",
     "bad_request": "invalid_(request|prompt|argument)|not_found_error|validationexception|content_filter",
 }
+# Every local server words an overflow differently. Most name the context, and the others compare two sizes.
+_CONTEXT = re.compile(r"context[ _-]?(length|size|window)|\bn_ctx\b|max_(model|seq)_len", re.IGNORECASE)
+# From 512, which excludes statuses, and not the port of an address.
+_SIZE = re.compile(r"(?<![\w./-])(?<!\w:)(?:\d{4,7}|51[2-9]|5[2-9]\d|[6-9]\d\d)(?![\w/-])")
 _BY_STATUS = {
     401: "authentication",
     402: "no_credit",
@@ -78,7 +83,9 @@ def failed_response(error: Any) -> FailedResponse | None:
     if meaning := _find(_OVERRULING, text):
         return FailedResponse(meaning, retryable=False)
     if status is None:
-        meaning = _find(_WITHOUT_STATUS, text)
+        meaning = _find(_WITHOUT_STATUS, text) or ("too_large" if _CONTEXT.search(text) else None)
+    elif status in (400, 422) and (_CONTEXT.search(text) or _compares_sizes(text)):
+        meaning = "too_large"
     elif status == 403 and headers.get("x-ratelimit-remaining") == "0":
         meaning = "rate_limit"
     else:
@@ -100,6 +107,11 @@ def _status_of(response: Any) -> int | None:
 
 def _find(signs: Mapping[str, str], text: str) -> str | None:
     return next((meaning for meaning, pattern in signs.items() if re.search(pattern, text, re.IGNORECASE)), None)
+
+
+def _compares_sizes(text: str) -> bool:
+    is_about_input = re.search("(?i)prompt|input", text) and re.search("(?i)token|length", text)
+    return bool(is_about_input) and len(set(_SIZE.findall(text))) > 1
 
 
 def _holders(error: Any, response: Any) -> list[dict[str, Any]]:

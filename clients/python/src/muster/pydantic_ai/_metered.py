@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any, TypeVar, cast
 
 from pydantic_ai import RunContext
-from pydantic_ai.exceptions import ModelHTTPError
+from pydantic_ai.exceptions import ModelAPIError, ModelHTTPError
 from pydantic_ai.messages import ModelMessage, ModelResponse, NativeToolCallPart, ThinkingPart
 from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters, StreamedResponse
 from pydantic_ai.models.fallback import FallbackModel
@@ -43,7 +43,7 @@ tries: ContextVar[list[Try] | None] = ContextVar("muster.pydantic_ai.tries", def
 """Set in the step of a model call."""
 
 
-def metered(model: Model, attempt: Attempt, prices: Prices | None) -> Model:
+def metered(model: Model, attempt: Attempt, prices: Prices | None, *, has_fallback: bool = False) -> Model:
     """The models of a FallbackModel have their own prices, so each is wrapped, in a copy."""
     inner = model
     while isinstance(inner, WrapperModel):
@@ -52,10 +52,11 @@ def metered(model: Model, attempt: Attempt, prices: Prices | None) -> Model:
             return model
         inner = inner.wrapped
     if not isinstance(inner, FallbackModel):
-        return _Metered(model, attempt, prices)
+        return _Metered(model, attempt, prices, has_fallback)
     changed = copy.copy(model)
     if isinstance(changed, FallbackModel):
-        changed.models = [metered(each, attempt, prices) for each in changed.models]
+        last = changed.models[-1]
+        changed.models = [metered(each, attempt, prices, has_fallback=each is not last) for each in changed.models]
     elif isinstance(changed, WrapperModel):
         changed.wrapped = metered(changed.wrapped, attempt, prices)
     return _Replaced(model, changed)
@@ -89,8 +90,9 @@ class _Replaced(WrapperModel):
 
 
 class _Metered(WrapperModel):
-    def __init__(self, model: Model, attempt: Attempt, prices: Prices | None) -> None:
+    def __init__(self, model: Model, attempt: Attempt, prices: Prices | None, has_fallback: bool) -> None:
         super().__init__(model)
+        self._has_fallback = has_fallback
         self._attempt = attempt
         self._prices = prices
 
@@ -109,7 +111,7 @@ class _Metered(WrapperModel):
                 if not await self._fail(call, error, None):
                     raise
             else:
-                await self._end(call, response)
+                await self._end(call, response, may_fall_back=self._has_fallback)
                 return response
 
     @asynccontextmanager
@@ -176,7 +178,7 @@ class _Metered(WrapperModel):
             own["max_retries"] = 0
         return cast(ModelSettings, {**own, **(settings or {})})
 
-    async def _end(self, call: ModelCall, response: ModelResponse) -> None:
+    async def _end(self, call: ModelCall, response: ModelResponse, *, may_fall_back: bool = False) -> None:
         # The poll of a job in the background reports its usage only once the job has ended.
         if response.state == "suspended" and not response.usage.input_tokens:
             await on_loop_of(self._attempt, call.end(None))
@@ -185,6 +187,9 @@ class _Metered(WrapperModel):
             await on_loop_of(
                 self._attempt, call.end(_usage_of(response), is_cut_off=response.finish_reason == "length")
             )
+        if may_fall_back and call.has_full_context:
+            self._note("unavailable", call.charge, None)
+            raise ModelAPIError(self.model_name, "The context of the model is full.")
         self._note("answered", call.charge, response)
 
     async def _fail(self, call: ModelCall, error: BaseException, partial: ModelResponse | None) -> bool:

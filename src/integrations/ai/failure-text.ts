@@ -1,0 +1,39 @@
+// Adds what a provider package leaves out of the message of a failed request. For a body in another format than its
+// provider's, that message is only the text of the status, such as 'Bad Request'.
+import { clip } from '../../base/clip.js';
+import { propertyOf } from '../../base/errors/record.js';
+import { causesOf } from '../../base/errors/retry-advice.js';
+import { redactBody } from '../../base/telemetry/redact.js';
+import { endpointOf } from './endpoint.js';
+import type { Model } from './protocol.js';
+
+const MAX_EXPLANATION = 300;
+
+/** Amends the error itself, since the step records it and the code may read it. */
+export function describeFailure(error: unknown, model: Model): void {
+  const field = (name: string): unknown =>
+    causesOf(error)
+      .map((each) => propertyOf(each, name))
+      .find((value) => value !== undefined);
+  const [message, url] = [propertyOf(error, 'message'), field('url') ?? endpointOf(model)];
+  if (typeof message !== 'string' || typeof url !== 'string' || !URL.canParse(url)) return;
+  // The rest of a URL may hold a key.
+  const { origin, pathname } = new URL(url);
+  const status = Number(propertyOf(error, 'statusCode'));
+  // After a status of 200, the body is the model's answer.
+  const isRejected = status >= 400;
+  const source = `(${isRejected ? `HTTP ${status} from` : 'at'} ${origin}${pathname})`;
+  if (message.endsWith(source)) return;
+  const isUnread = isRejected && propertyOf(error, 'data') === undefined;
+  const explanation = isUnread ? explanationIn(propertyOf(error, 'responseBody')) : '';
+  const said = message.includes(explanation) ? message : [message, explanation].filter(Boolean).join(': ');
+  Reflect.defineProperty(error as object, 'message', {
+    value: `${said} ${source}`,
+    configurable: true,
+    writable: true,
+  });
+}
+
+/** Redacted before it is shortened, since a part of a secret may not be recognized. */
+const explanationIn = (body: unknown): string =>
+  typeof body === 'string' ? clip(redactBody(body).replace(/\s+/g, ' ').trim(), MAX_EXPLANATION) : '';

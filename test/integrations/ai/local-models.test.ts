@@ -1,0 +1,102 @@
+// Servers with a small context, their own format of errors, and no usage.
+import { generateText, streamText } from 'ai';
+import type { Durable, Models } from 'muster/ai';
+import type { Wire } from '../../support/model-protocols.js';
+import { useFleet } from './fleet.js';
+import { chat, providers } from './wire.js';
+
+const fleet = useFleet();
+const BUDGET = { budget: { tokens: 100_000 } };
+const USAGE = { prompt_tokens: 224, completion_tokens: 32 };
+
+function server(respond: (body: Wire) => unknown, id = 'small') {
+  const { compatible, bodies } = providers(respond, 'http://127.0.0.1:8080/v1');
+  return { model: compatible('local')(id), limits: () => bodies.map((body) => body.max_tokens) };
+}
+const reject = (error: unknown, status = 400) => Response.json({ error }, { status });
+const answering = () => server((body) => chat(body, USAGE), 'large');
+const full = () => {
+  const choices = [{ index: 0, finish_reason: 'length', message: { role: 'assistant', content: 'I am so' } }];
+  return server(() => ({ id: '1', usage: USAGE, choices }));
+};
+const ask = (models: Models, maxOutputTokens?: number) => async (ai: Durable) =>
+  (await generateText({ model: ai.model(models) as never, prompt: 'Hi', maxOutputTokens })).text;
+async function logOf(id: string): Promise<string> {
+  const entries: unknown[] = [];
+  for await (const entry of fleet.client.logs(id)) entries.push(entry);
+  return JSON.stringify(entries);
+}
+
+describe('a budget keeps a call valid', () => {
+  it.each([
+    "This model's maximum context length is 4096 tokens. However, you requested 8192 output tokens.",
+    'The request needs 12092 tokens, but the context size is 4096.',
+  ])('if the context has less room than any default limit: %s', async (message) => {
+    const small = server((body) => (body.max_tokens > 100 ? reject({ message }) : chat(body, USAGE)));
+    expect(await fleet.run(ask(small.model), BUDGET)).toMatchObject({ output: 'Done', reserved: [] });
+    expect(small.limits()).toEqual([8192, undefined]);
+  });
+
+  it('if the rejection only repeats the limit', async () => {
+    const small = server((body) => (body.max_tokens > 4096 ? reject('8,192 is out of range', 422) : chat(body, USAGE)));
+    expect((await fleet.run(ask(small.model), BUDGET)).output).toBe('Done');
+    expect(small.limits()).toEqual([8192, 4096]);
+  });
+
+  it('if the server needs a limit that fits', async () => {
+    const small = server((body) =>
+      body.max_tokens <= 4096 ? chat(body, USAGE) : reject({ message: 'max_tokens exceeds the context window' }),
+    );
+    expect((await fleet.run(ask(small.model), BUDGET)).output).toBe('Done');
+    expect(small.limits()).toEqual([8192, undefined, 4096]);
+  });
+});
+
+describe('a full context', () => {
+  it.each([
+    ['under a budget', BUDGET, undefined],
+    ["below the caller's limit", {}, 500],
+    ['without a limit', {}, undefined],
+  ])('falls back %s', async (_, options, limit) => {
+    const { output, records } = await fleet.run(ask([full().model, answering().model], limit), options);
+    expect(output).toBe('Done');
+    expect(records).toMatchObject([{ model: 'large', reason: 'fallback', cost: { tokens: 512 } }]);
+  });
+
+  it("is not assumed if the answer has reached the caller's limit", async () => {
+    const { output, records } = await fleet.run(ask([full().model, answering().model], 32));
+    expect([output, records[0]!.contextFull]).toEqual(['I am so', undefined]);
+  });
+
+  it('of the only model is named in the log and on the step', async () => {
+    const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
+    expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);
+    expect(await logOf(id)).toContain('its context was full after 224 input and 32 output tokens');
+  });
+
+  it('falls back after a rejection in any format', async () => {
+    const small = server(() => reject('The prompt has 6547 tokens, and at most 4096 fit'));
+    expect((await fleet.run(ask([small.model, answering().model]), BUDGET)).output).toBe('Done');
+    expect(small.limits()).toEqual([8192, undefined]);
+  });
+});
+
+it('a failed call shows its status, address, tries and redacted explanation', async () => {
+  const { model } = server(() => reject(`No models loaded. password=hunter2 ${'More. '.repeat(500)}`, 503));
+  const { id, error } = await fleet.run(ask(model));
+  const shown = /No models loaded\..*… \(HTTP 503 from http:\/\/127\.0\.0\.1:8080\/v1\/chat\/completions\)/;
+  expect(error!.message).toMatch(new RegExp(`${shown.source}, after 3 tries$`));
+  expect(error!.message).not.toContain('hunter2');
+  expect((await fleet.client.workflows.steps(id))[0]!.error!.message).toMatch(shown);
+  expect((await logOf(id)).match(/A try of model 'small' failed/g)).toHaveLength(3);
+});
+
+it('the remedy for estimated usage is named once', async () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const { model } = server((body) => chat(body, undefined as never), 'without-usage');
+  for (let i = 0; i < 2; i++) {
+    const { records } = await fleet.run(async (ai) => streamText({ model: ai.model(model), prompt: 'Hi' }).text);
+    expect(records[0]!.tokens.estimated).toBe(true);
+  }
+  expect(warn.mock.calls.filter(([text]) => String(text).includes('includeUsage'))).toHaveLength(1);
+});
