@@ -1,10 +1,12 @@
 // Checks the arguments of every method of the client and its features.
 //
 // Invariant: no method silently ignores an object of options. A `transaction` is joined or refused, and options behind
-// the last parameter cause a warning. The compiler requires each method, with its number of parameters, in the tables.
+// the last parameter cause a warning. A promise in place of the first argument is refused.
+// The compiler requires each method, with its number of parameters, in the tables.
 
 import { types } from 'node:util';
 import { warnOnce } from '../../base/errors/warn-once.js';
+import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 
 type Method = (...args: never[]) => unknown;
@@ -114,9 +116,11 @@ function addChecks(owner: string, target: object, arities: Readonly<Record<strin
   for (const [name, arity] of Object.entries(arities)) {
     const of = `${owner}.${name}`;
     const joinsAt = JOINING.includes(of) ? arity - 1 : undefined;
+    const first = `The first argument of ${of}()`;
     const value = new Proxy(Reflect.get(target, name) as Method, {
       apply(method, self, args) {
         try {
+          if (arity > 0) refusePromise(first, args[0]);
           for (const [i, argument] of args.entries()) {
             if (i !== joinsAt) refuseTransaction(of, argument);
             if (i >= arity) warnOfOptions(of, argument);

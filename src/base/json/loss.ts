@@ -14,7 +14,8 @@ const lost = (why: string): Loss => ({ path: [], why });
 const TOO_DEEP = lost(`it is nested more than ${MAX_DEPTH} levels deep`);
 
 /**
- * The first such value, as 'path: what it is and what to write instead'. `nulls`: report values that become null too.
+ * The first such value, as 'path: what it is and what to write instead'. `nulls`: also report the values that
+ * callers only warn about, such as NaN and promises.
  * Written for speed: it runs on every submission.
  */
 export function jsonLoss(value: unknown, nulls = true): string | undefined {
@@ -41,6 +42,9 @@ function lossIn(value: unknown, depth: number, nulls: boolean): Loss | undefined
     return lost('a BigInt has no JSON; write String(value), and read it with z.coerce.bigint()');
   if (kind === '[object Set]') return lost('a Set is {} in JSON; write an array, [...set]');
   if (kind === '[object Map]') return lost('a Map is {} in JSON; write Object.fromEntries(map)');
+  if (nulls && typeof (value as { then?: unknown }).then === 'function')
+    return lost('a promise is {} in JSON; await it');
+  if (nulls && kind === '[object Response]') return lost('a Response is {} in JSON; write await response.json()');
   if (depth > MAX_DEPTH) return TOO_DEEP;
   // Skipped for speed: a typed array may have a million numbers.
   if (ArrayBuffer.isView(value)) return undefined;

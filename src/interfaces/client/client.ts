@@ -1,8 +1,10 @@
 // The methods of `muster/client`. They have the names, results and errors of the SDK's Client.
+
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { checkOptions } from '../../base/validation/options.js';
+import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
@@ -36,6 +38,7 @@ const idOf = (ref: Ref): string => (typeof ref === 'string' ? ref : ref?.id);
 
 /** Throws INVALID_INPUT for a value that would leave its segment of the path. */
 function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest = ''): string {
+  refusePromise('The id', ref);
   const id = idOf(ref);
   if (typeof id !== 'string' || /^\.*$/.test(id)) throw InvalidInput('The id', `'${id}' names nothing`);
   return `/${kind}/${encodeURIComponent(id)}${rest}`;

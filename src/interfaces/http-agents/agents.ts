@@ -24,6 +24,7 @@ import { findAgent } from '../../core/queue/registry/manage.js';
 import { reportUnenforced } from '../../core/queue/registry/unenforced.js';
 import { failedWith, reportedFailure } from '../../core/queue/tasks/attempts/settle.js';
 import { settleFor, settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { storeWarning } from '../../core/queue/tasks/attempts/warnings.js';
 import { reportsOf } from '../../core/queue/tasks/bus-only/reports.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { whileJoining } from '../../core/queue/tasks/dispatch/agent-queues.js';
@@ -208,6 +209,12 @@ export class HttpAgents {
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
+  }
+
+  /** Rejects with LEASE_LOST. */
+  async warn(attempt: AttemptRef, warning: string): Promise<void> {
+    const { task, token } = await this.#held(attempt);
+    if (!(await storeWarning(this.#instance.ports.tasks, task.id, token, warning))) throw LeaseLost(task.id);
   }
 
   /** Without `error`, the wait has ended. Rejects with LEASE_LOST. */

@@ -41,6 +41,7 @@ const progress = takes(
   'Progress',
   fence.extend({ fraction: z.number().min(0).max(1), note: z.string().max(500).optional() }),
 );
+const warning = takes('Warning', fence.extend({ warning: z.string().min(1).max(2000) }));
 const outage = takes(
   'OutageReport',
   fence.extend({
@@ -337,6 +338,9 @@ export const operations = [
     'Report the progress of an attempt',
     progress,
     (agents, attempt, { fraction, note }) => agents.progress(attempt, fraction, note),
+  ),
+  report('warn', 'reportWarning', 'Add a warning about its code to a task', warning, (agents, attempt, body) =>
+    agents.warn(attempt, body.warning),
   ),
   report(
     'outage',

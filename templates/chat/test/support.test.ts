@@ -10,7 +10,12 @@ import { createHelpdesk } from '../agent/support.ts';
 async function ask(t: TestContext, model: ScriptedModel, user: string, text: string) {
   const world = await ManualWorld.open();
   const helpdesk = await createHelpdesk(model).start(world.client);
-  t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
+  t.after(async () => {
+    await world.until(helpdesk.stop());
+    await world.close();
+    // Fails on a forgotten `await`.
+    assert.deepEqual(world.warnings, []);
+  });
   const route = chatHandler('support', { client: world.client, authorize: () => ({ user }) });
   const id = 'conversation';
   const transport = chatTransport({

@@ -12,7 +12,12 @@ async function submit(t: TestContext, refundUsd: number) {
   const sendMail = async (to: string, text: string) => void mails.push(`${to}: ${text}`);
   const tickets = ticketWorkflow({ model, sendMail });
   const helpdesk = await agent('helpdesk', tickets).start(world.client);
-  t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
+  t.after(async () => {
+    await world.until(helpdesk.stop());
+    await world.close();
+    // Fails on a forgotten `await`.
+    assert.deepEqual(world.warnings, []);
+  });
   const task = await world.client.submit(answerTicket, { customer: 'ann', message: 'It broke.', refundUsd });
   return { world, model, mails, task };
 }

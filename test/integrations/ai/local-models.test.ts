@@ -1,6 +1,6 @@
 // Servers with a small context, their own format of errors, and no usage.
 import { generateText, streamText } from 'ai';
-import type { Durable, Models } from 'muster/ai';
+import type { Durable } from 'muster/ai';
 import type { Wire } from '../../support/model-protocols.js';
 import { useFleet } from './fleet.js';
 import { chat, providers } from './wire.js';
@@ -19,7 +19,7 @@ const full = () => {
   const choices = [{ index: 0, finish_reason: 'length', message: { role: 'assistant', content: 'I am so' } }];
   return server(() => ({ id: '1', usage: USAGE, choices }));
 };
-const ask = (models: Models, maxOutputTokens?: number) => async (ai: Durable) =>
+const ask = (models: Parameters<Durable['model']>[0], maxOutputTokens?: number) => async (ai: Durable) =>
   (await generateText({ model: ai.model(models) as never, prompt: 'Hi', maxOutputTokens })).text;
 async function logOf(id: string): Promise<string> {
   const entries: unknown[] = [];

@@ -500,6 +500,7 @@ describe('every operation', () => {
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
     expect((await say('reportOutage', held)).status).toBe(204);
+    expect((await say('reportWarning', held, { warning: 'never awaited' })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 2, chunks: ['x'.repeat(70_000)] })).status).toBe(413);
     expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([
@@ -1121,6 +1122,7 @@ describe('every error', () => {
     endAttempts: { results: [] },
     reportProgress: { token: 1, fraction: 1 },
     reportOutage: { token: 1 },
+    reportWarning: { token: 1, warning: 'never awaited' },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     markUntrusted: { token: 1, source: 'web' },

@@ -18,6 +18,7 @@ from ._pools import metering
 from ._session import Session
 from ._settings import Endpoint
 from ._transport import Transport, awaited_outage, log, segment
+from ._unawaited import Operations
 from ._untrusted import Mark, current_work, passed_on, tenant_headers
 from .errors import LeaseLost, MusterError, Suspended, TaskTimeout
 
@@ -95,6 +96,10 @@ class Attempt:
         self.outage: list[MusterError] = []
         """See `awaited_outage`."""
         self._timer: asyncio.TimerHandle | None = None
+
+    @functools.cached_property
+    def operations(self) -> Operations:
+        return Operations()
 
     @functools.cached_property
     def claims(self) -> dict[object, int]:

@@ -47,6 +47,7 @@ class Flow:
         """Holds a lock during an `async with` block, even while the workflow is suspended. See Context.lock()."""
         self._names: set[str] = set()
         self._receives: dict[str, tuple[int, Literal["waiting", "cancelled", "ended"]]] = {}
+        steps.attempt.operations.watch(self, "flow")
 
     @overload
     async def step(
@@ -284,9 +285,12 @@ class Workflow:
         undone = input.get("$undo") if isinstance(input, dict) else None
         if isinstance(undone, str):
             replay = Compensation(attempt, list(self._versions))
-            return await replay.undo(
+            result = await replay.undo(
                 undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone), replay.readings)
             )
+            # Compensation stops the replay at any point.
+            attempt.operations.take_warnings()
+            return result
         is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
         steps = Steps(attempt, self._versions_for(input), is_strict, self._renews_keys)
         try:

@@ -15,6 +15,7 @@ from typing import Any
 from uuid import UUID
 
 from ._classes import is_model
+from ._unawaited import missing_await
 from .errors import InvalidInput
 
 MAX_SAFE_INTEGER = 2**53 - 1
@@ -141,7 +142,7 @@ def _simplified(value: Any) -> Any:
         return str(value)
     if isinstance(value, set | frozenset):
         return list(value)
-    raise TypeError(f"it contains a value of type {type(value).__name__}")
+    raise TypeError(f"it contains {missing_await(value) or f'a value of type {type(value).__name__}'}")
 
 
 _ENCODER = json.JSONEncoder(default=_checked, allow_nan=False, separators=(",", ":"))

@@ -18,7 +18,8 @@ from ._loop import pause, unobserved
 from ._network import RelayedStream, needs_name, on_network_loop
 from ._settings import Endpoint
 from ._tracing import current_traceparent
-from .errors import ApiUnavailable, MusterError, Suspended, error_of
+from ._unawaited import missing_await
+from .errors import ApiUnavailable, InvalidInput, MusterError, Suspended, error_of
 
 T = TypeVar("T")
 
@@ -47,6 +48,8 @@ for _name in ("httpx", "httpx._client", "httpcore.connection", "httpcore.http11"
 
 def segment(value: str) -> str:
     """Escapes an id for use in a path."""
+    if call := missing_await(value):
+        raise InvalidInput(f"The id is {call}. Next: add 'await'.")
     return quote(value, safe="")
 
 

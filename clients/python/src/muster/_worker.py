@@ -17,6 +17,7 @@ from ._results import Results
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log
+from ._unawaited import report_unawaited
 from .errors import InvalidInput, LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
@@ -295,7 +296,9 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
             attempt.limit(timeout)
         attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
         with span(f"process {name}", task["traceparent"], attributes):
-            return {"end": "complete", "output": await offer.call(attempt)}
+            output = await offer.call(attempt)
+        await report_unawaited(attempt)
+        return {"end": "complete", "output": output}
     except Suspended:
         return None
     except FailedElsewhere as failure:

@@ -10,6 +10,7 @@ import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityInput } from '../../../base/priority.js';
+import { refusePromise } from '../../../base/validation/promises.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { submitSpan, submittedRun } from '../../spans.js';
@@ -189,6 +190,7 @@ export function toSpec(capability: string, input: unknown, options: SubmitOption
   const checked = validate(singleTaskSpec, toFields(capability, input, options), 'The task');
   const named = Object.entries(options.dependencies ?? {}).map(([key, task]) => ({ key, task: String(task) }));
   if (named.length === 0) return checked;
+  for (const { key } of named) refusePromise(`The dependency '${key}'`, options.dependencies![key]);
   if (options.after?.length) throw InvalidInput('The task', "it has both 'after' and 'dependencies': use one of them");
   const results_of = validate(taskMessage.shape.results_of, named, 'The dependencies');
   return Object.assign(checked, { results_of });

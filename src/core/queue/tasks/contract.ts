@@ -450,6 +450,9 @@ export const task = z.strictObject({
   tool_errors: z.array(z.string()).optional().meta({
     description: 'The last 10 distinct errors of its tool calls, oldest first. They do not fail the task.',
   }),
+  warnings: z.array(z.string()).optional().meta({
+    description: 'Mistakes in its code that did not fail it, such as a forgotten `await`. At most 10.',
+  }),
   /** When it was stored. */
   submitted_at: z.string(),
   /** When it last became ready. */

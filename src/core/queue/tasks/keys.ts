@@ -310,7 +310,7 @@ export const TASK = defineHash('TASK', {
   progress: number('pf', 'progress of its attempt, 0 to 1'),
   progress_note: text('pn', 'note that its attempt reported with the progress'),
   error: json('er', 'JSON of the error of its last failed attempt'),
-  tool_errors: text('te', 'latest distinct errors of its tool calls, one per line'),
+  tool_errors: text('te', 'latest distinct errors of its tool calls and warnings about its code, one per line'),
   reason: text('r', 'why it is dead or cancelled'),
   deaths: number('x', 'number of times it was dead-lettered or moved'),
   retired_by: text('rb', 'for a dead task: the workflow that retried its step, which prevents a redrive'),

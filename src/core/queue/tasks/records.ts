@@ -13,6 +13,7 @@ import { type Lineage, pathOf } from './lineage.js';
 import { levelOfTask } from './rules/level.js';
 import { patternNameOf } from './rules/of-pattern.js';
 import { isConfirmed } from './rules/outbox.js';
+import { splitLines } from './rules/tool-errors.js';
 import type {
   ListedRun,
   Overdue,
@@ -102,7 +103,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     result_blob: ended?.output_blob as Task['result_blob'],
     // A completed task has no error, even if an earlier attempt failed.
     error: ended === undefined ? fields.error : ended.error,
-    tool_errors: fields.tool_errors?.split('\n'),
+    ...splitLines(fields.tool_errors),
     ready_at: iso(fields.ready_at),
     started_at: iso(fields.started_at),
     suspended_at: iso(fields.suspended_at),
@@ -281,11 +282,22 @@ export const isOfRoot = (task: Pick<Task, 'id' | 'root' | 'parent'>): boolean =>
 
 /** The strings that the filter `text` searches. */
 export function searchedStrings(
-  task: Pick<Task, 'id' | 'capability' | 'step' | 'labels' | 'tool_errors'> & { readonly parameters?: unknown },
+  task: Pick<Task, 'id' | 'capability' | 'step' | 'labels' | 'tool_errors' | 'warnings'> & {
+    readonly parameters?: unknown;
+  },
   error = '',
 ): string[] {
-  const { id, capability, step = '', labels = {}, tool_errors = [] } = task;
-  return [id, capability, patternNameOf(task) ?? '', step, error, ...tool_errors, ...Object.values(labels)];
+  const { id, capability, step = '', labels = {}, tool_errors = [], warnings = [] } = task;
+  return [
+    id,
+    capability,
+    patternNameOf(task) ?? '',
+    step,
+    error,
+    ...tool_errors,
+    ...warnings,
+    ...Object.values(labels),
+  ];
 }
 
 /** Whether any of the strings contains `text`, ignoring case. */

@@ -162,7 +162,7 @@ export interface AttemptStore {
   settle(settlement: Settlement): Promise<SettleAnswer>;
   /** Stores the progress of an attempt, from 0 to 1. Returns false if the token is stale. */
   progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean>;
-  /** Adds a result of toolErrorLine() to the task. Returns false if the token is stale. */
+  /** Adds a result of toolErrorLine() or warningLine() to the task. Returns false if the token is stale. */
   addToolError(id: string, token: number, line: string): Promise<boolean>;
   /**
    * Marks a running task as untrusted, unless it has a mark. Its body, grants and outcome then carry the mark, and its

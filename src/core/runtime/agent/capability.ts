@@ -159,10 +159,12 @@ function offer(
       const returned = await handler(checked, context);
       const what = `What the handler of '${name}' returned`;
       const result = output === undefined ? returned : validate(output, returned, what);
-      const loss = isStrict || !isWarned ? jsonLoss(result) : undefined;
-      if (loss !== undefined && isStrict) throw ResultNotJson(what, loss);
-      if (loss !== undefined) context.log.warn(`${what} changes when it is stored: ${loss}`);
-      isWarned ||= loss !== undefined;
+      const loss = jsonLoss(result);
+      if (loss === undefined) return result;
+      if (isStrict) throw ResultNotJson(what, loss);
+      if (context.kind === 'task' && (context as Attempt).warnOfPromise(what, result)) return result;
+      if (!isWarned) context.log.warn(`${what} changes when it is stored: ${loss}`);
+      isWarned = true;
       return result;
     },
   };

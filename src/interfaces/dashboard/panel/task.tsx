@@ -47,6 +47,11 @@ export function TaskView({ details, context, reload }: Props) {
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />
       <Failure error={task.status === 'cancelled' ? undefined : error} cause={context?.cause} />
       <Why details={details} isPassedOn={isPassedOn} />
+      {task.warnings?.map((warning) => (
+        <p key={warning} class="explained">
+          <strong>Warning:</strong> {warning}
+        </p>
+      ))}
       {progress !== undefined && !isEnded(task) && (
         <p>
           <progress max="1" value={progress.fraction} aria-label="Progress" /> {progress.note}

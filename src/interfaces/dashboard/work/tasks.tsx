@@ -60,7 +60,7 @@ function Row({ task }: { readonly task: Task }) {
         id={id}
         name={titleOf(task)}
         error={status === 'completed' ? undefined : error?.message}
-        warning={task.tool_errors?.at(-1)}
+        warning={task.warnings?.at(-1) ?? task.tool_errors?.at(-1)}
       />
       <StateCell state={markOf(status, waiting_for)} />
       <td>{capability}</td>

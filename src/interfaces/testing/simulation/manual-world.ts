@@ -8,6 +8,8 @@ import { isNextTickFake, nextTurn } from '../../../base/async/event-loop.js';
 import { NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
+import { refusePromise } from '../../../base/validation/promises.js';
+import { onWarning } from '../../../core/queue/tasks/attempts/warnings.js';
 import { FastForward } from './fast-forward.js';
 import { type PendingApproval, pendingApproval } from './pending-approval.js';
 
@@ -23,6 +25,8 @@ export class ManualWorld {
   readonly clock: ManualClock;
   /** Submits tasks, and starts agents: `agent('ann', offers).start(world.client)`. */
   readonly client: Client;
+  /** The mistakes that the code of its tasks has made so far, such as a forgotten `await`. Assert that there are none. */
+  readonly warnings: string[] = [];
   readonly #time: FastForward;
   readonly #close: () => Promise<void>;
 
@@ -31,6 +35,11 @@ export class ManualWorld {
     this.client = client;
     this.#time = new FastForward(clock, world);
     this.#close = close;
+    onWarning(client.instance.ports.tasks, (warning) => {
+      this.warnings.push(warning);
+      // The log of a world is silent.
+      process.emitWarning(`muster: ${warning}`);
+    });
   }
 
   /** Opens a world with a manager and no agents. */
@@ -78,6 +87,7 @@ export class ManualWorld {
    * `task`, any task counts. Rejects if the task ends first, and with TIMED_OUT like until().
    */
   approval(task?: TaskHandle | string, limitMs?: number): Promise<PendingApproval> {
+    refusePromise('The task of ManualWorld.approval()', task);
     const id = task === undefined ? undefined : String(task);
     return this.#advanceUntil('ManualWorld.approval()', () => pendingApproval(this.client, id), limitMs);
   }

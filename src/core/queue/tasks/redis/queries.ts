@@ -28,6 +28,7 @@ import type { QueuedTask } from '../rules/ahead.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
+import { splitLines } from '../rules/tool-errors.js';
 import type { TaskStore } from '../store.js';
 import {
   type Expiring,
@@ -203,7 +204,7 @@ export function taskQueries(connection: TaskConnection) {
       const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
       return hasText(
         searchedStrings(
-          { ...task, parameters: inputOf.get(id), tool_errors: toolErrors?.split('\n') },
+          { ...task, parameters: inputOf.get(id), ...splitLines(toolErrors ?? undefined) },
           errorOf.get(id) ?? messageIn(error, 'error'),
         ),
         text,

@@ -3,7 +3,7 @@
 
 import { markHandled } from '../../../../base/async/mark-handled.js';
 import type { RetryPolicy } from '../../../../base/async/retry.js';
-import { inBackground } from '../../../../base/async/service.js';
+import { inBackground, reportFailure } from '../../../../base/async/service.js';
 import type { Calls } from '../../../../base/calls.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
@@ -19,6 +19,7 @@ import type { LockOptions } from '../../../queue/locks/client.js';
 import type { HeldLock, LockHolder } from '../../../queue/locks/keeper.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import { storeWarning } from '../../../queue/tasks/attempts/warnings.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { inTree } from '../../../queue/tasks/events.js';
@@ -51,6 +52,7 @@ import type { OfferedTask } from './offered-task.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
+import { Operations, promiseWarning } from './unawaited.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 import type { WaitOrder } from './wait-order.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
@@ -379,7 +381,10 @@ export class Attempt implements Context, Host {
     this.#lifetime.timeLimit.extend(ms);
   };
 
-  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
+  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> =>
+    this.watch('context.once', key, this.#once(key, act));
+
+  #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> {
     const run = (key: string, idempotencyKey: string, step?: string) => {
       this.calls.graph?.beforeEffect(`once('${key}')`);
       return this.calls.within(
@@ -408,7 +413,7 @@ export class Attempt implements Context, Host {
     const receive = (): void => this.order.receive(work);
     effect.then(receive, receive);
     return effect;
-  };
+  }
 
   /** Lets the budget stop the handler before each step or effect. */
   guardWork(): void {
@@ -449,6 +454,7 @@ export class Attempt implements Context, Host {
       signal: () => this.signal,
       overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
+      onLossy: (what, result) => this.warnOfPromise(what, result),
     });
     return this.#resources.effects;
   }
@@ -468,28 +474,59 @@ export class Attempt implements Context, Host {
     return this.#resources.steps;
   }
 
-  #step<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
-    return markHandled(this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use)));
+  #step<T>(method: string, key: unknown, use: (open: OpenSteps) => Promise<T>): Promise<T> {
+    return this.watch(method, key, this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use)));
+  }
+
+  /** Returns the promise to give to the code. See unawaited.ts. */
+  readonly watch = <T>(method: string, name: unknown, promise: Promise<T>): Promise<T> => {
+    // Compensation stops the replay at any point.
+    if (this.#calls?.isReplaying) return markHandled(promise);
+    this.#resources.operations ??= new Operations();
+    return this.#resources.operations.watch(method, name, promise);
+  };
+
+  /** Returns whether the result has a promise. */
+  warnOfPromise(what: string, result: unknown): boolean {
+    const warning = promiseWarning(what, result);
+    if (warning !== undefined) this.warn(warning);
+    return warning !== undefined;
+  }
+
+  /** Reports a mistake in the code, which does not fail the task. */
+  warn(warning: string): void {
+    const { tasks, emitter } = this.#deps;
+    const execution = this.#resources.steps?.workflow?.execution;
+    if (execution === undefined) this.log.warn(warning);
+    else execution.warn(warning);
+    const stored = storeWarning(tasks, this.id, this.token, warning).catch((error) =>
+      reportFailure(emitter, 'store a warning', error),
+    );
+    this.#resources.warnings = Promise.all([this.#resources.warnings, stored]);
   }
 
   // These copy their arguments first, since the handler may mutate them while the history is being opened.
   readonly subtask = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtask']>) => {
     const given = snapshotOf(rest) as typeof rest;
-    return this.#step(({ steps }) => steps.subtask(key, capability, ...given));
+    return this.#step('context.subtask', key, ({ steps }) => steps.subtask(key, capability, ...given));
   }) as Context['subtask'];
   readonly subtasks = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtasks']>) => {
     const given = snapshotOf(rest) as typeof rest;
-    return this.#step(({ steps }) => steps.subtasks(key, capability, ...given));
+    return this.#step('context.subtasks', key, ({ steps }) => steps.subtasks(key, capability, ...given));
   }) as Context['subtasks'];
   readonly result = ((...args: Parameters<OpenSteps['steps']['result']>) =>
-    this.#step(({ steps }) => steps.result(...args))) as Context['result'];
-  readonly vote: Context['vote'] = (vote) => this.#step(({ steps }) => steps.vote(vote));
-  readonly sleep: Context['sleep'] = (key, time) => this.#step(({ steps }) => steps.sleep(key, time));
-  readonly approval: Context['approval'] = (key, options) => this.#step(({ steps }) => steps.approval(key, options));
-  readonly decision: Context['decision'] = (key, options) => this.#step(({ steps }) => steps.decision(key, options));
-  readonly askCaller: Context['askCaller'] = (...args) => this.#step(({ steps }) => steps.askCaller(...args));
+    this.#step('context.result', args[0], ({ steps }) => steps.result(...args))) as Context['result'];
+  readonly vote: Context['vote'] = (vote) => this.#step('context.vote', vote, ({ steps }) => steps.vote(vote));
+  readonly sleep: Context['sleep'] = (key, time) =>
+    this.#step('context.sleep', key, ({ steps }) => steps.sleep(key, time));
+  readonly approval: Context['approval'] = (key, options) =>
+    this.#step('context.approval', key, ({ steps }) => steps.approval(key, options));
+  readonly decision: Context['decision'] = (key, options) =>
+    this.#step('context.decision', key, ({ steps }) => steps.decision(key, options));
+  readonly askCaller: Context['askCaller'] = (...args) =>
+    this.#step('context.askCaller', args[0], ({ steps }) => steps.askCaller(...args));
   readonly handOff: Context['handOff'] = async (to, options) => {
-    const declined = await this.#step(({ handOffs }) => handOffs.handOff(to, options));
+    const declined = await this.#step('context.handOff', to, ({ handOffs }) => handOffs.handOff(to, options));
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;
   };
@@ -562,7 +599,11 @@ export class Attempt implements Context, Host {
     underBreaker(this.client.instance, name, call, options, () => this.#lifetime.isAborted);
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> =>
-    this.lockHolder.workflow?.section(lock, work, options) ?? this.client.locks.acquire(lock, work, options);
+    this.watch(
+      'context.lock',
+      lock,
+      this.lockHolder.workflow?.section(lock, work, options) ?? this.client.locks.acquire(lock, work, options),
+    );
 
   /** Aborts when the agent starts to shut down. A handler that can resume on another agent may then call handBack(). */
   get stopping(): AbortSignal {

@@ -23,6 +23,8 @@ const MAX_BYTES = 64 * 1024;
 const MAX_KEY = 128;
 
 export interface EffectsDeps {
+  /** See encodeValue(). */
+  readonly onLossy?: (what: string, result: unknown) => void;
   readonly id: string;
   readonly token: number;
   readonly root: string;
@@ -121,7 +123,7 @@ export class Effects {
   /** Stores the result of an effect that has run, unless the key has one. Resolves to the one that counts, encoded. */
   async record(key: string, value: unknown, workspace?: Workspace): Promise<string> {
     const { id } = this.#deps;
-    const result = encode(value, `What once('${key}') of task '${id}' returned`);
+    const result = encode(value, `What once('${key}') of task '${id}' returned`, this.#deps.onLossy);
     let stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
     const saving = workspace?.save(`${id}/${key}`, workspace.isNamedIn(result));
     if (saving !== undefined) stored = withFiles(stored, await saving);
@@ -183,8 +185,8 @@ const TYPED = ' ';
 /** Precedes the reference to a result in the blob store. No JSON begins with it. */
 const BLOB = '@';
 
-function encode(value: unknown, what: string): string {
-  const encoded = encodeValue(value, what);
+function encode(value: unknown, what: string, onLossy: EffectsDeps['onLossy']): string {
+  const encoded = encodeValue(value, what, onLossy);
   // Undefined fields are common, and agents of the first release must be able to read such a result.
   if (encoded.types?.every(([, type]) => type === 'fields') ?? true) return JSON.stringify(encoded.output ?? null);
   return TYPED + JSON.stringify(encoded);

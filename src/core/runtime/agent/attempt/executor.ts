@@ -264,6 +264,8 @@ export class Executor {
     if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
     if (resources.steps !== undefined) await resources.steps.completed();
     if (resources.waits !== undefined) await this.#closeWaits();
+    if (resources.operations !== undefined && !this.#lifetime.isAborted)
+      for (const warning of resources.operations.warnings()) this.attempt.warn(warning);
     return { kind: 'returned', output };
   }
 
@@ -313,6 +315,7 @@ export class Executor {
   async #settle(end: Ending, isCached = false): Promise<Executed['answer']> {
     const resources = this.#resources;
     if (resources.budget !== undefined && !this.#lifetime.isAborted) await resources.budget.releaseAll();
+    if (resources.warnings !== undefined && end !== 'abandoned') await resources.warnings;
     if (resources.log !== undefined) await (isCached ? resources.log.flush() : resources.log.end());
     try {
       if (end === 'abandoned') return end;

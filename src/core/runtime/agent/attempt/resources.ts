@@ -9,10 +9,14 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
+import type { Operations } from './unawaited.js';
 import { WaitOrder } from './wait-order.js';
 import type { AttemptWaits } from './waits.js';
 
 export class Resources {
+  operations: Operations | undefined;
+  /** Resolves when the warnings so far are stored. */
+  warnings: Promise<unknown> | undefined;
   budget: AttemptBudget | undefined;
   chunks: AttemptChunks | undefined;
   /** The chunks of earlier attempts count after a suspension, although this attempt has not repeated them. */

@@ -6,6 +6,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { extended } from '../../../../base/extended.js';
 import { canonical } from '../../../../base/json/digest.js';
 import { checkOptions } from '../../../../base/validation/options.js';
+import { refusePromise } from '../../../../base/validation/promises.js';
 import type { EngineClient } from '../../../ports/client.js';
 import type { Vote } from '../../../ports/votes/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../../queue/tasks/client.js';
@@ -104,6 +105,7 @@ export class ContextSteps {
 
   result(task: TaskHandle | string, options: ResultOptions = {}): Promise<unknown> {
     return beginExposed(this.#deps.engine, (): TaskStep<unknown> => {
+      refusePromise('The task of context.result()', task);
       const id = String(task);
       if (id === this.#deps.id) throw InvalidInput('The task', 'it would wait for itself');
       checkOptions('context.result', options, { timeoutMs: true });
@@ -125,6 +127,7 @@ export class ContextSteps {
 
   vote(vote: string | { readonly id: string }): Promise<Vote> {
     return beginExposed(this.#deps.engine, () => {
+      refusePromise('The vote of context.vote()', vote);
       const id = typeof vote === 'string' ? vote : vote.id;
       return { kind: 'vote', name: `#vote:${id}`, target: { id }, read: (entry) => decodeValue(entry) as Vote };
     });

@@ -2,6 +2,7 @@
 // has begun afterwards. It is final then: if the step ran again and succeeded, both branches of the code would take
 // effect.
 
+import { WatchedPromise } from '../../../../base/async/watched-promise.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { withoutReassurance } from '../../../queue/tasks/attempts/begun-work.js';
@@ -10,25 +11,6 @@ import { StepFailed } from '../../workflows/errors.js';
 import type { StepEntry } from '../../workflows/history.js';
 import type { StepEnd } from './step.js';
 import { decodeValue, ErrorClasses, encodeError } from './values.js';
-
-/** Reports its first subscriber. `await` calls `then` only on a subclass of Promise. */
-class ExposedPromise<T> extends Promise<T> {
-  onAwaited: (() => void) | undefined;
-
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
-
-  // biome-ignore lint/suspicious/noThenProperty: it is a promise.
-  override then<A = T, B = never>(
-    onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
-    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    this.onAwaited?.();
-    this.onAwaited = undefined;
-    return super.then(onFulfilled, onRejected);
-  }
-}
 
 export class Failures {
   /** By failed step: the error that the code received. */
@@ -66,11 +48,9 @@ export class Failures {
       missing -= 1;
       if (missing === 0) for (const step of steps) if (this.#errors.has(step)) this.#seen.push(step);
     };
-    const exposed = new ExposedPromise<T>((resolve, reject) => {
-      promise.then(resolve, reject);
-    });
+    const exposed = WatchedPromise.of(promise);
     exposed.then(whenSettledAndAwaited, whenSettledAndAwaited);
-    exposed.onAwaited = whenSettledAndAwaited;
+    exposed.onAwaited(whenSettledAndAwaited);
     return exposed;
   }
 

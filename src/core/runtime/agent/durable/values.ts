@@ -147,12 +147,21 @@ export class Unstorable {
   }
 }
 
-/** Throws RESULT_NOT_JSON for a value that contains itself, or whose `toJSON` throws. `what`: begins that message. */
-export function encodeValue(value: unknown, what: string): EncodedValue {
+/**
+ * Throws RESULT_NOT_JSON for a value that contains itself, or whose `toJSON` throws. `what`: begins that message.
+ * `onLossy`: called for a value that is not plain JSON.
+ */
+export function encodeValue(
+  value: unknown,
+  what: string,
+  onLossy?: (what: string, value: unknown) => void,
+): EncodedValue {
   if (value === undefined) return {};
   if (value instanceof Unstorable) throw value.error;
   try {
-    return isPlainJson(value, 0) ? { output: asJson(value) } : new Encoder({ isStrict: true }).encode(value);
+    if (isPlainJson(value, 0)) return { output: asJson(value) };
+    onLossy?.(what, value);
+    return new Encoder({ isStrict: true }).encode(value);
   } catch (error) {
     throw ResultNotJson(what, error instanceof Cycle ? error.message : errorMessage(error), { cause: error });
   }

@@ -84,7 +84,10 @@ export class RunningFlow implements Flow {
     options: CodeStepOptions<Stored<T>> = {},
   ): Promise<Stored<T>> => {
     checkOptions('flow.step', options, { undo: true, retry: true });
-    return this.#begin(() => ({ ...this.#codeStep(name, act, options), checksum: () => checksumOf(act) }));
+    return this.#begin('flow.step', name, () => ({
+      ...this.#codeStep(name, act, options),
+      checksum: () => checksumOf(act),
+    }));
   };
 
   readonly transaction = ((
@@ -95,7 +98,10 @@ export class RunningFlow implements Flow {
   ) => {
     checkOptions('flow.transaction', options, { undo: true, retry: true });
     const act = (key: string) => this.context.client.transaction(database, key, work);
-    return this.#begin(() => ({ ...this.#codeStep(name, act, options), checksum: () => checksumOf(work) }));
+    return this.#begin('flow.transaction', name, () => ({
+      ...this.#codeStep(name, act, options),
+      checksum: () => checksumOf(work),
+    }));
   }) as Flow['transaction'];
 
   /** step() for Muster's own libraries, which choose names that are unique in the history. */
@@ -141,7 +147,7 @@ export class RunningFlow implements Flow {
   }
 
   readonly task = ((name: string, capability: string | Named, input?: unknown, options?: TaskStepOptions<never>) =>
-    this.#begin(() => this.#taskStep(name, capability, input, options))) as Flow['task'];
+    this.#begin('flow.task', name, () => this.#taskStep(name, capability, input, options))) as Flow['task'];
 
   #taskStep(
     name: string,
@@ -166,20 +172,23 @@ export class RunningFlow implements Flow {
   readonly allSettled = ((...args: FanOut) => this.#fanOut('allSettled', args)) as Flow['allSettled'];
 
   #fanOut(how: 'all' | 'allSettled', args: FanOut): Promise<unknown> {
-    return fanOut(this.#engine, how, args, (name, [capability, input, options]) =>
+    const results = fanOut(this.#engine, how, args, (name, [capability, input, options]) =>
       this.#own(this.#checked(this.#taskStep(name, capability, input, options))),
     );
+    return this.#watched(`flow.${how}`, args[0], results);
   }
 
-  readonly approval: Flow['approval'] = (name, options) => this.#begin(() => approvalStep(name, name, options));
-  readonly decision: Flow['decision'] = (name, options) => this.#begin(() => decisionStep(name, name, options));
+  readonly approval: Flow['approval'] = (name, options) =>
+    this.#begin('flow.approval', name, () => approvalStep(name, name, options));
+  readonly decision: Flow['decision'] = (name, options) =>
+    this.#begin('flow.decision', name, () => decisionStep(name, name, options));
 
   readonly sleep: Flow['sleep'] = (name, time) =>
-    this.#begin(() => sleepStep(name, name, time, this.context.client.instance.ports.clock.now()));
+    this.#begin('flow.sleep', name, () => sleepStep(name, name, time, this.context.client.instance.ports.clock.now()));
 
   readonly event = <T>(name: string, options: EventOptions = {}): Promise<T | undefined> => {
     checkOptions('flow.event', options, { expiresMs: true });
-    return this.#begin(() => {
+    return this.#begin('flow.event', name, () => {
       checkExpiry('The time to wait for an event', options.expiresMs);
       const read = decodeValue as () => T | undefined;
       return { kind: 'event', name, limit: options.expiresMs, format1Key: `#expires:${name}`, read };
@@ -210,20 +219,20 @@ export class RunningFlow implements Flow {
         return { ...step, onFailed: () => this.#receiving.delete(inbox) };
       });
     return {
-      receive,
+      receive: (options?: EventOptions) => this.#watched('inbox.receive', inbox, receive(options)),
       [Symbol.asyncIterator]: () => ({ next: async () => ({ done: false, value: await receive() }) }),
     };
   };
 
   readonly vote = (name: string, question: string, options: VoteOptions): Promise<Vote> =>
-    this.#begin(() => {
+    this.#begin('flow.vote', name, () => {
       const given = snapshotOf(options) as VoteOptions;
       const create = (idempotencyKey: string) => this.context.client.votes.open(question, { ...given, idempotencyKey });
       return { kind: 'vote', name, target: { create }, read: (entry) => decodeValue(entry) as Vote };
     });
 
   readonly update = ((name: string, change: (state: StateData) => StateData) =>
-    this.#begin(() => ({
+    this.#begin('flow.update', name, () => ({
       kind: 'update',
       name,
       change: (before) => {
@@ -243,8 +252,13 @@ export class RunningFlow implements Flow {
     return this.#engine.patched(name);
   };
 
-  #begin<T>(make: () => Step<T>): Promise<T> {
-    return beginExposed(this.#engine, () => this.#own(this.#checked(make())));
+  #begin<T>(method: string, name: string, make: () => Step<T>): Promise<T> {
+    const result = beginExposed(this.#engine, () => this.#own(this.#checked(make())));
+    return this.#watched(method, name, result);
+  }
+
+  #watched<T>(method: string, name: unknown, result: Promise<T>): Promise<T> {
+    return (this.context as Attempt).watch(method, name, result);
   }
 
   /** Gives a step another name if a workflow that held the task earlier has used its own. */

@@ -216,6 +216,7 @@ function taskText(task: ShownTask): string[] {
     ['waiting for', task.waiting_for.length === 0 ? undefined : task.waiting_for.join(', ')],
     ['after', task.after.length === 0 ? undefined : task.after.map((edge) => edge.task).join(', ')],
     ['progress', progress],
+    ['warnings', task.warnings?.join('; ')],
     ['cost', task.cost && costText(task.cost)],
     ['submitted', task.submitted_at],
     ['ready', task.ready_at],
