@@ -22,7 +22,7 @@ export interface Modules {
 /** Interprets the steps that libraries record. The names of other steps are returned unchanged. */
 export interface StepNames {
   /** The name that the CLI and the dashboard show. */
-  readableName(this: void, name: string): string;
+  readableName(this: void, name: string, label?: string): string;
   /** The same, without the prefix of a plain handler's step. */
   shownStep(this: void, name: string): string;
   /** The request by which a replay recognizes the step, if it has one. */

@@ -50,6 +50,8 @@ export interface Bill {
   readonly cost: Amounts;
   /** Default: the step whose code is calling. */
   readonly step?: string | undefined;
+  /** See Spender.stepLabel. */
+  readonly stepLabel?: string | undefined;
 }
 
 /** At level 0.2, the sender of a request reports its usage. */
@@ -123,9 +125,9 @@ export class Account {
     await (reservation?.settleWith(charge) ?? charge());
   }
 
-  #spenderOf({ model, step }: Bill): Spender {
+  #spenderOf({ model, step, stepLabel }: Bill): Spender {
     const spender = this.#payer.spender();
-    return { ...spender, innerStep: spender.innerStep ?? step, model };
+    return { ...spender, innerStep: spender.innerStep ?? step, stepLabel, model };
   }
 
   calibration(model: Model): Calibration {
@@ -141,11 +143,11 @@ export class Account {
   }
 
   /** Unlike context.spend(), this succeeds under a spent budget. */
-  async recordSavings(model: string, saved: Amounts): Promise<void> {
+  async recordSavings(model: string, saved: Amounts, stepLabel: string | undefined): Promise<void> {
     const { client, signal } = this.#payer.context;
     const spender = this.#payer.spender();
     const nothing = Object.fromEntries(Object.keys(saved).map((unit) => [unit, 0]));
-    await meteringOf(client).spend({ ...spender, model }, nothing, { saved, isOver: () => signal.aborted });
+    await meteringOf(client).spend({ ...spender, model, stepLabel }, nothing, { saved, isOver: () => signal.aborted });
   }
 
   /** The answers that the tasks of this tenant share. */

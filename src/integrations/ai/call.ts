@@ -49,6 +49,8 @@ export interface ModelCall {
    * report the `cost` of the result itself.
    */
   readonly receipts?: Receipts | undefined;
+  /** The name under which costs by step show the call. */
+  readonly label?: string | undefined;
   /**
    * Sends a request to one model, streamed if the caller streams, and resolves to the complete answer. Rejects with the
    * provider's error, or with a BrokenStream (answer.ts) that holds what had arrived. It may be called again, such as
@@ -209,7 +211,7 @@ class Call {
     const account = this.#account;
     const cached = await this.#cache?.find(chosen);
     if (cached !== undefined) {
-      await account.recordSavings(nameOf(model), cached.cost);
+      await account.recordSavings(nameOf(model), cached.cost, this.#call.label);
       return { ...cached, outcome: 'cached' };
     }
     const paid = await this.#pay(chosen);
@@ -252,8 +254,9 @@ class Call {
     const sendsCap = cap !== undefined && !meter.outputLimit.isOmitted;
     const request: ModelRequest = { ...this.#call.request, ...(sendsCap && { maxOutputTokens: cap }) };
     const { abortSignal: signal } = request;
+    const { label: stepLabel } = this.#call;
     const reserving = this.#reserves
-      ? this.#account.reserve(chosen, { model: nameOf(model), cost: meter.costIfLost(chosen) })
+      ? this.#account.reserve(chosen, { model: nameOf(model), stepLabel, cost: meter.costIfLost(chosen) })
       : undefined;
     const reservation = await reserving?.catch((error) => {
       if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
@@ -267,7 +270,7 @@ class Call {
       const measured = meter.measure(received, report, cut);
       const { tokens, cost } = measured;
       const usable = answer === undefined || isCutOff(chosen, answer, tokens) ? undefined : answer;
-      receipt = { model: nameOf(model), digest, reason, tokens, cost, answer: usable };
+      receipt = { model: nameOf(model), stepLabel, digest, reason, tokens, cost, answer: usable };
       tagUsage(received, measured);
       return { tokens, cost };
     };

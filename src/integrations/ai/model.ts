@@ -2,6 +2,7 @@
 
 import { nextTurn } from '../../base/async/event-loop.js';
 import { type RetryPolicy, retryPolicy } from '../../base/async/retry.js';
+import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
@@ -25,6 +26,7 @@ import { AnswerChunks } from './chunks.js';
 import { requestDifference } from './difference.js';
 import { fromExact, toExact } from './exact.js';
 import { Feed } from './feed.js';
+import { shownStep } from './history/model-steps.js';
 import { digestsOf, keyDigest, type PromptDigests } from './identity.js';
 import { ModelCallFailed } from './models/errors.js';
 import type { Pipe } from './pipe.js';
@@ -38,6 +40,7 @@ import { commonUrls } from './urls.js';
 import { isValid } from './validity.js';
 
 const MAX_NAME = 24;
+const MAX_LABEL = 80;
 
 export interface ModelOptions extends CallOptions {
   /**
@@ -109,6 +112,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     isStreamed: boolean,
     output: AnswerChunks | Feed | undefined,
     receipts: Receipts | undefined,
+    label: string | undefined,
   ): Promise<CallResult> {
     const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
     let streamed: Answer | undefined;
@@ -123,7 +127,15 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       });
       return streamed;
     };
-    const result = await callModel({ context, models, options, request: { ...request, abortSignal }, receipts, send });
+    const result = await callModel({
+      context,
+      models,
+      options,
+      request: { ...request, abortSignal },
+      receipts,
+      label,
+      send,
+    });
     if (result.answer === streamed) return result;
     if (output instanceof Feed) output.restart();
     else await output?.replaceWith(partsOf(result.answer));
@@ -147,12 +159,13 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const emits = context.kind === 'task' && pipe === undefined && (options.emit ?? isStreamed);
     const isAside = calls.earlier !== undefined && !isStreamed && steps.pass() === undefined;
     const kept = isAside ? calls.earlier!.takeResponse(digests.request) : undefined;
+    const label = labelOf(options, steps);
     let receipts: Receipts | undefined;
     const act = async (guard: Guard): Promise<ModelRecord> => {
       receipts = Receipts.of(context);
       try {
         const output = emits ? new AnswerChunks(steps, position) : feed;
-        const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts)));
+        const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts, label)));
         const deltas = feed?.deltaLengths();
         const claimed = session.callIds.claim(result.answer);
         const replacesIds = options.uniqueCallIds === true && feed === undefined;
@@ -181,6 +194,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     };
     const role: AiRole = {
       of: 'model',
+      label,
       identity: turn.identity,
       request: digests.request,
       // Otherwise the attempt would keep the prompt of every round in memory.
@@ -281,6 +295,13 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       return pipe === undefined ? recordedStream(request) : pipedStream(request, pipe);
     },
   };
+}
+
+/** Inside a step, the stored name of a conversation has only a digest of that step. */
+function labelOf({ key, name }: ModelOptions, steps: Steps): string | undefined {
+  const scoped = steps.scope() === undefined ? undefined : (name ?? shownStep(steps.run()?.step ?? steps.capability!));
+  const label = key || scoped;
+  return label && clip(label.replace(/\s+/g, ' '), MAX_LABEL).replace(/\p{Surrogate}/gu, '\ufffd');
 }
 
 function checkModelOptions(options: ModelOptions): void {

@@ -27,6 +27,8 @@ import type { Tokens } from './tokens.js';
 /** One request that a provider has accepted. */
 export interface Receipt {
   readonly model: string;
+  /** See Spender.stepLabel. */
+  readonly stepLabel?: string | undefined;
   /** Identifies the request and the model. */
   readonly digest: string;
   readonly reason: ChoiceReason;

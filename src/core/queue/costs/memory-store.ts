@@ -16,6 +16,7 @@ import {
   ROWS_PER_STAGE,
   rowOf,
   STAGES,
+  stepRowOf,
   taskRowOf,
   totalOf,
   VALUES_PER_BUCKET,
@@ -86,7 +87,7 @@ export class MemoryCostStore implements CostStore {
       const steps = entry(this.#steps, charge.root, () => new Map());
       add(
         entry(steps, JSON.stringify([charge.task, charge.innerStep]), () => new Map()),
-        row,
+        stepRowOf(charge),
       );
     }
     const day = entry(this.#days, row.day, () => ({ rows: new Map(), values: new Map(), splits: new Map() }));

@@ -50,6 +50,7 @@ const pendingCharge = z.object({
       capability: z.string(),
       step: z.string().optional(),
       innerStep: z.string().optional(),
+      stepLabel: z.string().optional(),
       model: z.string().optional(),
       tenant: name.optional(),
       labels: z.record(z.string(), z.string()).optional(),
@@ -102,8 +103,12 @@ export class PostgresChargeStore implements ChargeStore {
       const at = new Date(micros / 1000).toISOString().replace('Z', `${micros % 1000}`.padStart(3, '0').concat('Z'));
       if (fields !== undefined) budgets.set(root, { root, at, fields });
       if (charge === undefined) continue;
-      const { task, id, step, innerStep } = charge;
-      const derived = { day: dayOf(charge.at), inner_step: innerStep, step_group: stepPath(step, innerStep) };
+      const { task, id, step, innerStep, stepLabel } = charge;
+      const derived = {
+        day: dayOf(charge.at),
+        inner_step: innerStep,
+        step_group: stepPath(step, stepLabel ?? innerStep),
+      };
       // After a loss of Redis, a task may use the id of an earlier charge again.
       charges.push({ ...charge, ...derived, root, id: `${task} ${id} ${charge.at}`, at });
     }

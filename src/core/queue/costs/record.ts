@@ -66,6 +66,6 @@ export async function recordCharge<Result extends Charged>(
 }
 
 export function announceCharge(emitter: Emitter, charge: Charge, isEstimated = false, replaces?: Amounts): void {
-  const { innerStep: _step, id: _id, at: _at, isOpen: _isOpen, ...fields } = charge;
+  const { innerStep: _step, stepLabel: _label, id: _id, at: _at, isOpen: _isOpen, ...fields } = charge;
   emitter.emit('cost.recorded', { ...fields, ...(isEstimated && { estimated: true }), ...(replaces && { replaces }) });
 }

@@ -41,6 +41,7 @@ export function chargeForLua(charge: Charge): string {
     is_open: isOpen,
     estimate: JSON.stringify(estimateIn(charge)),
     inner_step: innerStep,
+    step_label: charge.stepLabel,
     step_group: forDay(charge).step,
   });
 }

@@ -3,7 +3,7 @@
 import type { Amounts } from '../budgets/contract.js';
 import type { LabelFilter } from '../ledger/conditions.js';
 import type { CostReport } from './contract.js';
-import { addAmounts, addEstimate, addSavings, type CostRow, EVERY_DIMENSION, stepPath } from './rules.js';
+import { addAmounts, addEstimate, addSavings, type CostRow, EVERY_DIMENSION, STEP_LABEL, stepPath } from './rules.js';
 
 export type { LabelFilter };
 
@@ -21,7 +21,8 @@ export function valueIn({ dimensions }: CostRow, dimension: string): string | nu
 function keyOf(row: Row, by: string): string | null | false {
   if (by === 'task' || by === 'capability' || by === 'day') return row[by] ?? false;
   const value = valueIn(row, by);
-  return by === 'step' && value !== false ? (stepPath(value ?? undefined, row.innerStep) ?? null) : value;
+  if (by !== 'step' || value === false) return value;
+  return stepPath(value ?? undefined, valueIn(row, STEP_LABEL) || row.innerStep) ?? null;
 }
 
 /** `filter`: values by dimension. undefined: the row omits a dimension that decides it. */

@@ -27,6 +27,8 @@ export interface Spender {
   readonly step?: string | undefined;
   /** The step of its handler whose code reports the usage. */
   readonly innerStep?: string | undefined;
+  /** Replaces `innerStep` in reports: the developer's name for a step that a library has named. */
+  readonly stepLabel?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly tenant?: string | undefined;
   readonly model?: string | undefined;
@@ -81,23 +83,23 @@ export const asEstimated = (charge: Charge): Charge => ({
 });
 
 /** What a store keeps of an estimated charge, so that a late report with the same id can replace it. */
-export type Estimate = Pick<Charge, 'at' | 'used' | 'model' | 'innerStep'>;
+export type Estimate = Pick<Charge, 'at' | 'used' | 'model' | 'innerStep' | 'stepLabel'>;
 
 /** undefined: the charge is a report. */
-export const estimateIn = ({ labels, at, used, model, innerStep }: Charge): Estimate | undefined =>
-  labels?.[ESTIMATED] === undefined ? undefined : { at, used, model, innerStep };
+export const estimateIn = ({ labels, at, used, model, innerStep, stepLabel }: Charge): Estimate | undefined =>
+  labels?.[ESTIMATED] === undefined ? undefined : { at, used, model, innerStep, stepLabel };
 
 /**
  * The charges that replace an estimate with a late report: the report, and the estimate with negative amounts. In that
  * order, so that a budget never has room that it loses again.
  */
-export function correctionsOf(report: Charge, { at, used, model, innerStep }: Estimate): Charge[] {
+export function correctionsOf(report: Charge, { at, used, model, innerStep, stepLabel }: Estimate): Charge[] {
   const negated = Object.fromEntries(Object.entries(used).map(([unit, amount]) => [unit, 0 - amount]));
   // Open, because the report may be repeated for as long as its estimate is known.
   const late = { ...report, id: `${report.id}/late`, isOpen: true };
   return [
     late,
-    asEstimated({ ...late, id: `${report.id}/void`, at, used: negated, model, innerStep, saved: undefined }),
+    asEstimated({ ...late, id: `${report.id}/void`, at, used: negated, model, innerStep, stepLabel, saved: undefined }),
   ];
 }
 
@@ -120,9 +122,9 @@ export function stepPath(step: string | undefined, innerStep: string | undefined
 }
 
 /** The charge as the totals of its day record it. */
-export const forDay = ({ innerStep, ...charge }: Charge): Charge => ({
+export const forDay = ({ innerStep, stepLabel, ...charge }: Charge): Charge => ({
   ...charge,
-  step: stepPath(charge.step, innerStep),
+  step: stepPath(charge.step, stepLabel ?? innerStep),
 });
 
 /**
@@ -131,6 +133,17 @@ export const forDay = ({ innerStep, ...charge }: Charge): Charge => ({
  */
 export const IN_STEPS: Dimension = ['in_steps', ''];
 export const isInSteps = ({ dimensions }: CostRow): boolean => dimensions.at(-1)?.[0] === IN_STEPS[0];
+
+/** The dimension with `stepLabel`, which only the rows of inner steps have. */
+export const STEP_LABEL = 'step_label';
+
+/** The row under which an inner step sums a charge. */
+export function stepRowOf(charge: Charge): CostRow {
+  const row = rowOf(charge);
+  return charge.stepLabel === undefined
+    ? row
+    : { ...row, dimensions: [...row.dimensions, [STEP_LABEL, charge.stepLabel]] };
+}
 
 /** The row under which a task sums a charge. */
 export function taskRowOf(charge: Charge): CostRow {

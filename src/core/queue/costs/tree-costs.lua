@@ -26,7 +26,9 @@ local function add_to_tree(prefix, root, charge)
     if redis.call('HSET', tasks, field, cjson.encode(rows)) == 1 then redis.call('RPUSH', index, field) end
   end
   if charge.inner_step then
+    if charge.step_label then table.insert(dimensions, { 'step_label', charge.step_label }) end
     add_to(charge.task .. ' ' .. charge.inner_step, steps)
+    if charge.step_label then table.remove(dimensions) end
     table.insert(dimensions, { 'in_steps', '' })
   end
   add_to(charge.task, spenders)

@@ -105,6 +105,10 @@ export const workflowStep = z.strictObject({
   }),
   /** The name of the step or checkpoint. */
   name: z.string().optional(),
+  label: z
+    .string()
+    .optional()
+    .meta({ description: 'For a model call: the key of its conversation, or else the step around it.' }),
   /** For repeat and undo: the steps that are invalidated. */
   names: z.array(z.string()).optional(),
   at: z.string().meta({ description: 'When the step ended.' }),

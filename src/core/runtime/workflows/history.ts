@@ -49,6 +49,8 @@ export interface StepEntry extends EncodedValue {
   readonly name: string;
   /** Read it through Progress.roleOf(). */
   readonly role?: StepRole;
+  /** See AiRole.label. */
+  readonly label?: string;
   /** A checksum of the function that returned this object, by which a check notices that its fields may be outdated. */
   readonly checksum?: number;
   /** When it ended. Format 1 does not have it. */
@@ -94,6 +96,8 @@ export interface WaitEntry {
   readonly step: string;
   readonly for: StepKind;
   readonly role?: StepRole;
+  /** See AiRole.label. */
+  readonly label?: string;
   /** For the first call of a conversation: a digest of its identity. */
   readonly identity?: string | undefined;
   readonly at: number;

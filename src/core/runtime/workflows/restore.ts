@@ -138,8 +138,8 @@ export async function findStep(
 
 /** The position of the step that the CLI and the dashboard show under this name, or -1. */
 function numberOfReadable({ readableName }: StepNames, { steps }: Progress, name: string, what: string): number {
-  const numbers = [...steps].flatMap(([stored, { number }]) =>
-    !isInternal(stored) && readableName(stored) === name ? number : [],
+  const numbers = [...steps].flatMap(([stored, { number, label }]) =>
+    !isInternal(stored) && [readableName(stored), readableName(stored, label)].includes(name) ? number : [],
   );
   if (numbers.length > 1)
     throw InvalidInput(`${what} '${name}'`, `several steps have this name. Use a number: ${numbers.join(', ')}`);

@@ -184,11 +184,12 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
       return { ...about, ...entry } as WorkflowStep;
     default: {
       if (isInternal(entry.name)) return undefined;
-      const { kind, name, task, agent, attempts, state, decision, asked, ms, output_blob } = entry;
+      const { kind, name, label, task, agent, attempts, state, decision, asked, ms, output_blob } = entry;
       const error = entry.error && redactError(entry.error);
       const output =
         kind === 'step' && error === undefined && output_blob === undefined ? (entry.output ?? null) : entry.output;
       const fields = {
+        label,
         task,
         agent,
         attempts,

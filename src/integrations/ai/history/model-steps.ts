@@ -29,14 +29,39 @@ export function parseAiStep(name: string): AiStep | undefined {
   return { kind: kind as AiStep['kind'], conversation, round: Number(round), call: Number(call) };
 }
 
-/** 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. */
-export function readableName(name: string): string {
+/**
+ * 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. `label`: that of the
+ * step, which replaces the number of its conversation.
+ */
+export function readableName(name: string, label?: string): string {
   const ai = parseAiStep(name);
   if (ai === undefined) return name;
   const { kind, conversation, round } = ai;
   if (kind !== 'model') return `${kind}: ${name.split(' ')[1]}`;
+  if (label !== undefined) return `${label}: model call ${round}`;
   if (conversation === '1') return `model call ${round}`;
   return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
+}
+
+/** The labels of a history's conversations. Python and earlier releases have the key only in the first result. */
+export class Labels {
+  readonly #byConversation = new Map<string, string>();
+
+  read(step: {
+    readonly name?: string | undefined;
+    readonly label?: string | undefined;
+    readonly output?: unknown;
+  }): void {
+    const label = step.label ?? modelResultOf(step.name, step.output)?.prompt.label;
+    const ai = label === undefined ? undefined : parseAiStep(step.name ?? '');
+    if (ai !== undefined) this.#byConversation.set(ai.conversation, label!);
+  }
+
+  of(name: string): string | undefined {
+    return this.#byConversation.size === 0
+      ? undefined
+      : this.#byConversation.get(parseAiStep(name)?.conversation ?? '');
+  }
 }
 
 /** '#once 1:mail' -> 'mail', 'model 1.2' -> 'model call 2'. */
@@ -47,7 +72,7 @@ export const currentStep = ({
   current_step: step,
 }: {
   readonly current_step?: string | undefined;
-}): string | undefined => step?.replace(/^.*?(?=( and \d+ more)?$)/s, readableName);
+}): string | undefined => step?.replace(/^.*?(?=( and \d+ more)?$)/s, (name) => readableName(name));
 
 /**
  * Whether a step keeps the books of a call among the steps `names`. The name alone does not tell: a user's own step may
@@ -75,8 +100,16 @@ export interface ModelResult {
       input?: unknown;
       providerExecuted?: boolean;
     }[];
+    readonly finishReason?: { readonly unified: string };
   };
-  readonly tokens: { readonly input: number; readonly output: number; readonly cacheRead?: number };
+  readonly prompt: { readonly label?: string };
+  readonly contextFull?: true;
+  readonly tokens: {
+    readonly input: number;
+    readonly output: number;
+    readonly cacheRead?: number;
+    readonly estimated?: true;
+  };
   readonly cost: Amounts;
   readonly saved?: Amounts;
   readonly tries?: readonly { readonly model: string; readonly outcome: CallOutcome }[];
@@ -90,6 +123,19 @@ export function modelResultOf(name: string | undefined, output: unknown): ModelR
     ? (output as ModelResult)
     : undefined;
 }
+
+/** Why the answer ended: a finish reason of the AI SDK, or 'context-full'. */
+export const endingOf = ({ contextFull, answer }: ModelResult): string | undefined =>
+  contextFull ? 'context-full' : answer.finishReason?.unified;
+
+const UNUSUAL_ENDINGS: Readonly<Record<string, string>> = {
+  length: 'cut off at its output limit',
+  'context-full': 'cut off by a full context',
+  'content-filter': 'stopped by a content filter',
+};
+
+/** undefined if the model has finished its answer. */
+export const endingText = (ending = ''): string | undefined => UNUSUAL_ENDINGS[ending];
 
 export const promptOf = (name: string, output: unknown): unknown => modelResultOf(name, output)?.messages;
 
@@ -109,6 +155,8 @@ export function aiStepText(name: string | undefined, output: unknown): string | 
   const { model, tokens, saved, answer } = call;
   const tools = answer.content.flatMap(({ type, toolName }) => (type === 'tool-call' ? [toolName] : []));
   const text = answer.content.flatMap(({ type, text }) => (type === 'text' ? [text] : [])).join(' ');
-  const usage = saved === undefined ? `${tokens.input + tokens.output} tokens` : 'cached';
-  return `${model}, ${usage}: ${tools.length > 0 ? `calls ${tools.join(', ')}` : JSON.stringify(text)}`;
+  const usage =
+    saved === undefined ? `${tokens.input + tokens.output} tokens${tokens.estimated ? ' (estimated)' : ''}` : 'cached';
+  const facts = [model, usage, endingText(endingOf(call))].filter(Boolean).join(', ');
+  return `${facts}: ${tools.length > 0 ? `calls ${tools.join(', ')}` : JSON.stringify(text)}`;
 }

@@ -20,6 +20,8 @@ export const hasEnded = ({ state }: ExecutionNode): boolean =>
 
 /** The icon and label. */
 export function statusOf(node: ExecutionNode): readonly [Mark, string] {
+  // No compensation can take back an answer.
+  if (node.undone && node.kind === 'model' && node.state !== 'dead') return ['off', 'discarded'];
   if (node.undone) return ['off', node.state === 'dead' ? 'failed, superseded' : 'undone'];
   if (node.state === 'dead') return ['dead', 'failed'];
   if (node.state === 'expired') return ['off', 'no longer stored'];

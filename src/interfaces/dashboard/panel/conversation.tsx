@@ -1,6 +1,7 @@
 // A model call as a conversation: the messages so far, the tool calls with their results, and what each call cost.
 
 import { decisionText } from '../../../core/runtime/workflows/decision-text.js';
+import { endingText } from '../../../integrations/ai/history/model-steps.js';
 import type { ChoiceReason } from '../../../integrations/ai/models/contract.js';
 import type { ToolCall, Turn } from '../../../modules/views/details/contract.js';
 import { costText, count } from '../format.js';
@@ -47,9 +48,11 @@ function Exchange({ task, turn }: { readonly task: string; readonly turn: Turn }
   const usage = [
     `${tokens.input.toLocaleString('en')} in${tokens.cache_read > 0 ? ` (${tokens.cache_read.toLocaleString('en')} cached)` : ''}`,
     `${tokens.output.toLocaleString('en')} out`,
+    turn.estimated && 'estimated',
     saved === undefined
       ? costText(price)
       : `from the cache${price.usd === undefined ? '' : `, saved ${costText(price)}`}`,
+    endingText(turn.ending),
   ];
   return (
     <>
@@ -96,7 +99,7 @@ function Call({ task, call }: { readonly task: string; readonly call: ToolCall }
 }
 
 /** The rows of a list of facts that tell which model answered, and why. */
-export function ModelFacts({ turn: { provider, model, reason, tries } }: { readonly turn: Turn }) {
+export function ModelFacts({ turn: { provider, model, reason, tries, ending } }: { readonly turn: Turn }) {
   return (
     <>
       <dt>Model</dt>
@@ -105,6 +108,12 @@ export function ModelFacts({ turn: { provider, model, reason, tries } }: { reado
       </dd>
       <dt>Chosen</dt>
       <dd>{REASONS[reason]}</dd>
+      {ending !== undefined && (
+        <>
+          <dt>Finish reason</dt>
+          <dd>{endingText(ending) ?? ending}</dd>
+        </>
+      )}
       {tries !== undefined && (
         <>
           <dt>Tried</dt>

@@ -34,6 +34,11 @@ const turn = z.strictObject({
   model: z.string(),
   reason: z.enum(CHOICE_REASONS),
   tokens: z.strictObject({ input: z.number(), output: z.number(), cache_read: z.number() }),
+  estimated: z.literal(true).optional().meta({ description: 'The model did not report its usage.' }),
+  ending: z
+    .string()
+    .optional()
+    .meta({ description: 'Why the answer ended, such as stop, tool-calls, length or context-full.' }),
   cost,
   saved: cost.optional().meta({ description: 'Set if the answer came from the cache: what it had cost.' }),
   tries: z.array(z.strictObject({ model: z.string(), outcome: z.enum(CALL_OUTCOMES) })).optional(),

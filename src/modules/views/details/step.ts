@@ -8,6 +8,7 @@ import { viewStep } from '../../../core/runtime/workflows/view.js';
 import type { CoreReader } from '../../../core/stores.js';
 import {
   type AiStep,
+  endingOf,
   modelResultOf,
   parseAiStep,
   type Round,
@@ -125,6 +126,8 @@ async function turnOf(stores: Stores, call: Ended, tools: readonly Ended[]): Pro
       model,
       reason,
       tokens: { input: tokens.input, output: tokens.output, cache_read: tokens.cacheRead ?? 0 },
+      ...(tokens.estimated && { estimated: true }),
+      ending: endingOf(result),
       cost,
       ...(saved && { saved }),
       ...(tries && { tries: tries.map(({ model, outcome }) => ({ model, outcome })) }),

@@ -141,7 +141,7 @@ function stepNode(
     name: ownName({
       id: task.id,
       capability: task.capability,
-      step: step.kind === 'checkpoint' ? name : readableName(name),
+      step: step.kind === 'checkpoint' ? name : readableName(name, step.label),
     }),
     kind: stepKind(step),
     state,

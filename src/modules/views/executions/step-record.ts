@@ -29,6 +29,7 @@ export interface StepRecord {
   /** The tasks that it has started or awaited, with the position of the last entry about each. */
   readonly tasks: Map<string, number>;
   role?: StepRole | undefined;
+  label?: string | undefined;
   within?: string | undefined;
   error?: Cause | undefined;
   isUndone: boolean;

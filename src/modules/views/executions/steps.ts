@@ -1,6 +1,6 @@
 // Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
 import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../../../core/runtime/workflows/history.js';
-import { readableName } from '../../../integrations/ai/history/model-steps.js';
+import { Labels, readableName } from '../../../integrations/ai/history/model-steps.js';
 import { causeOf } from './causes.js';
 import { GraphNodes } from './graph-nodes.js';
 import { stepName } from './step-names.js';
@@ -11,6 +11,7 @@ export class StepLog {
   readonly steps = new Map<string, StepRecord>();
   /** How many entries were read. */
   length = 0;
+  readonly #labels = new Labels();
   readonly #nodes = new GraphNodes(this.steps);
 
   /** Reads the next entry. `storedAt`: when the store appended it. */
@@ -54,7 +55,7 @@ export class StepLog {
     let point = to === 0 ? 'the beginning' : `step ${to}`;
     for (const step of this.steps.values()) {
       if (step.kind === 'restore' || step.kind === 'node') continue;
-      if (step.number === to) point = `'${readableName(stepName(step) ?? step.name)}'`;
+      if (step.number === to) point = `'${readableName(stepName(step) ?? step.name, step.label)}'`;
       const isAfter = (step.number ?? Number.POSITIVE_INFINITY) > to;
       // A timer that began before the point of the restore continues.
       if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, at);
@@ -68,8 +69,10 @@ export class StepLog {
     addRun(step, { from: at, to: at, isFailed: false });
   }
 
-  #wait({ step: name, for: kind, at, target, role }: WaitEntry): void {
+  #wait({ step: name, for: kind, at, target, role, label }: WaitEntry): void {
     const step = this.#named(name, kind);
+    this.#labels.read({ name, label });
+    step.label = this.#labels.of(name);
     step.role = role;
     // Code that starts again without an end or a retry was interrupted, at the latest now.
     if (kind === 'step' && step.since !== undefined && step.number !== undefined) {
@@ -91,8 +94,11 @@ export class StepLog {
     step.number = undefined;
   }
 
-  #end({ name, kind, at, ms = 0, task, within, error, role }: StepEntry, storedAt: number): void {
+  #end(entry: StepEntry, storedAt: number): void {
+    const { name, kind, at, ms = 0, task, within, error, role } = entry;
     const step = this.#named(name, kind);
+    this.#labels.read(entry);
+    step.label = this.#labels.of(name);
     step.role = role;
     const to = at ?? storedAt;
     addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });

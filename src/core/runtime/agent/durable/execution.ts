@@ -167,7 +167,7 @@ export class Execution implements Engine {
     if (this.#host.isCached) this.#host.suspend(this.#cached!.end);
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#steps.disturb(this.#interruption.error);
-    if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of);
+    if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of, step.role.label);
     return this.#steps.begin(step);
   }
 

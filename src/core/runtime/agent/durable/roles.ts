@@ -6,10 +6,12 @@ import { impliedRole } from '../../workflows/release-0.2/implied-role.js';
 
 export class Roles {
   readonly #declared = new Map<string, StepRole>();
+  readonly #labels = new Map<string, string>();
 
   /** Call it before the step starts. */
-  declare(name: string, role: StepRole): void {
+  declare(name: string, role: StepRole, label?: string): void {
     this.#declared.set(name, role);
+    if (label !== undefined) this.#labels.set(name, label);
   }
 
   of(name: string): StepRole {
@@ -21,6 +23,8 @@ export class Roles {
     if (entry.kind !== 'wait' && !('ms' in entry)) return entry;
     const name = entry.kind === 'wait' ? entry.step : entry.name;
     const role = this.of(name);
-    return role === 'application' && impliedRole(name) === role ? entry : { ...entry, role };
+    if (role === 'application' && impliedRole(name) === role) return entry;
+    const label = this.#labels.get(name);
+    return { ...entry, role, ...(label !== undefined && { label }) };
   }
 }

@@ -30,6 +30,8 @@ interface BaseStep<T> {
 
 export interface AiRole {
   readonly of: Exclude<StepRole, 'application'>;
+  /** For a model call: the developer's name for its conversation, which is only shown. */
+  readonly label?: string | undefined;
   /** See WaitEntry.identity. */
   readonly identity?: string | undefined;
   /** For a rehearsal: the digest of a model's request, and what that digest covers. */

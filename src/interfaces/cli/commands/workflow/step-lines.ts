@@ -8,6 +8,7 @@ import { decisionText } from '../../../../core/runtime/workflows/decision-text.j
 import {
   aiStepText,
   belongsToToolCall,
+  Labels,
   modelResultOf,
   parseAiStep,
   readableName,
@@ -30,7 +31,9 @@ export function stepLines({ workflow, steps, isLastPage, showsBookkeeping = fals
   const own = new Set(steps.filter(onlyResemblesModelCall).map(({ name }) => name));
   const names = new Set([...steps, ...doing].flatMap(({ name }) => (name === undefined || own.has(name) ? [] : name)));
   const isHidden = (name = ''): boolean => !showsBookkeeping && belongsToToolCall(name, names);
-  const readable = (name: string): string => (own.has(name) ? name : readableName(name));
+  const labels = new Labels();
+  for (const step of steps) labels.read(step);
+  const readable = (name: string): string => (own.has(name) ? name : readableName(name, labels.of(name)));
   const shown = steps.filter(({ kind, name, error }) => kind !== 'step' || error !== undefined || !isHidden(name));
   const waiting = isLastPage ? doing.filter(({ kind, waits_for }) => (waits_for ?? kind ?? 'step') !== 'step') : [];
   const finishedRows = shown.map((step) => {
