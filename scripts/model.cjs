@@ -34,13 +34,16 @@ function startServer() {
     model: modelFile(),
     'chat-template-file': join(__dirname, 'model/chat.jinja'),
     host: '127.0.0.1',
-    port: 0,
     threads: 1,
     parallel: 1,
-    'ctx-size': 4096,
   };
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-  const server = spawn(llamaServer(), ['--jinja', ...args], { stdio: ['ignore', 'ignore', 'pipe'] });
+  const [program, ...common] = [llamaServer(), '--jinja', ...args];
+  // For the tests that restart a server of their own.
+  process.env.MUSTER_TEST_MODEL_COMMAND = JSON.stringify([program, ...common]);
+  const server = spawn(program, [...common, '--port', '0', '--ctx-size', '4096'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   process.on('exit', () => server.kill());
   let log = '';
   server.on('close', () => fail(`${log}\nllama-server has exited.`));

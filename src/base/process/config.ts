@@ -343,7 +343,11 @@ export const settings = z.object({
       description:
         'Language model endpoint for the sample agents and the planner: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
     }),
-  MUSTER_LLM_KEY: z.string().min(1).optional().meta({ description: 'API key for MUSTER_LLM_URL.' }),
+  MUSTER_LLM_KEY: z
+    .string()
+    .min(1)
+    .optional()
+    .meta({ description: 'API key for MUSTER_LLM_URL, if its server needs one.' }),
   MUSTER_LLM_MODEL: z.string().min(1).max(200).optional().meta({ description: 'Model name for MUSTER_LLM_URL.' }),
   MUSTER_LLM_PRICE: z
     .string()
@@ -355,6 +359,10 @@ export const settings = z.object({
     }),
   MUSTER_PLANNER_MAX_TOKENS: number(4096, 1, 1_000_000).meta({
     description: "The most tokens that the planner's model may write per response. Raise it for a reasoning model.",
+  }),
+  MUSTER_PLANNER_TIMEOUT_MS: number(300_000, 1, 86_400_000).meta({
+    description:
+      'How long the planner waits for each response of MUSTER_LLM_URL before it retries. Raise it for a slow model.',
   }),
   MUSTER_ENV: z
     .string()
@@ -605,7 +613,7 @@ export const SHARED_NAMES = ['AMQP_URL', 'REDIS_URL'] as const;
 const REQUIRED_TOGETHER = [
   ['AMQP_URL', 'REDIS_URL'],
   ['MUSTER_USER', 'MUSTER_PASSWORD'],
-  ['MUSTER_LLM_URL', 'MUSTER_LLM_KEY', 'MUSTER_LLM_MODEL'],
+  ['MUSTER_LLM_URL', 'MUSTER_LLM_MODEL'],
   ['MUSTER_OIDC_ISSUER', 'MUSTER_OIDC_AUDIENCE'],
 ] as const;
 

@@ -7,10 +7,21 @@ type Anthropic = typeof import('@ai-sdk/anthropic');
 type Compatible = typeof import('@ai-sdk/openai-compatible');
 export type ConfiguredModel = ReturnType<ReturnType<Compatible['createOpenAICompatible']>['chatModel']>;
 
+/** How long Node's fetch() waits for a silent server, whatever its signal says. */
+const FETCH_TIMEOUT_MS = 300_000;
+/** The process's own dispatcher, without that limit. */
+const PATIENT = {
+  dispatch: (options: object, handler: object): boolean =>
+    Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.1')).dispatch(
+      { ...options, headersTimeout: 0, bodyTimeout: 0 },
+      handler,
+    ),
+};
+
 /** undefined if no model is configured. `timeoutMs` limits each request. Throws PACKAGE_MISSING. */
 export function configuredModel(config: Config, timeoutMs: number): ConfiguredModel | undefined {
   const { MUSTER_LLM_URL: url, MUSTER_LLM_KEY: apiKey, MUSTER_LLM_MODEL: name } = config;
-  if (url === undefined || apiKey === undefined || name === undefined) return undefined;
+  if (url === undefined || name === undefined) return undefined;
   const { pathname, hostname, origin: baseURL } = new URL(url);
   // The setting is the full URL, so the URL that the provider builds is ignored.
   const post = (init: RequestInit = {}): Promise<Response> =>
@@ -18,12 +29,15 @@ export function configuredModel(config: Config, timeoutMs: number): ConfiguredMo
       ...init,
       // Never send the API key to another address.
       redirect: 'error',
+      ...(timeoutMs > FETCH_TIMEOUT_MS && { dispatcher: PATIENT as never }),
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(init.signal ? [init.signal] : [])]),
     });
   try {
     if (pathname.endsWith('/messages')) {
       const { createAnthropic } = require('@ai-sdk/anthropic') as Anthropic;
-      return createAnthropic({ baseURL, apiKey, fetch: async (_, init) => asMessage(await post(init)) })(name);
+      // Without a key, the package would send that of ANTHROPIC_API_KEY to this server.
+      const settings = { baseURL, apiKey: apiKey ?? 'none' };
+      return createAnthropic({ ...settings, fetch: async (_, init) => asMessage(await post(init)) })(name);
     }
     const { createOpenAICompatible } = require('@ai-sdk/openai-compatible') as Compatible;
     const isOpenAi = hostname === 'api.openai.com';

@@ -1,5 +1,6 @@
 // Sends the planner's prompts to its model. Each call is a step of `muster/ai`, which counts towards the budget.
 
+import { inBackground } from '../../base/async/service.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
 import type { Models } from '../../integrations/ai/call.js';
@@ -26,17 +27,15 @@ export interface Reply {
 /** `name` is unique in the workflow. */
 export type Ask = (name: string, prompt: Prompt) => Promise<Reply>;
 
-const TIMEOUT_MS = 300_000;
-
 /** Throws NOT_SUPPORTED if there is no model. */
 export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: ModelChoice): Ask {
   const { config } = flow.context.client.instance;
-  const chosen = model ?? configuredModel(config, TIMEOUT_MS);
+  const chosen = model ?? configuredModel(config, modelOptions?.timeoutMs ?? config.MUSTER_PLANNER_TIMEOUT_MS);
   const prices = { ...(model === undefined && configuredPrices(config)), ...modelOptions?.prices };
   if (chosen === undefined)
     throw NotSupported(
       'The planner has no language model',
-      'Set MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL for its agent, or pass a model to planner()',
+      'Set MUSTER_LLM_URL, MUSTER_LLM_MODEL and any MUSTER_LLM_KEY for its agent, or pass a model to planner()',
     );
   return async (name, { system, messages }) => {
     const request: ModelRequest = {
@@ -49,7 +48,9 @@ export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: Mo
     // The name identifies the call, so a running workflow survives an upgrade that rewords a prompt.
     const key = flow.context.client.callerContext.defaults.exactConversations ? name : undefined;
     const recorded = durable(flow).model(chosen, { ...modelOptions, prices, name, key, changedPrompt: 'reuse' });
-    const { content, finishReason } = (await recorded.doGenerate(request as never)) as Answer;
+    const { content, finishReason } = (await showingRetries(flow, () =>
+      recorded.doGenerate(request as never),
+    )) as Answer;
     const { unified } = finishReason;
     return {
       text: content
@@ -59,4 +60,27 @@ export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: Mo
       ending: unified === 'length' ? 'truncated' : unified === 'content-filter' ? 'refused' : 'complete',
     };
   };
+}
+
+/** `muster task why` shows the note of a task's progress, while a call is otherwise silent until its last try. */
+async function showingRetries<T>({ context }: Flow, call: () => PromiseLike<T>): Promise<T> {
+  const { emitter } = context.client.instance;
+  const report = (note?: string) => inBackground(emitter, 'report a retry', context.progress(0, note));
+  let hasFailed = false;
+  const off = emitter.on(
+    (record) => {
+      if (record.event !== 'model.called' || record.data.task !== context.id) return;
+      if (record.data.outcome === 'unavailable') report('the model timed out or is unavailable; retrying');
+      else if (hasFailed) report();
+      hasFailed = record.data.outcome === 'unavailable';
+    },
+    (event) => event === 'model.called',
+  );
+  context.signal.addEventListener('abort', off, { once: true });
+  try {
+    return await call();
+  } finally {
+    context.signal.removeEventListener('abort', off);
+    off();
+  }
 }

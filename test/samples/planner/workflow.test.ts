@@ -364,6 +364,23 @@ it('charges the model of the settings at MUSTER_LLM_PRICE, and names that settin
   expect(await outcomeWith('1/4')).toMatchObject({ status: 'completed', cost: { tokens: 15, usd: 0.00003 } });
 });
 
+it('retries a server without keys after MUSTER_PLANNER_TIMEOUT_MS, and shows that', async () => {
+  const model = { MUSTER_LLM_URL: `${server.url}/chat/completions`, MUSTER_LLM_MODEL: 'own-1' };
+  const settings = { MUSTER_PREFIX: 'slow', MUSTER_LOG_LEVEL: 'silent', MUSTER_PLANNER_TIMEOUT_MS: 2000, ...model };
+  const other = await connect({ memory: true, settings });
+  const running = await agent('both', [offers[0]!, planner()]).start(other);
+  const notes: unknown[] = [];
+  running.instance.emitter.on((record) => record.event === 'task.progressed' && notes.push(record.data.note));
+  server.next(() => new Promise(() => undefined), plan({ a: tests(1) }));
+  const { id } = await other.submit(planner(), { request: 'test', dry_run: true });
+  const { status } = await other.outcome(id);
+  const steps = await other.workflows.steps(id);
+  await running.stop();
+  await other.close();
+  expect([status, notes[0]]).toEqual(['completed', expect.stringContaining('timed out')]);
+  expect(steps.find(({ name }) => name?.startsWith('model'))!.attempts).toBe(2);
+});
+
 it('fails immediately without a model', async () => {
   await agents.pop()!.stop();
   agents.push(await agent('bare', planner()).start(client));

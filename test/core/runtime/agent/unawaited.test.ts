@@ -38,7 +38,7 @@ it.each<[string, Offer]>([
   ],
   ["returned has a promise at 'orders.0'", inHandler(() => ({ ratio: Number.NaN, orders: [load()] }))],
   ["step 'load' has a promise at 'order'", inFlow((flow) => flow.step('load', () => ({ order: load() })))],
-  ["'load') has a promise at 'order'", inHandler((context) => context.once('load', () => ({ order: load() })))],
+  ["returned has a promise at 'order'", inHandler((context) => context.once('load', () => ({ order: load() })))],
 ])('reports: %s', async (warning, job) => {
   const { status, task, log } = await run(job);
   expect(status).toBe('completed');

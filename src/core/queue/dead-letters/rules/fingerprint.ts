@@ -19,6 +19,7 @@ const VARIABLE: readonly (readonly [RegExp, string])[] = [
   // A refusal is the same failure before and after its task has begun. See tasks/attempts/begun-work.ts.
   [/( is not valid: .*?) Any finished steps stand, .*/s, '$1 Nothing was done with it; correct it and send it again.'],
   [/ Any finished steps stand, .*/s, ''],
+  [/\.? Retries and replays get the recorded answer of .*/s, ''],
   [/\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi, '<url>'],
   [/[\w.+-]+@[\w-]+(\.[\w-]+)+/g, '<email>'],
   [/"[^"\n]*"|`[^`\n]*`|“[^”\n]*”|(?<![A-Za-z0-9])'[^'\n]*'(?![A-Za-z0-9])/g, '<text>'],

@@ -13,6 +13,9 @@ const MAX_MESSAGE = 2000;
 const SEND_AGAIN = / Nothing was done(?: with it)?; correct it and send it again\./g;
 const NOTHING_WAS = /\b([Nn])othing was (?:added|changed|done|released|sent|started|stored|submitted|written)\b/g;
 
+/** The property of a thrown error with a sentence to add if its retries end in the death of the task. */
+export const FINAL_ADVICE = 'musterFinalAdvice';
+
 export interface FailedTask {
   readonly id: string;
   readonly capability: string;
@@ -42,13 +45,14 @@ export function withoutReassurance(error: ErrorRecord): ErrorRecord {
 }
 
 /** The same verdict, with an error that is true of the whole task. That of a dead task also says how to continue. */
-export function forBegunWork(verdict: Verdict, task: FailedTask): Verdict {
+export function forBegunWork(verdict: Verdict, task: FailedTask, finalAdvice?: string): Verdict {
   if (!('error' in verdict) || verdict.error === undefined) return verdict;
   const rejectsInput = isRejectedInput(verdict.error, task);
   if (rejectsInput && task.attempt === 1) return verdict;
   const error = withoutReassurance(verdict.error);
   const wasRefusal = rejectsInput || error.message !== verdict.error.message;
-  if (verdict.do !== 'die' || !wasRefusal) return { ...verdict, error };
+  if (verdict.do !== 'die') return { ...verdict, error };
+  if (!wasRefusal) return { ...verdict, error: finalAdvice === undefined ? error : withAdvice(error, finalAdvice) };
   const replay = `run 'muster dlq replay ${task.id}'`;
   const next = rejectsInput
     ? `deploy code that accepts the input and ${replay}, or run 'muster dlq edit ${task.id} --replay'`

@@ -26,7 +26,7 @@ import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
 import type { SettleAnswer, Settlement, Verdict } from '../store-types.js';
-import { forBegunWork } from './begun-work.js';
+import { FINAL_ADVICE, forBegunWork } from './begun-work.js';
 import { pauseLimit } from './pause-limit.js';
 
 export interface SettleDeps {
@@ -107,7 +107,9 @@ export async function settleAttempt(
     maxAttempts,
     random: random(),
   });
-  let verdict = forBegunWork(decided, attempt);
+  const wasRetried =
+    end.kind === 'failed' && (failedAttempts > 0 || end.isImposed === true || (end.retryable && attempt.attempt > 1));
+  let verdict = forBegunWork(decided, attempt, wasRetried ? end.finalAdvice : undefined);
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
@@ -353,5 +355,6 @@ export const unstarted = (end: AttemptEnd): AttemptEnd =>
 
 /** Describes a failed attempt, with secrets redacted from the error. */
 export function failedWith(error: unknown, advice: RetryAdvice): Failed {
-  return { kind: 'failed', error: redactError(errorRecord(error)), ...advice };
+  const finalAdvice = propertyOf(error, FINAL_ADVICE) as string | undefined;
+  return { kind: 'failed', error: redactError(errorRecord(error)), ...advice, ...(finalAdvice && { finalAdvice }) };
 }

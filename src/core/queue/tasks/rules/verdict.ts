@@ -37,6 +37,8 @@ export interface Failure extends RetryAdvice {
   readonly error: ErrorRecord;
   /** Muster's own stores have caused it, so it does not count as a failed attempt. */
   readonly isOutage?: true;
+  /** See FINAL_ADVICE. */
+  readonly finalAdvice?: string;
 }
 
 /** How an attempt ended. */

@@ -1,10 +1,13 @@
 // Ends an attempt whose code has thrown: drops the failures of the steps that run again, and decides whether the task may
 // be retried.
-import { errorMessage } from '../../../../base/errors/record.js';
+
+import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import { FINAL_ADVICE } from '../../../queue/tasks/attempts/begun-work.js';
 import { FailureIsFinal } from '../../workflows/errors.js';
 import { abandonTasks, type ThrownCode } from './abandoned.js';
 import type { Host } from './host.js';
 import { tagOfFailure } from './lost-failure.js';
+import { recordedAnswerAdvice } from './recorded-answer.js';
 import { repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask, withoutRetry } from './run-code.js';
 import type { CodeStep } from './step.js';
@@ -48,12 +51,17 @@ export async function endFailedAttempt(
     ? repeatsOfWorkflow(progress, failed, causes, lastDelivered)
     : repeatsOfHandler(progress, failed, causes);
   names.push(...unusable());
+  const asksAgain = names.some((name) => progress.roleOf(name) === 'model');
+  const mayBlameAnswer = !asksAgain && propertyOf(error, 'name') !== 'MusterError';
   const entries = abandonTasks(error, begun, causes, attempt);
   if (names.length > 0) {
     const tag = await tagOfFailure(host, view, error);
     entries.push({ kind: 'repeat', names, keepsKeys: true, ...(isWorkflow && { keepsPlaces: true }), ...tag });
   }
   if (entries.length > 0) await history.append(entries);
+
+  const advice = mayBlameAnswer ? recordedAnswerAdvice(host.id, progress, isWorkflow) : undefined;
+  if (advice !== undefined) Reflect.defineProperty(Object(error), FINAL_ADVICE, { value: advice, configurable: true });
 
   const final = causes.find((name) => !names.includes(name));
   const wasReplayed = async (): Promise<boolean> =>

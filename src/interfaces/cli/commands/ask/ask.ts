@@ -75,7 +75,7 @@ async function checkFleet(client: Client, requested: readonly string[] | undefin
       'NO_AGENT_AVAILABLE',
       { status: 503, retryable: true },
       'No online agent offers the planner, so nothing was submitted. The orchestrator offers it only if it has a language model. ' +
-        "Next: set MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL and run 'muster up --agents', or add planner() to your own agent.",
+        "Next: set MUSTER_LLM_URL, MUSTER_LLM_MODEL and any MUSTER_LLM_KEY, and run 'muster up --agents', or add planner() to your own agent.",
     );
   catalogOf(agents, { requested });
 }
