@@ -116,3 +116,8 @@ def test_the_options_of_a_schedule_and_a_conversation(muster_world: World, docum
     ]:
         fields = {renamed.get(name, name).removesuffix("_ms") for name in body_of(document, path, verb)["properties"]}
         assert fields - inspect.signature(method).parameters.keys() == set()  # type: ignore[arg-type]
+
+
+def test_a_budget_in_a_unit_that_no_model_reports_gets_a_warning(caplog: pytest.LogCaptureFixture) -> None:
+    task_body("answer", {}, {"budget": {"dollars": 1, "tokens": 1000}})
+    assert ["'dollars' limits only" in message for message in caplog.messages] == [True]

@@ -66,3 +66,4 @@ def test_a_coroutine_in_place_of_an_id_is_named(muster_world: World) -> None:
     task: Any = AsyncClient().submit("nap")
     with pytest.raises(InvalidInput, match=r"submit\(\), which was never awaited"):
         muster_world.client.result(task)
+    task.close()

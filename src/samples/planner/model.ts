@@ -69,10 +69,10 @@ async function showingRetries<T>({ context }: Flow, call: () => PromiseLike<T>):
   let hasFailed = false;
   const off = emitter.on(
     (record) => {
-      if (record.event !== 'model.called' || record.data.task !== context.id) return;
-      if (record.data.outcome === 'unavailable') report('the model timed out or is unavailable; retrying');
+      if (record.event !== 'model.called' || record.task !== context.id) return;
+      if (record.outcome === 'unavailable') report('the model timed out or is unavailable; retrying');
       else if (hasFailed) report();
-      hasFailed = record.data.outcome === 'unavailable';
+      hasFailed = record.outcome === 'unavailable';
     },
     (event) => event === 'model.called',
   );

@@ -1,6 +1,7 @@
 // The manual's example for local models, against a llama.cpp with a small context (`npm run test:model`).
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { eventually } from '../../support/eventually.js';
@@ -12,12 +13,18 @@ const command: string[] | undefined = JSON.parse(process.env.MUSTER_TEST_MODEL_C
 const EXAMPLE = path.resolve(__dirname, '../../../examples/local-model.mjs');
 const TOO_LONG = `My lamp is broken. ${'It flickers. '.repeat(100)}`;
 
+it('the manual quotes the example verbatim', () => {
+  const page = readFileSync(path.resolve(__dirname, '../../../docs/guides/models.md'), 'utf8');
+  expect(page).toContain(readFileSync(EXAMPLE, 'utf8'));
+});
+
 describeUnless(!command && 'only in npm run test:model, with its own server')('the example for local models', () => {
   let server: ChildProcess;
   let log = '';
   let url = 'http://127.0.0.1:0/v1';
 
-  const logged = (pattern: RegExp) => eventually(async () => pattern.exec(log) ?? undefined, Boolean, { withinMs: 120_000 });
+  const logged = (pattern: RegExp) =>
+    eventually(async () => pattern.exec(log) ?? undefined, Boolean, { withinMs: 120_000 });
   async function start(): Promise<void> {
     const args = [...command!.slice(1), '--ctx-size', '256', '--port', new URL(url).port];
     log = '';

@@ -370,7 +370,7 @@ it('retries a server without keys after MUSTER_PLANNER_TIMEOUT_MS, and shows tha
   const other = await connect({ memory: true, settings });
   const running = await agent('both', [offers[0]!, planner()]).start(other);
   const notes: unknown[] = [];
-  running.instance.emitter.on((record) => record.event === 'task.progressed' && notes.push(record.data.note));
+  running.instance.emitter.on((record) => record.event === 'task.progressed' && notes.push(record.note));
   server.next(() => new Promise(() => undefined), plan({ a: tests(1) }));
   const { id } = await other.submit(planner(), { request: 'test', dry_run: true });
   const { status } = await other.outcome(id);

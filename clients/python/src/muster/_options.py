@@ -1,5 +1,7 @@
 """The options of tasks and capabilities, and their form in the API."""
 
+import functools
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import datetime, timedelta
@@ -134,11 +136,20 @@ _TIMES = (("not_before", "not_before", "delay_ms"), ("deadline", "deadline_at", 
 """Each option, with its field for a datetime and for a duration."""
 
 
+@functools.lru_cache(maxsize=100)
+def _warn_of_unit(unit: str) -> None:
+    message = "Model calls are charged in usd and tokens, so '%s' limits only what handlers report in it."
+    logging.getLogger("muster").warning(message, unit)
+
+
 def task_body(capability: str, input: object, options: RecurringOptions, known: type = TaskOptions) -> dict[str, Any]:
     """Raises TypeError for an unknown option."""
     if unknown := options.keys() - known.__annotations__.keys():
         raise TypeError(f"Unknown option '{min(unknown)}'. The options are: {', '.join(known.__annotations__)}.")
     body = present(capability=capability, parameters=input, **options)
+    for unit in options.get("budget") or ():
+        if unit not in ("usd", "tokens"):
+            _warn_of_unit(unit)
     if "timeout" in body:
         body["timeout"] = seconds(body["timeout"])
     if constraints := {name: body.pop(name) for name in ("timeout", "requires_approval", "risk") if name in body}:
