@@ -45,6 +45,17 @@ describe.each(['worker', 'python'])('the %s project', (template) => {
 
   it('passes its type check and its tests', () => run(project, 'npm run typecheck && npm test'));
 
+  it.each(['approv', 'step'])('fails its tests if the await before flow.%s is missing', async (method) => {
+    const file = join(project, template === 'python' ? 'app/tickets.py' : 'src/tickets.ts');
+    const code = readFileSync(file, 'utf8');
+    writeFileSync(file, code.replace(`await flow.${method}`, `flow.${method}`));
+    try {
+      await run(project, "! npm test > ../test.log 2>&1 && grep -q 'was never awaited' ../test.log");
+    } finally {
+      writeFileSync(file, code);
+    }
+  });
+
   it('runs in memory, and says so', async () => {
     await start(project, 'npm run dev').printed(/in memory.*Mail to ann.*Result/is);
   });

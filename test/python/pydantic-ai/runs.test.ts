@@ -174,6 +174,14 @@ describe('providers', () => {
     expect(s.server.calls).toHaveLength(2);
   });
 
+  // Before the test of ModelFallback, which closes the client of the second model.
+  it('falls back after an answer that has filled the context', async () => {
+    s.server.next({ text: 'I am so', ending: 'truncated', usage: { input: 224, output: 32 } });
+    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
+    expect(await s.result(id)).toEqual(['Hi?']);
+    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o-mini']);
+  });
+
   it.each([
     ['model', undefined],
     ['model', 'stream'],
@@ -193,13 +201,6 @@ describe('providers', () => {
     const id = await s.submit([{ prompt: 'Hi' }], { budget: { usd: 1 } });
     expect(await s.result(id)).toEqual(['Hi?']);
     expect(s.server.calls.map(({ body }) => body.max_completion_tokens)).toEqual([8192, undefined]);
-  });
-
-  it('falls back after an answer that has filled the context', async () => {
-    s.server.next({ text: 'I am so', ending: 'truncated', usage: { input: 224, output: 32 } });
-    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
-    expect(await s.result(id)).toEqual(['Hi?']);
-    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o-mini']);
   });
 
   it('limits answers under a budget, and stops when it is spent', async () => {

@@ -7,13 +7,10 @@ import asyncio
 import functools
 import inspect
 import logging
-from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
 
 from .errors import MusterError
-
-if TYPE_CHECKING:
-    from ._attempt import Attempt
 
 _MAX_WARNINGS = 10
 _MIN_PRUNED = 64
@@ -74,14 +71,14 @@ def _is_unstarted(coroutine: Coroutine[Any, Any, Any]) -> bool:
     return inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED
 
 
-async def report_unawaited(attempt: "Attempt") -> None:
-    """Call when the handler has returned."""
-    for warning in attempt.operations.take_warnings():
+async def report_unawaited(operations: Operations, call: Callable[[str, dict[str, str]], Awaitable[object]]) -> None:
+    """Call when the handler has returned. `call` is Attempt.call()."""
+    for warning in operations.take_warnings():
         _log.warning("%s", warning)
         for listener in listeners:
             listener(warning)
         try:
-            await attempt.call("warn", {"warning": warning[:1000]})
+            await call("warn", {"warning": warning[:1000]})
         except MusterError as error:
             # An earlier API lacks the route. The handler's result counts in any case.
             _log.info("The warning was not stored with the task: %s", error)

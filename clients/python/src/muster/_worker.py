@@ -297,7 +297,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
         with span(f"process {name}", task["traceparent"], attributes):
             output = await offer.call(attempt)
-        await report_unawaited(attempt)
+        await report_unawaited(attempt.operations, attempt.call)
         return {"end": "complete", "output": output}
     except Suspended:
         return None

@@ -138,6 +138,16 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
     expect((await world.budgets.spend(charge)).spent).toEqual({ usd: 1 });
   });
 
+  it('a label replaces the name of its step in reports, but not in the store', async () => {
+    const charge = aCharge({ root: 'named', task: 'named', at: START, innerStep: 'model 2', stepLabel: 'classify' });
+    await storeCharge(world.budgets, charge, undefined);
+    const steps = await world.costs.ofSteps('named');
+    expect(steps).toMatchObject([{ innerStep: 'model 2' }]);
+    for (const rows of [steps, await world.costs.ofDay(dayOf(START))])
+      expect(report(rows, 'step').items).toMatchObject([{ key: 'classify' }]);
+    expect(JSON.stringify(await world.costs.ofRoot('named'))).not.toContain('classify');
+  });
+
   it('a report replaces its estimate, in any order and however often each is sent', async () => {
     const amount = fc.integer({ min: 0, max: 40 }).map((quarters) => ({ usd: quarters / 4 }));
     let round = 0;

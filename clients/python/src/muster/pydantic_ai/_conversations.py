@@ -81,7 +81,7 @@ class Conversations:
             "messages": start.messages,
             "instructions": digest_of(instructions),
             "deps": start.deps,
-            **present(keyed=start.keyed, label=start.key[:80].encode(errors="replace").decode() or None),
+            **present(keyed=start.keyed),
             "uses": start.uses,
             "repeats": start.repeats,
             "ordinal": start.ordinal,

@@ -189,6 +189,7 @@ class Run:
         emits = is_streamed and self._options.emit is not False
 
         key = self._start.keyed and {"keyed": self._start.keyed, "uses": self._start.uses}
+        named = present(identity=key, label=self._start.key[:80].encode(errors="replace").decode() or None)
 
         async def ask() -> Json:
             made: list[Try] = []
@@ -215,7 +216,7 @@ class Run:
             self._conversations.call_ids |= ids
             return {
                 **_usage_in(made, response),
-                "prompt": {"all": self._start.messages, "calls_tools": calls_tools, **present(identity=key)},
+                "prompt": {"all": self._start.messages, "calls_tools": calls_tools, **named},
                 "messages": new_messages(request.messages, told),
                 "answer": shown_answer(response),
                 "value": _packed(value),
