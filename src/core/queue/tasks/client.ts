@@ -10,10 +10,12 @@ import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityInput } from '../../../base/priority.js';
+import { refusePromise } from '../../../base/validation/promises.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { submitSpan, submittedRun } from '../../spans.js';
 import type { Amounts, OnBudgetSpent } from '../budgets/contract.js';
+import { warnOfOtherUnits } from '../costs/units.js';
 import type { NamedLimit } from '../limits/uses.js';
 import {
   type FailureRule,
@@ -187,8 +189,10 @@ export interface RunHandle {
 /** Throws INVALID_INPUT, listing all invalid options. */
 export function toSpec(capability: string, input: unknown, options: SubmitOptions): SingleTaskSpec {
   const checked = validate(singleTaskSpec, toFields(capability, input, options), 'The task');
+  if (checked.budget !== undefined) warnOfOtherUnits(Object.keys(checked.budget));
   const named = Object.entries(options.dependencies ?? {}).map(([key, task]) => ({ key, task: String(task) }));
   if (named.length === 0) return checked;
+  for (const { key } of named) refusePromise(`The dependency '${key}'`, options.dependencies![key]);
   if (options.after?.length) throw InvalidInput('The task', "it has both 'after' and 'dependencies': use one of them");
   const results_of = validate(taskMessage.shape.results_of, named, 'The dependencies');
   return Object.assign(checked, { results_of });
