@@ -173,6 +173,9 @@ export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): Incom
   return message as unknown as IncomingMessage;
 }
 
+/** amqplib decodes strings as UTF-8, so different binary ids arrive as the same string. */
+export const isGarbled = (text: string): boolean => text.includes('\ufffd');
+
 /** The expiration 0 means "only for a consumer that is ready", and that consumer needs time to claim the task. */
 const IMMEDIATE_MS = 1000;
 

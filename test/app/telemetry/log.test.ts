@@ -264,6 +264,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'message.newer',
       'message.parked',
       'release.rolled_back',
+      'reply.dropped',
       'schedule.skipped',
       'server.degraded',
       'store.reconciled',

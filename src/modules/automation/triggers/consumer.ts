@@ -24,7 +24,7 @@ import { storeDelivery, type Undelivered } from './stored-delivery.js';
 export const LOOP = 'topic triggers';
 const MAX_HOLD_MS = 20 * 60_000;
 /**
- * The prefetch after a return. Every return follows at least one stored message, so this also bounds the returns of a
+ * The prefetch at the start, and after a return. Every return follows at least one stored message, so this also bounds the returns of a
  * message, well below RabbitMQ's default limit of 20.
  */
 export const SMALL_PREFETCH = 8;
@@ -39,7 +39,6 @@ export interface Source {
   readonly queue: string;
   /** It belongs to another application, so its messages are never discarded or rejected. */
   readonly isForeign: boolean;
-  readonly prefetch: number;
   /** Messages with the same key are handled one at a time, in order. undefined: it need not wait for any. */
   orderOf(message: IncomingMessage): string | undefined;
   /** `token` is unique to this delivery. undefined: the message is not for triggers. */
@@ -73,7 +72,9 @@ export class Consumer {
   readonly #last = new Map<string, Promise<void>>();
   #mode: 'idle' | 'reading' | 'returning' | 'stopped' = 'idle';
   #subscription: Subscription | undefined;
-  #prefetch: number;
+  #prefetch = SMALL_PREFETCH;
+  #hasReturned = false;
+  #receivedAtMs = 0;
   #probe: Held | undefined;
   /** The message of the last probe. It is stored, and the broker is about to deliver it again. */
   #probed: IncomingMessage | undefined;
@@ -83,12 +84,17 @@ export class Consumer {
     this.#instance = instance;
     this.#name = name;
     this.#source = source;
-    this.#prefetch = source.prefetch;
   }
 
   /** Whether subscribe() would start to consume. */
   get isIdle(): boolean {
     return this.#mode === 'idle' && this.#probe === undefined;
+  }
+
+  /** For how long it has been consuming without a message to handle. */
+  get starvedMs(): number {
+    const isStarved = this.#mode === 'reading' && this.#held.size === 0;
+    return isStarved ? this.#instance.ports.clock.monotonic() - this.#receivedAtMs : 0;
   }
 
   /** If messages wait: how many this consumer holds, and why the oldest waits. */
@@ -103,6 +109,7 @@ export class Consumer {
     const onEnd = (): void => inBackground(this.#instance.emitter, LOOP, this.unsubscribe());
     const options = { prefetch: this.#prefetch, foreign: isForeign ? { onEnd } : undefined };
     this.#mode = 'reading';
+    this.#receivedAtMs = this.#instance.ports.clock.monotonic();
     try {
       this.#subscription = await this.#instance.ports.bus.consume(queue, options, (one) => this.#receive(one));
     } catch (error) {
@@ -113,11 +120,12 @@ export class Consumer {
     if (this.#mode !== 'reading') await this.#returnAll();
   }
 
-  /** Called when the queue is empty, so that the backlog that made messages wait is gone. */
-  async restorePrefetch(): Promise<void> {
-    if (this.#prefetch === this.#source.prefetch || this.#held.size > 0) return;
-    this.#prefetch = this.#source.prefetch;
-    await this.#subscription?.setPrefetch(this.#prefetch);
+  /** Never lowers the prefetch, which would interrupt the consumer. After a return, it waits until the queue is empty. */
+  async raisePrefetch(prefetch: number, isEmpty: boolean): Promise<void> {
+    if (isEmpty && this.#held.size === 0) this.#hasReturned = false;
+    if (this.#hasReturned || prefetch <= this.#prefetch) return;
+    this.#prefetch = prefetch;
+    await this.#subscription?.setPrefetch(prefetch);
   }
 
   /** Returns the unhandled messages to the queue. */
@@ -146,6 +154,7 @@ export class Consumer {
 
   #receive(delivery: Delivery): void {
     const { clock, names } = this.#instance.ports;
+    this.#receivedAtMs = clock.monotonic();
     if (this.#probed !== undefined && isRedeliveryOf(this.#probed, delivery.message)) {
       this.#probed = undefined;
       delivery.ack();
@@ -189,6 +198,7 @@ export class Consumer {
     if (this.#probe !== undefined || !this.#isWanted(held)) return;
     this.#probe = held;
     this.#prefetch = SMALL_PREFETCH;
+    this.#hasReturned = true;
     await this.unsubscribe();
   }
 

@@ -109,7 +109,7 @@ class Listener {
   async #followQueue(queue: string, spec: EventTrigger | undefined): Promise<void> {
     const reader = this.#queues.get(queue) ?? new QueueReader(this.#instance, queue, spec!);
     this.#queues.set(queue, reader);
-    if (spec !== undefined && reader.fits(spec)) return reader.check();
+    if (spec !== undefined && reader.fits(spec)) return reader.check(spec);
     await reader.stop();
     this.#queues.delete(queue);
   }

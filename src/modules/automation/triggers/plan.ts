@@ -1,6 +1,7 @@
 // What a trigger does with an event: the work that its templates describe. Pure functions.
 
 import { EVENT_NAMES } from '../../../app/catalog.js';
+import { isGarbled } from '../../../base/bus/codec.js';
 import { PROPERTIES } from '../../../base/bus/original.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
@@ -96,13 +97,15 @@ function nameOf(template: string, field: string, scope: Scope): string {
   return textOf(fill(template, scope));
 }
 
-/** A message with its id: the value of `when.id`, or else its `message_id`. It has none if that is missing. */
+/** A message with its id: the value of `when.id`, or else its `message_id`. It has none if that is missing or binary. */
 export function identified({ when }: EventTrigger, arrival: Arrival): Arrival {
-  const given = { ...arrival, id: textOf(arrival.message?.properties.message_id) || undefined };
+  const given = { ...arrival, id: usableId(textOf(arrival.message?.properties.message_id)) };
   if (!('queue' in when) || when.id === undefined) return given;
   const scope = scopeOf(given);
-  return { ...arrival, id: emptyIn(when.id, scope) === undefined ? textOf(fill(when.id, scope)) : undefined };
+  return { ...arrival, id: emptyIn(when.id, scope) === undefined ? usableId(textOf(fill(when.id, scope))) : undefined };
 }
+
+const usableId = (id: string): string | undefined => (id === '' || isGarbled(id) ? undefined : id);
 
 /** Deliveries with the same key must become work in their order. Without an order key, all have the same. */
 export const orderKeyOf = ({ task }: EventTrigger, arrival: Arrival): string =>
@@ -127,7 +130,7 @@ export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string 
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */
 export function workOf({ when, task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
   if ('queue' in when && when.id !== undefined && arrival.id === undefined)
-    throw InvalidInput('The message', `it has no value for when.id, ${show(when.id)}`);
+    throw InvalidInput('The message', `it has no UTF-8 value for when.id, ${show(when.id)}`);
   const scope = scopeOf(arrival);
   const task = withNames(given, (template, field) => nameOf(template, field, scope));
   const text = (template: string): string => textOf(fill(template, scope));

@@ -13,16 +13,19 @@ import type { QueueReport } from './store.js';
 
 /** RabbitMQ logs each refusal, so a missing queue or permission is checked less often. */
 const PROBLEM_RETRY_MS = 3000;
+/** A consumer is replaced if it has received nothing for this long, and in this many checks the queue had work for it. */
+const STARVED_MS = 3000;
+const PASSED_OVER_CHECKS = 3;
 
-/** What a consumer is built from. The rest of a definition is read again for each message. */
-const shapeOf = (spec: EventTrigger): string =>
-  JSON.stringify([spec.name, prefetchOf(spec), isOrdered(spec), spec.task.order_key]);
+/** What a consumer is built from. A change returns its messages, which counts towards the queue's delivery limit. */
+const shapeOf = (spec: EventTrigger): string => JSON.stringify([spec.name, isOrdered(spec), spec.task.order_key]);
 
 export class QueueReader {
   readonly #instance: TriggerHost;
   readonly #queue: string;
   readonly #spec: EventTrigger;
   readonly #consumer: Consumer;
+  #passedOver = 0;
   /** The result of the latest check. */
   #seen: { readonly atMs: number; readonly ready?: number | undefined; readonly problem?: string } | undefined;
 
@@ -48,7 +51,7 @@ export class QueueReader {
   }
 
   /** Never rejects. */
-  async check(): Promise<void> {
+  async check(spec: EventTrigger): Promise<void> {
     const { ports, emitter } = this.#instance;
     const before = this.#seen;
     const atMs = ports.clock.monotonic();
@@ -58,11 +61,9 @@ export class QueueReader {
     try {
       const state = await ports.bus.inspect(this.#queue);
       ready = state?.messages;
-      problem = await this.#follow(state);
+      problem = await this.#follow(state, spec);
     } catch (error) {
-      problem = isBrokerDenial(error)
-        ? `the managers may not read the queue '${this.#queue}'; add it to 'queues' of their user in the roster, and run 'muster access apply'`
-        : errorMessage(error);
+      problem = problemOf(this.#queue, error);
     }
     this.#seen = { atMs, ready, problem };
     if (problem !== undefined && problem !== before?.problem)
@@ -70,17 +71,33 @@ export class QueueReader {
   }
 
   /** Resolves to the reason why the queue is not read. */
-  async #follow(state: QueueState | undefined): Promise<string | undefined> {
+  async #follow(state: QueueState | undefined, spec: EventTrigger): Promise<string | undefined> {
     const consumer = this.#consumer;
     if (state === undefined) {
       await consumer.unsubscribe();
       return `the queue '${this.#queue}' does not exist in Muster's virtual host; its owner must declare it`;
     }
+    // RabbitMQ may end no consumer of a quorum queue that is deleted and immediately declared again.
+    const isPassedOver = (state.messages > 0 || state.consumers === 0) && consumer.starvedMs > STARVED_MS;
+    this.#passedOver = isPassedOver ? this.#passedOver + 1 : 0;
+    if (this.#passedOver >= PASSED_OVER_CHECKS) {
+      await consumer.unsubscribe();
+      return undefined;
+    }
     // This also waits until the broker has taken back the messages of a previous leader.
     if (consumer.isIdle && isOrdered(this.#spec) && state.consumers > 0)
       return `the queue '${this.#queue}' has another consumer, so its order cannot be kept; stop that consumer`;
+    await consumer.raisePrefetch(prefetchOf(spec), state.messages === 0);
     await consumer.subscribe();
-    if (state.messages === 0) await consumer.restorePrefetch();
     return undefined;
   }
+}
+
+function problemOf(queue: string, error: unknown): string {
+  const message = errorMessage(error);
+  if (!isBrokerDenial(error)) return message;
+  // RabbitMQ has one reply code for both.
+  return message.includes('in exclusive use')
+    ? `the queue '${queue}' has an exclusive consumer; stop that consumer`
+    : `the managers may not read the queue '${queue}'; add it to 'queues' of their user in the roster, and run 'muster access apply'`;
 }

@@ -33,7 +33,6 @@ export function queueSource({ config }: TriggerHost, queue: string, trigger: Eve
   return {
     queue,
     isForeign: true,
-    prefetch: prefetchOf(trigger),
     orderOf: (message) => (isOrdered(trigger) ? orderKeyOf(trigger, read(trigger, message, '')) : undefined),
     read: async (current, message, token) => read(current, message, token),
   };

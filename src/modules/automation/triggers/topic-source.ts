@@ -7,7 +7,7 @@ import { limitKey, taskId } from '../../../base/names.js';
 import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
 import { rootOfTask } from '../../../core/queue/tasks/records.js';
 import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
-import { type Received, SMALL_PREFETCH, type Source } from './consumer.js';
+import type { Received, Source } from './consumer.js';
 import { type Incoming, traceparentIn } from './deliver.js';
 import type { TriggerHost } from './ports.js';
 import { causesOf, maxBodyBytes, OF_DELIVERIES } from './rules.js';
@@ -17,7 +17,6 @@ const RECEIPT_MS = 86_400_000;
 export const topicSource = (instance: TriggerHost, queue: string): Source => ({
   queue,
   isForeign: false,
-  prefetch: SMALL_PREFETCH,
   orderOf: () => '',
   read: (_, message) => readEvent(instance, message),
 });

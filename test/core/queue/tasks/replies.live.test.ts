@@ -70,6 +70,11 @@ describe('the reply', () => {
     expect((await shop.reply('uncorrelated')).body.status).toBe('completed');
   });
 
+  it('has the task id instead of a correlation id that was not UTF-8', async () => {
+    await shop.publish('binary', TASK, { correlationId: Buffer.from([0x80, 0x81]).toString() });
+    expect((await shop.reply('binary')).body.status).toBe('completed');
+  });
+
   it('contains a result of 50 KB', async () => {
     await shop.publish('long', { ...TASK, parameters: { bytes: 50_000 } });
     expect((await shop.reply('long')).body.output).toBe('x'.repeat(50_000));

@@ -93,6 +93,29 @@ it('reports a missing permission and a deleted queue, and resumes after each', a
   );
 });
 
+it('names an exclusive consumer, and reads the queue when that has left', async () => {
+  const queue = await ownQueue('exclusive', 'classic');
+  await grant();
+  const { consumerTag } = await application.consume(queue, () => undefined, { exclusive: true });
+  await operator.triggers.set({ name: 'exclusive', when: { queue }, task: { capability: 'work' } });
+  expect((await untilNeed('exclusive', 'trigger_unread')).detail).toContain('has an exclusive consumer');
+  await application.cancel(consumerTag);
+  await publish(queue, [1]);
+  expect(await untilInputs('exclusive', 1)).toEqual([1]);
+});
+
+it('reads a quorum queue that is deleted and immediately declared again', async () => {
+  const queue = await ownQueue('recreated');
+  await grant();
+  await operator.triggers.set({ name: 'recreated', when: { queue }, task: { capability: 'work' } });
+  await publish(queue, [0]);
+  await untilInputs('recreated', 1);
+  await application.deleteQueue(queue);
+  await application.assertQueue(queue, { arguments: { 'x-queue-type': 'quorum' } });
+  await publish(queue, Array(20).fill(1));
+  expect(await untilInputs('recreated', 21)).toHaveLength(21);
+});
+
 it('shows tables, lists and byte strings in headers, and no rounded integer', async () => {
   const queue = await ownQueue('headers');
   await grant();

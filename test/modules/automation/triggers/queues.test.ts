@@ -60,6 +60,12 @@ describe('with its queue', () => {
     expect(await ports().bus.inspect(QUEUE)).toMatchObject({ messages: 0 });
   });
 
+  it('takes a binary message_id, which the client cannot decode, for no id', async () => {
+    await set();
+    for (const last of [0x80, 0x81]) await publish({}, { messageId: Buffer.from([0, last]).toString() });
+    expect(await started()).toHaveLength(2);
+  });
+
   it('deduplicates by a template instead, and keeps a message without a value for it', async () => {
     await set({ when: { id: '${event.order}' } });
     for (const order of ['o1', 'o1', 'o2', undefined, null]) await publish({ order }, { messageId: 'same' });
@@ -179,6 +185,18 @@ it('loses and repeats nothing during a long wait at a cap, although the queue ha
   await w.advance(10_000);
   expect(await started()).toHaveLength(12);
   expect(await w.client.triggers.get('a')).toMatchObject({ backlog: 0 });
+});
+
+it('returns no message when its rate limit changes', async () => {
+  await declare({ 'x-delivery-limit': 0 });
+  await ports().tasks.setCap('capability:work', 1);
+  await set();
+  for (let n = 0; n < 12; n++) await publish({ n });
+  for (const most_per_minute of [4800, 60]) {
+    await set({ most_per_minute });
+    await w.advance(3000);
+  }
+  expect(await w.client.triggers.get('a')).toMatchObject({ backlog: 11 });
 });
 
 it('runs the messages of each order key once and in order, under any rate limit and cap', async () => {

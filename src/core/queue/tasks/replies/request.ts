@@ -4,6 +4,7 @@
 // the message must publish it with its own `user_id`, so it lists the earlier senders in a header. Any publisher can
 // forge that header, so each entry counts only if all later senders are Muster's own.
 
+import { isGarbled } from '../../../../base/bus/codec.js';
 import { loginOfReplyQueue, REPLY_HEADER, replyQueue, SENDERS_HEADER } from '../../../../base/bus/names.js';
 import type { HeaderValue, IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
@@ -43,8 +44,9 @@ export function forwardedRequest(message: Envelope): Record<string, HeaderValue>
 
 /** Returns undefined unless the message asks for a reply at a queue of one of its senders. */
 export function replyRequestOf(prefix: string, message: Envelope): ReplyRequest | undefined {
-  const { replyTo: queue, correlationId } = message;
+  const { replyTo: queue, correlationId: given } = message;
   if (queue === undefined || !asksForReply(message)) return undefined;
+  const correlationId = given === undefined || isGarbled(given) ? undefined : given;
   const senders = sendersOf(message);
   const login = loginOfReplyQueue(prefix, queue);
   return login !== undefined && senders.includes(login) ? { queue, correlationId, senders } : undefined;
