@@ -112,7 +112,8 @@ class Context(TaskInfo, Durable):
     def __init__(self, attempt: Attempt, steps: Steps | None = None) -> None:
         super().__init__(attempt)
         self._steps = steps or Steps(attempt)
-        attempt.operations.watch(self, "context")
+        if attempt.requester is None:
+            attempt.operations.watch(self, "context")
 
     @property
     def client(self) -> AsyncClient:

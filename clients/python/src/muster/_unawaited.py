@@ -26,6 +26,7 @@ class Operations:
     def __init__(self) -> None:
         self._calls: list[tuple[Coroutine[Any, Any, Any], str, object]] = []
         self._prune_at = _MIN_PRUNED
+        self._replaced: list[tuple[object, str]] = []
 
     def watch(self, owner: object, prefix: str) -> None:
         """Replaces the public async methods of this one object."""
@@ -33,6 +34,13 @@ class Operations:
             method = _Watched(getattr(owner, name))
             method.operations, method.label = self, f"{prefix}.{name}"
             setattr(owner, name, method)
+            self._replaced.append((owner, name))
+
+    def close(self) -> None:
+        """Restores the methods. Their reference cycles would keep the attempt until the garbage collector runs."""
+        for owner, name in self._replaced:
+            vars(owner).pop(name, None)
+        self._replaced, self._calls = [], []
 
     def add(self, coroutine: Coroutine[Any, Any, Any], label: str, name: object) -> None:
         if len(self._calls) >= self._prune_at:

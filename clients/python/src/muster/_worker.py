@@ -313,6 +313,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         attempt.has_ended = True
         attempt.has_returned = not attempt.aborted.done()
         attempt.clear_limit()
+        attempt.operations.close()
 
 
 async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _End | None:
