@@ -9,6 +9,8 @@ import { show } from '../names.js';
 /** A task's parameters may have 64 levels, and the JSON around them has a few more. */
 const MAX_LEVELS = 72;
 
+export const TOO_DEEP = `it is nested too deep: at most ${MAX_LEVELS} levels are read`;
+
 export type ReadJson = { readonly value: unknown } | { readonly problem: string };
 
 /** Throws INVALID_INPUT with the position. `what` begins the message: 'The input', or a file's name. */
@@ -281,8 +283,7 @@ function findSyntaxProblem(text: string): SyntaxProblem | undefined {
     if (wanted === 'value' || wanted === 'value or ]') {
       if (wanted === 'value or ]' && next === ']') leave();
       else if (next === '{' || next === '[') {
-        if (inside.length === MAX_LEVELS)
-          return { at, is: `it is nested too deep: at most ${MAX_LEVELS} levels are read` };
+        if (inside.length === MAX_LEVELS) return { at, is: TOO_DEEP };
         inside.push(next === '{' ? { names: new Map(), now: '' } : { now: 0 });
         at += 1;
         wanted = next === '{' ? 'name or }' : 'value or ]';

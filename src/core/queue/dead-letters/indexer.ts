@@ -158,7 +158,7 @@ export class LetterIndexer implements Service {
    */
   async #giveUp({ task, death, reason }: DeadLetter, { message }: Delivery): Promise<void> {
     // The copy that an import publishes says nothing about the task as it is now.
-    if (task === undefined || death > 0 || message.headers['x-muster-given-up'] === true) return;
+    if (task === undefined || death > 0 || 'x-muster-letter' in message.headers) return;
     const { tasks, taskCommands, emitter } = this.#deps;
     const expired = reason === 'expired' ? examine(message).decoded : undefined;
     if (expired?.foreign) return taskCommands.expire(task, messageFingerprint(message, expired.task));

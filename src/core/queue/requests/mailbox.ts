@@ -12,10 +12,12 @@ import {
   instanceTopology,
 } from '../../../base/bus/topology.js';
 import { MailboxRefused } from '../../../base/errors/denials.js';
+import { Malformed } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
-import { parseMessageBody } from '../../../base/json/body.js';
+import { readMessageBody } from '../../../base/json/body.js';
+import { TOO_DEEP } from '../../../base/json/parse.js';
 import { validateQuickly } from '../../../base/validation/validate.js';
 import { errorInText } from '../../../base/wire/agent-events.js';
 import { translate } from '../../../base/wire/requests.js';
@@ -131,7 +133,7 @@ export class Mailbox {
         for (const handlers of this.#handlers) handlers.onAssigned?.(message);
         return;
       }
-      const body = parseMessageBody(message, this.#deps.maxPayload, 'The message');
+      const body = this.#parse(message);
       // Other programs may name the type only in the body.
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
       switch (isResponse ? 'agent_response' : message.type) {
@@ -153,6 +155,17 @@ export class Mailbox {
     } catch (error) {
       if (!isCopy) this.#reportMalformed(error);
     }
+  }
+
+  /** Throws MALFORMED. */
+  #parse(message: IncomingMessage): unknown {
+    // Only Muster writes packs, and one value must not fail the others in its pack.
+    const isPack = message.type === REQUEST_PACK || message.type === RESPONSE_PACK;
+    const read = isPack ? undefined : readMessageBody(message, this.#deps.maxPayload);
+    if (read !== undefined && 'value' in read) return read.value;
+    // The result of a request has no limit of nesting.
+    if (read === undefined || read.problem.endsWith(TOO_DEEP)) return JSON.parse(message.body.toString());
+    throw Malformed('The message', read.problem);
   }
 
   #receiveRequest(body: unknown, message: IncomingMessage, isCopy = false): void {

@@ -56,6 +56,9 @@ function pathsProblem(when: When, match: Exclude<When['match'], string | undefin
   for (const [path, wanted] of Object.entries(match)) {
     if (starts.some((start) => path.startsWith(start)))
       return `paths start inside the event; write ${show(path.slice(path.indexOf('.') + 1))}`;
+    // A queue's trigger drops what does not match, so a path that is probably a mistake is refused.
+    if ('queue' in when && /^(event|delivery)\./.test(path) && inScope(when, path)[0] === 'event')
+      return `${show(path)} would be read inside the body; omit 'event.', write delivery.headers.NAME for a header, or use a condition such as \${event.${path} == 'a'}`;
     if (isKnownSender && path === 'delivery.type') return 'paths start inside the event; use when.types for the type';
     const read = inScope(when, path);
     if (read[0] === 'delivery' && (!isReadable({ not: false, paths: [read] }, when) || /[^\w.-]/.test(read.join('.'))))

@@ -86,7 +86,7 @@ export class QueueReader {
     }
     // This also waits until the broker has taken back the messages of a previous leader.
     if (consumer.isIdle && isOrdered(this.#spec) && state.consumers > 0)
-      return `the queue '${this.#queue}' has another consumer, so its order cannot be kept; stop that consumer`;
+      return `the queue '${this.#queue}' has another consumer; to keep the order, the trigger waits until that has stopped`;
     await consumer.raisePrefetch(prefetchOf(spec), state.messages === 0);
     await consumer.subscribe();
     return undefined;

@@ -3,7 +3,7 @@
 
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Service } from '../../../base/async/service.js';
-import { InvalidInput } from '../../../base/errors/errors.js';
+import { InvalidInput, Malformed } from '../../../base/errors/errors.js';
 import { jsonLoss } from '../../../base/json/loss.js';
 import { type ReadJson, readJson } from '../../../base/json/parse.js';
 import type { Json } from '../../../base/json/value.js';
@@ -42,6 +42,7 @@ const RETRY = { max_attempts: 25, max_rate_limited: 10_000 } as const satisfies 
 const MAX_RETRY_MS = 30_000;
 /** The fields of a message besides its input. */
 const ENVELOPE_BYTES = 768;
+const UNREADABLE = 'its body cannot be read as JSON';
 const OUTCOMES = { rate: 'limited', recipient: 'waiting', outage: 'waiting', invalid: 'failed' } as const;
 
 /**
@@ -165,7 +166,10 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
     await ports.triggers.record(name, entry);
     emitter.emit('trigger.failed', { trigger: name, task: grant.id, reason: entry.reason! });
   }
-  return failedWith(DeliveryFailed(name, tried.reason.replace(/\.$/, '')), {
+  // `muster status` then advises an edit, since a replay alone would fail again.
+  const isUnreadable = 'problem' in read && read.problem.startsWith(UNREADABLE);
+  const cause = isUnreadable ? Malformed('The body', 'it is not JSON') : undefined;
+  return failedWith(DeliveryFailed(name, tried.reason.replace(/\.$/, ''), { cause }), {
     retryable: tried.obstacle !== 'invalid',
     retryAfterMs: Math.min(1000 * 2 ** grant.failedAttempts, MAX_RETRY_MS),
   });
@@ -174,7 +178,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
 function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMessage, maxBytes: number): ReadJson {
   const { event, partial = [] } = stored;
   const read = readStored(stored, maxBytes);
-  if ('problem' in read) return { problem: `its body cannot be read as JSON: ${read.problem}` };
+  if ('problem' in read) return { problem: `${UNREADABLE}: ${read.problem}` };
   const lost = pathsRead(spec).find((path) => !isKept({ event, partial }, path));
   if (lost !== undefined)
     return {

@@ -75,6 +75,24 @@ describe('the reply', () => {
     expect((await shop.reply('binary')).body.status).toBe('completed');
   });
 
+  it('has the result of a debounced input only if that came from the same login', async () => {
+    const debounced = (key: string, parameters: string) => ({
+      ...TASK,
+      parameters,
+      unique: { key, debounce_ms: 3000 },
+    });
+    for (const [key, second] of [
+      ['own', shop],
+      ['other', rival],
+    ] as const) {
+      await shop.publish(`${key}-1`, debounced(key, 'first'));
+      await stored(`${key}-1`);
+      await second.publish(`${key}-2`, debounced(key, 'second'));
+    }
+    expect((await shop.reply('own-1')).body).toMatchObject({ status: 'completed', output: 'second' });
+    expect((await shop.reply('other-1')).body).toMatchObject(UNAVAILABLE);
+  });
+
   it('contains a result of 50 KB', async () => {
     await shop.publish('long', { ...TASK, parameters: { bytes: 50_000 } });
     expect((await shop.reply('long')).body.output).toBe('x'.repeat(50_000));

@@ -136,6 +136,7 @@ it('lets an operator correct and replay an unreadable message, once', async () =
   await publish(queue, [Buffer.from('order=7')], { headers: { shop: 'north' } });
   const dead = await untilDeadLetter('unreadable');
   expect(dead.parameters).toMatchObject({ text: 'order=7', message: { headers: { shop: 'north' } } });
+  expect((await run('status')).out).toContain(`muster dlq edit ${dead.id} --replay`);
   expect(await run('dlq', 'edit', dead.id, '--set', 'event={"order":7}')).toMatchObject({ code: 0 });
   expect(await run('dlq', 'replay', '--capability', 'muster-trigger')).toMatchObject({ code: 0 });
   await operator.result(dead.id);

@@ -76,7 +76,7 @@ describe('with its queue', () => {
   });
 
   it('shows headers, the routing key and properties to templates and filters', async () => {
-    const match = { 'delivery.headers.kind': 'order.*', 'delivery.city': 'Oslo' };
+    const match = { 'delivery.headers.kind': 'order.*', 'address.city': 'Oslo' };
     const parameters = [
       '${delivery.headers.ce_id}',
       '${delivery.routing_key}',
@@ -84,7 +84,7 @@ describe('with its queue', () => {
     ];
     await set({ when: { match }, task: { parameters } });
     for (const kind of ['order.paid', 'refund'])
-      await publish({ delivery: { city: 'Oslo' } }, { headers: { kind, 'ce:id': 'e1' }, correlationId: 'c1' });
+      await publish({ address: { city: 'Oslo' } }, { headers: { kind, 'ce:id': 'e1' }, correlationId: 'c1' });
     expect(await inputs()).toEqual([['e1', QUEUE, 'c1']]);
   });
 
@@ -149,6 +149,8 @@ describe('with its queue', () => {
     [{ name: 'b' }, 'the trigger a reads'],
     [{ when: { queue: 'muster.dlq.work' } }, "Muster's own queues"],
     [{ when: { queue: 'amq.gen-1' } }, "prefix 'amq.'"],
+    [{ when: { match: { 'event.type': 'a' } } }, "omit 'event.'"],
+    [{ when: { match: { 'delivery.header.type': 'a' } } }, 'would be read inside the body'],
     [{ when: { id: 'message_id' } }, 'every message a duplicate'],
     [{ when: { id: '${delivery.properties.messageId}' } }, 'must read event'],
     [{ when: { match: { 'delivery.headers.ce:type': 'a' } } }, 'write _ for punctuation'],

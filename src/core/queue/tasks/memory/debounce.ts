@@ -1,13 +1,21 @@
 // Merges a debounced submission into the task that holds its key. The model of debounce.lua.
-import type { Debounce } from '../store-types.js';
+import type { Debounce, NewTask } from '../store-types.js';
 import type { TaskModel } from './model.js';
 import { isLastInOrder } from './order.js';
 
 const PARAMETERS = '"parameters":';
 const parametersAt = (body: Buffer): number => body.indexOf(PARAMETERS) + PARAMETERS.length;
 
+const requesterOf = (request: string | undefined): string | undefined =>
+  /^\{"queue":"([^":]*)/.exec(request ?? '')?.[1];
+
 /** Returns false, and changes nothing, if the holder cannot run this input. */
-export function mergeDebounced(model: TaskModel, holder: string, body: string, debounce: Debounce): boolean {
+export function mergeDebounced(
+  model: TaskModel,
+  holder: string,
+  { body, reply }: NewTask,
+  debounce: Debounce,
+): boolean {
   const record = model.tasks.get(holder);
   const tail = record?.task.unique?.debounce?.tail;
   if (record === undefined || tail === undefined) return false;
@@ -26,6 +34,8 @@ export function mergeDebounced(model: TaskModel, holder: string, body: string, d
     stored.subarray(stored.length - tail),
   ]);
   record.task = { ...record.task, body: merged.toString() };
+  // The result of this input must not reach another login.
+  if (requesterOf(record.task.reply) !== requesterOf(reply)) record.task = { ...record.task, reply: undefined };
   record.merged = (record.merged ?? 0) + 1;
   if (state === 'limited') return true;
   record.task = { ...record.task, notBefore };

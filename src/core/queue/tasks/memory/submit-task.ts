@@ -46,7 +46,7 @@ export function submit(
     const isHeld =
       debounce === undefined
         ? (model.windows.get(unique!.digest) ?? Number.POSITIVE_INFINITY) > model.now
-        : mergeDebounced(model, holder, task.body, debounce);
+        : mergeDebounced(model, holder, task, debounce);
     if (isHeld && mergeDigest !== undefined && !isForeign(model.tasks.get(holder)?.task, task))
       recordMerge(model, task.id, holder, mergeDigest);
     if (isHeld) return { outcome: 'deduplicated', id: holder };

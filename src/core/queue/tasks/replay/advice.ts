@@ -36,6 +36,7 @@ export const CODES_WITH_REMEDY: readonly string[] = ['FAILURE_IS_FINAL', 'BUDGET
 export function remedyCommand({ task, root, reason, error }: Death): string | undefined {
   if (error?.code === 'FAILURE_IS_FINAL') return `muster workflow restore ${task} STEP`;
   if (reason === 'invalid_input' && !isFaultOfCode(error)) return `muster dlq edit ${task} --replay`;
+  if (error?.code === 'DELIVERY_FAILED' && error.cause?.code === 'MALFORMED') return `muster dlq edit ${task} --replay`;
   if (error?.code === 'UNDO_FAILED' && error.cause?.code === DEAD_TASK)
     return `muster dlq replay ${shellQuote(error.cause.message)}`;
   if (error?.code === 'GRAPH_CHANGED' && error.cause?.code === TURN_OVERTAKEN)

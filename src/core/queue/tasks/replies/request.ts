@@ -24,10 +24,10 @@ type Envelope = Pick<IncomingMessage, 'headers' | 'replyTo' | 'correlationId' | 
 /** Bounds what a forged header adds to a stored request. */
 const MAX_SENDERS_LENGTH = 1000;
 
-/** Bus-only agents report headers as strings, such as Python's 'True'. */
+/** Bus-only agents report headers as strings, such as Python's 'True'. Some clients have no booleans. */
 export function asksForReply({ headers }: Pick<Envelope, 'headers'>): boolean {
   const value = headers[REPLY_HEADER];
-  return value !== undefined && String(value).toLowerCase() === 'true';
+  return value !== undefined && /^(true|1)$/i.test(String(value));
 }
 
 function sendersOf({ headers, userId = '' }: Envelope): string[] {

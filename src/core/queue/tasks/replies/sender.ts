@@ -52,9 +52,14 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   if (due.length === 0) return false;
   const failures = new Map<string, unknown>();
   const settled = await Promise.all(due.map((reply) => send(deps, reply, failures)));
-  for (const error of failures.values()) reportFailure(deps.emitter, LOOP, error);
+  for (const [queue, error] of failures) reportFailure(deps.emitter, LOOP, problemOf(queue, error));
   await deps.tasks.settleReplies(settled);
   return true;
+}
+
+function problemOf(queue: string, error: unknown): string {
+  if (propertyOf(error, 'code') !== 'UNROUTABLE') return errorMessage(error);
+  return `the reply queue '${queue}' does not exist. Its publisher must declare it, and needs 'replies: true' in the roster`;
 }
 
 /** `failures` collects one error per queue. */
@@ -94,7 +99,12 @@ function bodyFor(
 ): string | undefined {
   if (refusal !== undefined) return JSON.stringify(refusal);
   if (ofTask !== undefined && requesterOf(prefix, JSON.parse(ofTask), isForwarder) === requester) return outcome;
-  return JSON.stringify(refusalOf(id, ReplyUnavailable(id, 'it is not stored with a reply queue of your login')));
+  return JSON.stringify(
+    refusalOf(
+      id,
+      ReplyUnavailable(id, 'it is not stored with a reply queue of your login, or has the input of another'),
+    ),
+  );
 }
 
 async function publish(bus: Bus, request: ReplyRequest, id: string | undefined, body: string): Promise<void> {

@@ -20,10 +20,10 @@ end
 
 -- Merges a submission into the task that holds its unique key.
 -- -> that task | false: the submission needs a task of its own
-local function merge(unique, body, debounce)
+local function merge(unique, body, debounce, fields)
   local holder = redis.call('HGET', UNIQUES, unique)
   if not holder then return false end
-  if debounce then return module(load_debounce)(holder, body, debounce) and holder end
+  if debounce then return module(load_debounce)(holder, body, debounce, to_task(fields).reply) and holder end
   local ends = redis.call('ZSCORE', WINDOWS, unique)
   return (not ends or tonumber(ends) > now) and holder
 end
@@ -93,7 +93,7 @@ local function accept(submission, watermark, lineage)
     local survivor, known = module(load_merges).find(id)
     if survivor then return known == merge_digest and { 'merged', survivor } or { 'conflict' } end
   end
-  local survivor = is_free and unique and merge(unique, body, debounce)
+  local survivor = is_free and unique and merge(unique, body, debounce, fields)
   if survivor then
     -- The caller refuses a merge into another tenant's task, so its id must not lead there.
     local is_foreign = tenant and (redis.call('HGET', key_of('task', survivor), TASK.tenant) or tenant) ~= tenant

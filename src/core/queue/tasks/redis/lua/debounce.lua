@@ -6,9 +6,13 @@
 -- The index of the last byte before the parameters. The fields before them contain no text chosen by users.
 local function before_parameters(body) return select(2, string.find(body, '"parameters":', 1, true)) end
 
+-- The reply queue of a request, without its suffix: see replies/request.ts.
+local function requester_of(request) return request and string.match(request, '^{"queue":"([^":]*)') end
+
+-- `reply`: the submission's request for a reply | nil
 -- `debounce`: '<delay in ms> <maximum wait in ms | 0> <bytes of `body` after its parameters>'
 -- -> false: the holder cannot run this input, so nothing was changed
-return function(holder, body, debounce)
+return function(holder, body, debounce, reply)
   local key, body_key = key_of('task', holder), key_of('body', holder)
   local task = HMGET(
     key,
@@ -20,7 +24,8 @@ return function(holder, body, debounce)
     TASK.deadline_at,
     TASK.order_key,
     TASK.merged,
-    TASK.start_by
+    TASK.start_by,
+    TASK.reply
   )
   local waits = task.state == 'scheduled' or task.state == 'blocked' or task.state == 'limited'
   -- Once a task has been ready, a message with its input may have been published.
@@ -42,6 +47,8 @@ return function(holder, body, debounce)
       .. string.sub(stored, #stored - task.body_tail + 1)
   )
   redis.call('HSET', key, TASK.merged, math.max(0, tonumber(task.merged) or 0) + 1)
+  -- The result of this input must not reach another login.
+  if task.reply and requester_of(task.reply) ~= requester_of(reply) then redis.call('HDEL', key, TASK.reply) end
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))
   if task.state == 'scheduled' then redis.call('ZADD', PREFIX .. ':timers', digits(starts), holder) end
