@@ -167,10 +167,11 @@ it('keeps a message that is too large for a task whole, without a blob store', a
 
   await publish(queue, [randomBytes(1_200_000), { order: 8 }]);
   await untilInputs('large', 2);
-  expect(await untilNeed('large', 'trigger_waiting')).toMatchObject({
-    count: 1,
-    detail: expect.stringContaining('Add a blob store'),
-  });
+  expect((await untilNeed('large', 'trigger_waiting')).detail).toContain('Add a blob store');
+  await eventually(
+    () => operator.triggers.get('large'),
+    (trigger) => trigger?.backlog === 1,
+  );
   await operator.triggers.remove('large');
   await eventually(
     () => application.checkQueue(queue),
