@@ -26,7 +26,6 @@ import { describeFailure } from './failure-text.js';
 import { inModelSpan, tagUsage } from './model-span.js';
 import type { CallOutcome, ChoiceReason } from './models/contract.js';
 import { ModelCallFailed } from './models/errors.js';
-import { hasFullContext } from './output-limit.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
 import { type Interruption, Meter, type Quote } from './quote.js';
@@ -95,21 +94,19 @@ interface Chosen extends Candidate, Question, Choice, Quote {
 
 type Asked = Choice & Question & Candidate;
 
-interface Answered extends Paid {
+type Received = Paid & Pick<Receipt, 'contextFull'>;
+
+interface Answered extends Received {
   /** 'unavailable': the context was full, and the call has other models. */
   readonly outcome: Exclude<CallOutcome, 'failed'>;
-  readonly contextFull?: true;
 }
 
 export const callModel = async (call: ModelCall): Promise<CallResult> =>
   new Call(call, await Account.of(call.context)).run();
 
 /** The caller asked for no limit, and would not expect an incomplete answer. */
-const isCutOff = ({ cap, meter }: Chosen, answer: Answer, tokens: Tokens): boolean =>
-  cap !== undefined &&
-  !meter.outputLimit.isOmitted &&
-  answer.finishReason.unified === 'length' &&
-  !hasFullContext(answer, tokens, cap);
+const isCutOff = ({ cap }: Quote, { answer, contextFull }: Received): boolean =>
+  cap !== undefined && answer.finishReason.unified === 'length' && !contextFull;
 
 const isMiss = (outcome: CallOutcome): outcome is Miss['outcome'] => outcome === 'invalid' || outcome === 'unavailable';
 
@@ -156,13 +153,14 @@ class Call {
     let errors: unknown[] = [];
     let invalid: [Asked, Answered] | undefined;
     // Before any choice, which could differ now that the budget is lower or another provider has recovered.
-    for (const { answer, tokens, cost, digest, reason, timedOut } of (await this.#call.receipts?.recover()) ?? []) {
+    for (const receipt of (await this.#call.receipts?.recover()) ?? []) {
+      const { answer, tokens, cost, contextFull, digest, reason, timedOut } = receipt;
       this.#cost = addAmounts(this.#cost, cost);
       const index = this.#candidates.findIndex((candidate) => candidate.digest === digest);
       if (timedOut && index >= 0) this.#timeouts[index]! += 1;
       if (answer === undefined || index < 0) continue;
       const asked = { ...this.#candidates[index]!, index, reason };
-      const answered = await this.#judge(asked, { answer, tokens, cost });
+      const answered = await this.#judge(asked, { answer, tokens, cost, contextFull });
       this.#note(asked, answered.outcome);
       if (!isMiss(answered.outcome)) return this.#resultOf(asked, answered);
       invalid = [asked, answered];
@@ -218,7 +216,7 @@ class Call {
     if (paid === undefined) return undefined;
     chosen.meter.requirePrice(paid.cost);
     if (paid.tokens.estimated && this.#call.request.maxOutputTokens !== 0) warnOfEstimate(model);
-    if (!isCutOff(chosen, paid.answer, paid.tokens)) return this.#judge(chosen, paid);
+    if (!isCutOff(chosen, paid)) return this.#judge(chosen, paid);
     if (uncapped !== undefined) throw await account.spentError(uncapped);
     throw ModelCallFailed(
       model.modelId,
@@ -235,21 +233,20 @@ class Call {
       this.#call.context.log.warn(`A try of model '${nameOf(model)}' failed: ${errorMessage(error)}`);
   }
 
-  async #judge(question: Question & Candidate, paid: Paid): Promise<Answered> {
-    const { context, request } = this.#call;
-    if (hasFullContext(paid.answer, paid.tokens, request.maxOutputTokens)) {
+  async #judge(question: Question & Candidate, paid: Received): Promise<Answered> {
+    if (paid.contextFull) {
       const { input, output } = paid.tokens;
-      context.log.warn(
+      this.#call.context.log.warn(
         `The answer of model '${nameOf(question.model)}' is incomplete: its context was full after ${input} input and ${output} output tokens, or its server has a lower limit. Shorten the prompt, enlarge the context, or list a larger model as a fallback`,
       );
-      return { ...paid, contextFull: true, outcome: this.#candidates.length > 1 ? 'unavailable' : 'answered' };
+      return { ...paid, outcome: this.#candidates.length > 1 ? 'unavailable' : 'answered' };
     }
     if (this.#checksAnswers && !isValid(this.#call.request, paid.answer)) return { ...paid, outcome: 'invalid' };
     if (isComplete(paid.answer)) await this.#cache?.keep(question, paid);
     return { ...paid, outcome: 'answered' };
   }
 
-  async #pay(chosen: Chosen): Promise<Paid | undefined> {
+  async #pay(chosen: Chosen): Promise<Received | undefined> {
     const { model, digest, reason, meter, fit, cap } = chosen;
     const sendsCap = cap !== undefined && !meter.outputLimit.isOmitted;
     const request: ModelRequest = { ...this.#call.request, ...(sendsCap && { maxOutputTokens: cap }) };
@@ -266,15 +263,17 @@ class Call {
 
     const { model: reporter, report } = reporting(model);
     let receipt: Receipt | undefined;
-    const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Paid, 'answer'> => {
+    const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Received, 'answer'> => {
       const measured = meter.measure(received, report, cut);
       const { tokens, cost } = measured;
-      const usable = answer === undefined || isCutOff(chosen, answer, tokens) ? undefined : answer;
-      receipt = { model: nameOf(model), stepLabel, digest, reason, tokens, cost, answer: usable };
+      const isFull = answer !== undefined && meter.outputLimit.hasFullContext(answer, tokens, request.maxOutputTokens);
+      const used = { tokens, cost, ...(isFull && { contextFull: true as const }) };
+      const usable = answer === undefined || isCutOff(chosen, { ...used, answer }) ? undefined : answer;
+      receipt = { model: nameOf(model), stepLabel, digest, reason, ...used, answer: usable };
       tagUsage(received, measured);
-      return { tokens, cost };
+      return used;
     };
-    const send = async (): Promise<Paid> => {
+    const send = async (): Promise<Received> => {
       signal?.throwIfAborted();
       const timed = withTimeout(reporter, this.#services.clock, chosen.timeoutMs);
       const answer = await this.#call.send(timed, request).catch((error) => {

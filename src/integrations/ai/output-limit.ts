@@ -46,6 +46,14 @@ export class OutputLimit {
     this.tokens = this.#lower ?? this.tokens;
     return this.#lower !== undefined;
   }
+
+  /** Whether an answer ran out of room that no setting of the call can add. `limit`: that of its request. */
+  hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
+    if (finishReason.unified !== 'length') return false;
+    if (this.isOmitted) return true;
+    if (tokens.estimated) return tokens.output < limit * SHORT_SHARE.estimated;
+    return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
+  }
 }
 
 /** The next limit to try, if a server has rejected `cap` with this text and status. */
@@ -54,11 +62,4 @@ export function loweredCap(cap: number | undefined, text: string, status: number
   const numbers = text.replace(/(?<=\d),(?=\d{3})/g, '').match(/\b\d+\b/g);
   const isAboutCap = numbers?.includes(String(cap)) || LIMIT_PARAMETER.test(text);
   return isAboutCap ? 2 ** (Math.ceil(Math.log2(cap)) - 1) : undefined;
-}
-
-/** Whether an answer ran out of room well below its limit, which no setting of the call can change. */
-export function hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
-  if (finishReason.unified !== 'length') return false;
-  if (tokens.estimated) return tokens.output < limit * SHORT_SHARE.estimated;
-  return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
 }

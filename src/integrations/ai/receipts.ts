@@ -36,6 +36,8 @@ export interface Receipt {
   readonly cost: Amounts;
   /** Absent if the response is of no use, or too large to be stored. */
   readonly answer?: Answer | undefined;
+  /** The answer is incomplete, because the context of the model was full. */
+  readonly contextFull?: true | undefined;
   readonly timedOut?: true;
 }
 

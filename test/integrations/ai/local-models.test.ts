@@ -15,10 +15,11 @@ function server(respond: (body: Wire) => unknown, id = 'small') {
 }
 const reject = (error: unknown, status = 400) => Response.json({ error }, { status });
 const answering = () => server((body) => chat(body, USAGE), 'large');
-const full = () => {
+const cutOff = (usage?: object) => {
   const choices = [{ index: 0, finish_reason: 'length', message: { role: 'assistant', content: 'I am so' } }];
-  return server(() => ({ id: '1', usage: USAGE, choices }));
+  return { id: '1', usage, choices };
 };
+const full = () => server(() => cutOff(USAGE));
 const ask = (models: Parameters<Durable['model']>[0], maxOutputTokens?: number) => async (ai: Durable) =>
   (await generateText({ model: ai.model(models) as never, prompt: 'Hi', maxOutputTokens })).text;
 async function logOf(id: string): Promise<string> {
@@ -72,6 +73,26 @@ describe('a full context', () => {
     const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
     expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);
     expect(await logOf(id)).toContain('its context was full after 224 input and 32 output tokens');
+  });
+
+  describe('that has no room for the default limit', () => {
+    const overflow = { message: "This model's maximum context length is 8192 tokens." };
+    const filling = () =>
+      server((body) => (body.max_tokens ? reject(overflow) : cutOff({ prompt_tokens: 100, completion_tokens: 8092 })));
+
+    it('is recognized however long the answer is', async () => {
+      const { records } = await fleet.run(ask(filling().model), BUDGET);
+      expect(records).toMatchObject([{ contextFull: true }]);
+    });
+
+    it('is not filled again while the fallback is retried', async () => {
+      const small = filling();
+      const failures = [reject('Loading model', 503)];
+      const large = server((body) => failures.pop() ?? chat(body, USAGE), 'large');
+      const { output, spent } = await fleet.run(ask([small.model, large.model]), BUDGET);
+      expect([output, spent.tokens]).toEqual(['Done', 8192 + 256]);
+      expect(small.limits()).toEqual([8192, undefined]);
+    });
   });
 
   it('falls back after a rejection in any format', async () => {

@@ -147,7 +147,7 @@ class ModelCall:
         self.has_reasoned = False
         """Set it if reasoning has arrived, of which a stream shows only a summary."""
         self.has_full_context = False
-        """Set by end() if the answer ran out of room well below its limit."""
+        """Set by end() if the answer ran out of room that no setting of the call can add."""
         self._attempt = attempt
         self._own_limit = prompt.max_output_tokens
         # After an overflow, the context ends the answer before the reserved limit, as in output-limit.ts.
@@ -243,7 +243,7 @@ class ModelCall:
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
         self._judge(is_cut_off)
-        is_cut_off = is_cut_off and not self.has_full_context and not self._omits_limit
+        is_cut_off = is_cut_off and not self.has_full_context
         if is_cut_off and "uncapped" in self._grant:
             if self._attempt.requester is None:
                 # The API refuses this, and so announces that the budget has stopped the task.
@@ -270,7 +270,7 @@ class ModelCall:
                 name,
             )
         limit = self._own_limit or self._limit or _DEFAULT_OUTPUT_TOKENS
-        self.has_full_context = is_cut_off and _is_short(tokens, limit)
+        self.has_full_context = is_cut_off and (self._omits_limit or _is_short(tokens, limit))
         if self.has_full_context:
             _log.warning(
                 "The answer of model '%s' is incomplete: its context was full after %d input and %d output tokens, or "
