@@ -7,7 +7,7 @@ import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { adviceOf } from '../../base/errors/retry-advice.js';
 import type { Answer } from './protocol.js';
 import { meaningOf } from './provider.js';
-import type { Tokens } from './tokens.js';
+import { HIDES_REASONING, type Tokens } from './tokens.js';
 
 export const DEFAULT_OUTPUT_TOKENS = 8192;
 /** The default is halved for a server that rejects it, down to this limit. */
@@ -26,10 +26,13 @@ export class OutputLimit {
   tokens: number;
   /** The context has less room than `tokens`, so the server ends the answer earlier without being told to. */
   isOmitted = false;
+  /** An estimate then misses most of the output. */
+  readonly #hidesReasoning: boolean;
   #wasOmitted = false;
   #lower: number | undefined;
 
-  constructor(tokens = DEFAULT_OUTPUT_TOKENS) {
+  constructor(modelId: string, tokens = DEFAULT_OUTPUT_TOKENS) {
+    this.#hidesReasoning = HIDES_REASONING.test(modelId);
     this.tokens = tokens;
   }
 
@@ -51,7 +54,7 @@ export class OutputLimit {
   hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
     if (finishReason.unified !== 'length') return false;
     if (this.isOmitted) return true;
-    if (tokens.estimated) return tokens.output < limit * SHORT_SHARE.estimated;
+    if (tokens.estimated) return !this.#hidesReasoning && tokens.output < limit * SHORT_SHARE.estimated;
     return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
   }
 }

@@ -15,7 +15,7 @@ import { DEFAULT_OUTPUT_TOKENS, OutputLimit } from './output-limit.js';
 import { type Price, type Pricing, pricingOf, rounded, type Service, serviceIn } from './prices.js';
 import type { Answer, Model, ModelRequest, NamedModel } from './protocol.js';
 import type { Report } from './report.js';
-import { advisorsOf, count, type Tokens, tokensOf, valueAt } from './tokens.js';
+import { advisorsOf, count, HIDES_REASONING, type Tokens, tokensOf, valueAt } from './tokens.js';
 
 /** A budget that covers less of an answer counts as spent. */
 const MIN_OUTPUT_TOKENS = 64;
@@ -23,8 +23,6 @@ const MIN_OUTPUT_TOKENS = 64;
 const MAX_CONTEXT_TOKENS = 1_000_000;
 /** Assumed for a search or advisor tool without `maxUses`. */
 const MAX_USES = 10;
-/** Models that bill reasoning of which their streams may show nothing. */
-const HIDES_REASONING = /(^|[/.])(o\d|gpt-[5-9]|gemini-(2\.5|[3-9])|grok-[4-9])/;
 
 /** How a request ended before its answer did. */
 export interface Interruption extends Pick<Quote, 'cap'> {
@@ -78,7 +76,7 @@ export class Meter {
     this.#deps = deps;
     this.#calibration = deps.calibration ?? new Calibration();
     this.#estimate = deps.estimate;
-    this.outputLimit = new OutputLimit(deps.defaultOutput);
+    this.outputLimit = new OutputLimit(model.modelId, deps.defaultOutput);
   }
 
   /** Throws PRICE_UNKNOWN or PACKAGE_MISSING if the budget needs a price that is unknown. */

@@ -28,6 +28,8 @@ export interface Tokens {
 }
 
 const USUAL_BYTES_PER_TOKEN = 4;
+/** Models that bill reasoning of which their streams may show nothing. */
+export const HIDES_REASONING = /(^|[/.])(o\d|gpt-[5-9]|gemini-(2\.5|[3-9])|grok-[4-9])/;
 
 /** Compatible servers report all kinds of values. */
 export const count = (value: unknown): number | undefined =>

@@ -69,6 +69,14 @@ describe('a full context', () => {
     expect([output, records[0]!.contextFull]).toEqual(['I am so', undefined]);
   });
 
+  it('is not assumed from an estimate that misses hidden reasoning', async () => {
+    const reasoning = server(() => cutOff(), 'gemini-2.5-flash');
+    const large = answering();
+    expect((await fleet.run(ask([reasoning.model, large.model], 120))).output).toBe('I am so');
+    expect((await fleet.run(ask(reasoning.model), BUDGET)).error!.message).toContain('longer than 8192 tokens');
+    expect(large.limits()).toEqual([]);
+  });
+
   it('of the only model is named in the log and on the step', async () => {
     const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
     expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);

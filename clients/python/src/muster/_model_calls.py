@@ -36,6 +36,8 @@ _DEFAULT_OUTPUT_TOKENS = 8192
 _SHORT_SHARE, _ESTIMATED_SHORT_SHARE = 0.9, 0.25
 # No context is smaller, so a lower usage is no evidence of a full one.
 _MIN_CONTEXT_TOKENS = 128
+# An estimate misses most of the output of these models, as in tokens.ts.
+_HIDES_REASONING = re.compile(r"(^|[/.])(o\d|gpt-[5-9]|gemini-(2\.5|[3-9])|grok-[4-9])")
 # In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
 _UNSENT = re.compile("Connect|Transport|Credentials|^(OS|User|Client|ModelAPI|Muster)Error$")
 _TIMEOUTS = {"TimeoutError", "ReadTimeout", "APITimeoutError"}
@@ -270,7 +272,7 @@ class ModelCall:
                 name,
             )
         limit = self._own_limit or self._limit or _DEFAULT_OUTPUT_TOKENS
-        self.has_full_context = is_cut_off and (self._omits_limit or _is_short(tokens, limit))
+        self.has_full_context = is_cut_off and (self._omits_limit or _is_short(name, tokens, limit))
         if self.has_full_context:
             _log.warning(
                 "The answer of model '%s' is incomplete: its context was full after %d input and %d output tokens, or "
@@ -347,10 +349,10 @@ class ModelCall:
         )
 
 
-def _is_short(tokens: Mapping[str, Any], limit: int) -> bool:
+def _is_short(model: str, tokens: Mapping[str, Any], limit: int) -> bool:
     output: int = tokens.get("output", limit)
     if tokens.get("estimated"):
-        return output < limit * _ESTIMATED_SHORT_SHARE
+        return not _HIDES_REASONING.search(model) and output < limit * _ESTIMATED_SHORT_SHARE
     return output < limit * _SHORT_SHARE and tokens["input"] + output >= _MIN_CONTEXT_TOKENS
 
 
