@@ -6,7 +6,7 @@
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { adviceOf } from '../../base/errors/retry-advice.js';
 import type { Answer } from './protocol.js';
-import { meaningOf } from './provider.js';
+import { meaningOf, receivedBefore } from './provider.js';
 import { HIDES_REASONING, type Tokens } from './tokens.js';
 
 export const DEFAULT_OUTPUT_TOKENS = 8192;
@@ -40,6 +40,8 @@ export class OutputLimit {
   adapts(cap: number | undefined, error: unknown): boolean {
     const { status } = adviceOf(error, 0);
     if (cap === undefined || !isRejection(status)) return false;
+    // A server that has begun to answer has accepted the limit, and would charge for the same output again.
+    if (receivedBefore(error) !== undefined) return false;
     // Some provider packages send a larger limit of their own in place of a missing one, so a lower one may still fit.
     if (!this.isOmitted)
       this.#lower = loweredCap(cap, `${errorMessage(error)} ${propertyOf(error, 'responseBody')}`, status);

@@ -103,6 +103,17 @@ describe('a full context', () => {
     });
   });
 
+  it('that breaks a stream is not paid for twice', async () => {
+    const error = { code: 400, message: 'the request exceeds the available context size' };
+    const small = server(() => [{ id: '1', choices: [{ index: 0, delta: { content: 'I am so' } }] }, { error }]);
+    const models = [small.model, answering().model];
+    const { output } = await fleet.run(
+      async (ai) => streamText({ model: ai.model(models), prompt: 'Hi' }).text,
+      BUDGET,
+    );
+    expect([output, small.limits()]).toEqual(['Done', [8192]]);
+  });
+
   it('falls back after a rejection in any format', async () => {
     const small = server(() => reject('The prompt has 6547 tokens, and at most 4096 fit'));
     expect((await fleet.run(ask([small.model, answering().model]), BUDGET)).output).toBe('Done');
