@@ -81,8 +81,13 @@ const CONTEXT = /context[ _-]?(length|size|window)|\bn_ctx\b|max_(model|seq)_len
 /** From 512, which excludes statuses, and not the port of an address. */
 const SIZE = /(?<![\w./-]|\w:)(?:\d{4,7}|51[2-9]|5[2-9]\d|[6-9]\d\d)(?![\w/-])/g;
 
-const comparesSizes = (text: string): boolean =>
-  /prompt|input/i.test(text) && /token|length/i.test(text) && new Set(text.match(SIZE)).size > 1;
+/** Any other length may be that of a field, and validators call every value an input. */
+const INPUT_LENGTH = /(prompt|input)[ _(]{1,2}length/i;
+
+function comparesSizes(text: string): boolean {
+  const countsTokens = /prompt|input/i.test(text) && /token/i.test(text);
+  return (countsTokens || INPUT_LENGTH.test(text)) && new Set(text.match(SIZE)).size > 1;
+}
 
 /** `text`: the codes and messages of the error. */
 export const overrulingMeaning = (text: string): Meaning | undefined => find(OVERRULING, text);

@@ -35,6 +35,8 @@ _WITHOUT_STATUS = {
 _CONTEXT = re.compile(r"context[ _-]?(length|size|window)|\bn_ctx\b|max_(model|seq)_len", re.IGNORECASE)
 # From 512, which excludes statuses, and not the port of an address.
 _SIZE = re.compile(r"(?<![\w./-])(?<!\w:)(?:\d{4,7}|51[2-9]|5[2-9]\d|[6-9]\d\d)(?![\w/-])")
+# Any other length may be that of a field, and validators call every value an input.
+_INPUT_LENGTH = re.compile(r"(prompt|input)[ _(]{1,2}length", re.IGNORECASE)
 _BY_STATUS = {
     401: "authentication",
     402: "no_credit",
@@ -110,8 +112,8 @@ def _find(signs: Mapping[str, str], text: str) -> str | None:
 
 
 def _compares_sizes(text: str) -> bool:
-    is_about_input = re.search("(?i)prompt|input", text) and re.search("(?i)token|length", text)
-    return bool(is_about_input) and len(set(_SIZE.findall(text))) > 1
+    counts_tokens = re.search("(?i)prompt|input", text) and re.search("(?i)token", text)
+    return bool(counts_tokens or _INPUT_LENGTH.search(text)) and len(set(_SIZE.findall(text))) > 1
 
 
 def _holders(error: Any, response: Any) -> list[dict[str, Any]]:
