@@ -1,6 +1,7 @@
 // The model of MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL, as a model of the AI SDK.
 import type { Config } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
+import { actualUrls } from './failure-text.js';
 import type { Price } from './prices.js';
 
 type Anthropic = typeof import('@ai-sdk/anthropic');
@@ -22,6 +23,12 @@ const PATIENT = {
 export function configuredModel(config: Config, timeoutMs: number): ConfiguredModel | undefined {
   const { MUSTER_LLM_URL: url, MUSTER_LLM_KEY: apiKey, MUSTER_LLM_MODEL: name } = config;
   if (url === undefined || name === undefined) return undefined;
+  const model = modelAt(url, apiKey, name, timeoutMs);
+  actualUrls.set(model, url);
+  return model;
+}
+
+function modelAt(url: string, apiKey: string | undefined, name: string, timeoutMs: number): ConfiguredModel {
   const { pathname, hostname, origin: baseURL } = new URL(url);
   // The setting is the full URL, so the URL that the provider builds is ignored.
   const post = (init: RequestInit = {}): Promise<Response> =>

@@ -9,13 +9,16 @@ import type { Model } from './protocol.js';
 
 const MAX_EXPLANATION = 300;
 
+/** The URL of each model whose fetch() ignores the one that its provider package builds and reports. */
+export const actualUrls = new WeakMap<object, string>();
+
 /** Amends the error itself, since the step records it and the code may read it. */
 export function describeFailure(error: unknown, model: Model): void {
   const field = (name: string): unknown =>
     causesOf(error)
       .map((each) => propertyOf(each, name))
       .find((value) => value !== undefined);
-  const [message, url] = [propertyOf(error, 'message'), field('url') ?? endpointOf(model)];
+  const [message, url] = [propertyOf(error, 'message'), actualUrls.get(model) ?? field('url') ?? endpointOf(model)];
   if (typeof message !== 'string' || typeof url !== 'string' || !URL.canParse(url)) return;
   // The rest of a URL may hold a key.
   const { origin, pathname } = new URL(url);

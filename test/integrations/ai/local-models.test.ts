@@ -1,6 +1,7 @@
 // Servers with a small context, their own format of errors, and no usage.
 import { generateText, streamText } from 'ai';
 import type { Durable } from 'muster/ai';
+import { configuredModel } from '../../../src/integrations/ai/configured.js';
 import type { Wire } from '../../support/model-protocols.js';
 import { useFleet } from './fleet.js';
 import { chat, providers } from './wire.js';
@@ -129,6 +130,14 @@ it('a failed call shows its status, address, tries and redacted explanation', as
   expect(error!.message).not.toContain('hunter2');
   expect((await fleet.client.workflows.steps(id))[0]!.error!.message).toMatch(shown);
   expect((await logOf(id)).match(/A try of model 'small' failed/g)).toHaveLength(3);
+});
+
+it.each(['chat/completions', 'messages'])('a failed call shows the path of MUSTER_LLM_URL: %s', async (path) => {
+  const url = `${fleet.server.url}/${path}`;
+  const config = { ...fleet.client.instance.config, MUSTER_LLM_URL: `${url}?code=hunter2`, MUSTER_LLM_MODEL: 'small' };
+  fleet.server.next({ status: 404 });
+  const { error } = await fleet.run(ask(configuredModel(config, 60_000)!));
+  expect(error!.message).toContain(`(HTTP 404 from ${url})`);
 });
 
 it('the remedy for estimated usage is named once', async () => {
