@@ -3,11 +3,13 @@
 import { clip } from '../../base/clip.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
-import { redactBody } from '../../base/telemetry/redact.js';
+import { REDACTED, redactBody } from '../../base/telemetry/redact.js';
 import { endpointOf } from './endpoint.js';
 import type { Model } from './protocol.js';
 
 const MAX_EXPLANATION = 300;
+/** A long word with a digit. A server may repeat the key that it refuses, and a local key has no known prefix. */
+const POSSIBLE_KEY = /(?<![\w-])(?=[\w-]*\d)[\w-]{12,}/g;
 
 /** The URL of each model whose fetch() ignores the one that its provider package builds and reports. */
 export const actualUrls = new WeakMap<object, string>();
@@ -28,15 +30,19 @@ export function describeFailure(error: unknown, model: Model): void {
   const source = `(${isRejected ? `HTTP ${status} from` : 'at'} ${origin}${pathname})`;
   if (message.endsWith(source)) return;
   const isUnread = isRejected && propertyOf(error, 'data') === undefined;
-  const explanation = isUnread ? explanationIn(propertyOf(error, 'responseBody')) : '';
-  const said = message.includes(explanation) ? message : [message, explanation].filter(Boolean).join(': ');
-  Reflect.defineProperty(error as object, 'message', {
-    value: `${said} ${source}`,
-    configurable: true,
-    writable: true,
-  });
+  const withoutKey = (text: string): string => (status === 401 ? text.replace(POSSIBLE_KEY, REDACTED) : text);
+  const body = propertyOf(error, 'responseBody');
+  const explanation = isUnread && typeof body === 'string' ? explanationIn(withoutKey(body)) : '';
+  const own = withoutKey(message);
+  const said = own.includes(explanation) ? own : [own, explanation].filter(Boolean).join(': ');
+  const stack = own === message ? undefined : propertyOf(error, 'stack');
+  if (typeof stack === 'string') amend(error, 'stack', stack.split(message).join(own));
+  amend(error, 'message', `${said} ${source}`);
+}
+
+function amend(error: unknown, name: string, value: string): void {
+  Reflect.defineProperty(error as object, name, { value, configurable: true, writable: true });
 }
 
 /** Redacted before it is shortened, since a part of a secret may not be recognized. */
-const explanationIn = (body: unknown): string =>
-  typeof body === 'string' ? clip(redactBody(body).replace(/\s+/g, ' ').trim(), MAX_EXPLANATION) : '';
+const explanationIn = (body: string): string => clip(redactBody(body).replace(/\s+/g, ' ').trim(), MAX_EXPLANATION);

@@ -140,6 +140,15 @@ it.each(['chat/completions', 'messages'])('a failed call shows the path of MUSTE
   expect(error!.message).toContain(`(HTTP 404 from ${url})`);
 });
 
+it.each([
+  ['a string', 'Unknown key Zq81localKey77x'],
+  ['an object', { message: 'Unknown key Zq81localKey77x' }],
+])('a refused key is hidden if the server repeats it in %s', async (_, refusal) => {
+  const { id, error } = await fleet.run(ask(server(() => reject(refusal, 401)).model));
+  expect(error!.message).toContain('Unknown key [redacted]');
+  expect(JSON.stringify([error, await logOf(id), await fleet.client.workflows.steps(id)])).not.toContain('Zq81');
+});
+
 it('the remedy for estimated usage is named once', async () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   const { model } = server((body) => chat(body, undefined as never), 'without-usage');
