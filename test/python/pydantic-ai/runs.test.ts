@@ -203,6 +203,22 @@ describe('providers', () => {
     expect(s.server.calls.map(({ body }) => body.max_completion_tokens)).toEqual([8192, undefined]);
   });
 
+  it('falls back if a long answer fills a context that had no room for the limit', async () => {
+    s.server.next(
+      { status: 400, errorType: 'the context size is 8192' },
+      { text: 'I am so', ending: 'truncated', usage: { input: 100, output: 8092 } },
+    );
+    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
+    expect(await s.result(id)).toEqual(['Hi?']);
+    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o', 'gpt-4o-mini']);
+  });
+
+  it('infers no full context from an estimate that misses hidden reasoning', async () => {
+    s.server.next({ text: 'I am so', ending: 'truncated', usage: null });
+    const id = await s.submit([{ prompt: 'Hi', model: 'gpt-5' }], { budget: { tokens: 100_000 } });
+    expect((await s.until(id, 'dead')).error?.message).toContain('longer than 8192 tokens');
+  });
+
   it('limits answers under a budget, and stops when it is spent', async () => {
     s.server.next({ status: 400, errorType: 'max_tokens is too large' }, (call) => ({
       ...followPlan(call),
