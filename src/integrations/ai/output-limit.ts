@@ -6,8 +6,8 @@
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { adviceOf } from '../../base/errors/retry-advice.js';
 import type { Answer } from './protocol.js';
-import { meaningOf } from './provider.js';
-import type { Tokens } from './tokens.js';
+import { meaningOf, receivedBefore } from './provider.js';
+import { HIDES_REASONING, type Tokens } from './tokens.js';
 
 export const DEFAULT_OUTPUT_TOKENS = 8192;
 /** The default is halved for a server that rejects it, down to this limit. */
@@ -26,10 +26,13 @@ export class OutputLimit {
   tokens: number;
   /** The context has less room than `tokens`, so the server ends the answer earlier without being told to. */
   isOmitted = false;
+  /** An estimate then misses most of the output. */
+  readonly #hidesReasoning: boolean;
   #wasOmitted = false;
   #lower: number | undefined;
 
-  constructor(tokens = DEFAULT_OUTPUT_TOKENS) {
+  constructor(modelId: string, tokens = DEFAULT_OUTPUT_TOKENS) {
+    this.#hidesReasoning = HIDES_REASONING.test(modelId);
     this.tokens = tokens;
   }
 
@@ -37,6 +40,8 @@ export class OutputLimit {
   adapts(cap: number | undefined, error: unknown): boolean {
     const { status } = adviceOf(error, 0);
     if (cap === undefined || !isRejection(status)) return false;
+    // A server that has begun to answer has accepted the limit, and would charge for the same output again.
+    if (receivedBefore(error) !== undefined) return false;
     // Some provider packages send a larger limit of their own in place of a missing one, so a lower one may still fit.
     if (!this.isOmitted)
       this.#lower = loweredCap(cap, `${errorMessage(error)} ${propertyOf(error, 'responseBody')}`, status);
@@ -46,6 +51,14 @@ export class OutputLimit {
     this.tokens = this.#lower ?? this.tokens;
     return this.#lower !== undefined;
   }
+
+  /** Whether an answer ran out of room that no setting of the call can add. `limit`: that of its request. */
+  hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
+    if (finishReason.unified !== 'length') return false;
+    if (this.isOmitted) return true;
+    if (tokens.estimated) return !this.#hidesReasoning && tokens.output < limit * SHORT_SHARE.estimated;
+    return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
+  }
 }
 
 /** The next limit to try, if a server has rejected `cap` with this text and status. */
@@ -54,11 +67,4 @@ export function loweredCap(cap: number | undefined, text: string, status: number
   const numbers = text.replace(/(?<=\d),(?=\d{3})/g, '').match(/\b\d+\b/g);
   const isAboutCap = numbers?.includes(String(cap)) || LIMIT_PARAMETER.test(text);
   return isAboutCap ? 2 ** (Math.ceil(Math.log2(cap)) - 1) : undefined;
-}
-
-/** Whether an answer ran out of room well below its limit, which no setting of the call can change. */
-export function hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
-  if (finishReason.unified !== 'length') return false;
-  if (tokens.estimated) return tokens.output < limit * SHORT_SHARE.estimated;
-  return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
 }

@@ -1,6 +1,7 @@
 // Servers with a small context, their own format of errors, and no usage.
 import { generateText, streamText } from 'ai';
 import type { Durable } from 'muster/ai';
+import { configuredModel } from '../../../src/integrations/ai/configured.js';
 import type { Wire } from '../../support/model-protocols.js';
 import { useFleet } from './fleet.js';
 import { chat, providers } from './wire.js';
@@ -15,10 +16,11 @@ function server(respond: (body: Wire) => unknown, id = 'small') {
 }
 const reject = (error: unknown, status = 400) => Response.json({ error }, { status });
 const answering = () => server((body) => chat(body, USAGE), 'large');
-const full = () => {
+const cutOff = (usage?: object) => {
   const choices = [{ index: 0, finish_reason: 'length', message: { role: 'assistant', content: 'I am so' } }];
-  return server(() => ({ id: '1', usage: USAGE, choices }));
+  return { id: '1', usage, choices };
 };
+const full = () => server(() => cutOff(USAGE));
 const ask = (models: Parameters<Durable['model']>[0], maxOutputTokens?: number) => async (ai: Durable) =>
   (await generateText({ model: ai.model(models) as never, prompt: 'Hi', maxOutputTokens })).text;
 async function logOf(id: string): Promise<string> {
@@ -68,10 +70,49 @@ describe('a full context', () => {
     expect([output, records[0]!.contextFull]).toEqual(['I am so', undefined]);
   });
 
+  it('is not assumed from an estimate that misses hidden reasoning', async () => {
+    const reasoning = server(() => cutOff(), 'gemini-2.5-flash');
+    const large = answering();
+    expect((await fleet.run(ask([reasoning.model, large.model], 120))).output).toBe('I am so');
+    expect((await fleet.run(ask(reasoning.model), BUDGET)).error!.message).toContain('longer than 8192 tokens');
+    expect(large.limits()).toEqual([]);
+  });
+
   it('of the only model is named in the log and on the step', async () => {
     const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
     expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);
     expect(await logOf(id)).toContain('its context was full after 224 input and 32 output tokens');
+  });
+
+  describe('that has no room for the default limit', () => {
+    const overflow = { message: "This model's maximum context length is 8192 tokens." };
+    const filling = () =>
+      server((body) => (body.max_tokens ? reject(overflow) : cutOff({ prompt_tokens: 100, completion_tokens: 8092 })));
+
+    it('is recognized however long the answer is', async () => {
+      const { records } = await fleet.run(ask(filling().model), BUDGET);
+      expect(records).toMatchObject([{ contextFull: true }]);
+    });
+
+    it('is not filled again while the fallback is retried', async () => {
+      const small = filling();
+      const failures = [reject('Loading model', 503)];
+      const large = server((body) => failures.pop() ?? chat(body, USAGE), 'large');
+      const { output, spent } = await fleet.run(ask([small.model, large.model]), BUDGET);
+      expect([output, spent.tokens]).toEqual(['Done', 8192 + 256]);
+      expect(small.limits()).toEqual([8192, undefined]);
+    });
+  });
+
+  it('that breaks a stream is not paid for twice', async () => {
+    const error = { code: 400, message: 'the request exceeds the available context size' };
+    const small = server(() => [{ id: '1', choices: [{ index: 0, delta: { content: 'I am so' } }] }, { error }]);
+    const models = [small.model, answering().model];
+    const { output } = await fleet.run(
+      async (ai) => streamText({ model: ai.model(models), prompt: 'Hi' }).text,
+      BUDGET,
+    );
+    expect([output, small.limits()]).toEqual(['Done', [8192]]);
   });
 
   it('falls back after a rejection in any format', async () => {
@@ -89,6 +130,23 @@ it('a failed call shows its status, address, tries and redacted explanation', as
   expect(error!.message).not.toContain('hunter2');
   expect((await fleet.client.workflows.steps(id))[0]!.error!.message).toMatch(shown);
   expect((await logOf(id)).match(/A try of model 'small' failed/g)).toHaveLength(3);
+});
+
+it.each(['chat/completions', 'messages'])('a failed call shows the path of MUSTER_LLM_URL: %s', async (path) => {
+  const url = `${fleet.server.url}/${path}`;
+  const config = { ...fleet.client.instance.config, MUSTER_LLM_URL: `${url}?code=hunter2`, MUSTER_LLM_MODEL: 'small' };
+  fleet.server.next({ status: 404 });
+  const { error } = await fleet.run(ask(configuredModel(config, 60_000)!));
+  expect(error!.message).toContain(`(HTTP 404 from ${url})`);
+});
+
+it.each([
+  ['a string', 'Unknown key Zq81localKey77x'],
+  ['an object', { message: 'Unknown key Zq81localKey77x' }],
+])('a refused key is hidden if the server repeats it in %s', async (_, refusal) => {
+  const { id, error } = await fleet.run(ask(server(() => reject(refusal, 401)).model));
+  expect(error!.message).toContain('Unknown key [redacted]');
+  expect(JSON.stringify([error, await logOf(id), await fleet.client.workflows.steps(id)])).not.toContain('Zq81');
 });
 
 it('the remedy for estimated usage is named once', async () => {
