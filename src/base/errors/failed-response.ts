@@ -106,7 +106,7 @@ function bodyOf(error: unknown, hasOwnMessage: boolean): Body {
     ...bodies.flatMap((body) => [body, at(body, 'error'), at(body, '0', 'error'), at(body, 'response', 'error')]),
   ];
   const fields = (...names: string[]): unknown[] => holders.flatMap((holder) => names.map((name) => at(holder, name)));
-  const strings = [...holders, ...fields('code', 'type', 'status', 'message')].filter(
+  const strings = [...holders, ...fields('code', 'type', 'status', 'message', 'detail')].filter(
     (each) => typeof each === 'string',
   );
   const delay = fields('details')

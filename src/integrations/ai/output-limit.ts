@@ -18,6 +18,8 @@ const SHORT_SHARE = { reported: 0.9, estimated: 0.25 };
 
 /** No context is smaller, so a lower usage is no evidence of a full one. */
 const MIN_CONTEXT_TOKENS = 128;
+/** The usual sizes of contexts are multiples of this. An answer that ends at one needs no margin. */
+const CONTEXT_STEP = 1024;
 
 const isRejection = (status: number | undefined): boolean => status === 400 || status === 422;
 
@@ -57,7 +59,10 @@ export class OutputLimit {
     if (finishReason.unified !== 'length') return false;
     if (this.isOmitted) return true;
     if (tokens.estimated) return !this.#hidesReasoning && tokens.output < limit * SHORT_SHARE.estimated;
-    return tokens.output < limit * SHORT_SHARE.reported && tokens.input + tokens.output >= MIN_CONTEXT_TOKENS;
+    const total = tokens.input + tokens.output;
+    // A server may keep the last token of its context free.
+    const endsAtContextSize = total % CONTEXT_STEP === 0 || (total + 1) % CONTEXT_STEP === 0;
+    return tokens.output < limit * (endsAtContextSize ? 1 : SHORT_SHARE.reported) && total >= MIN_CONTEXT_TOKENS;
   }
 }
 

@@ -78,6 +78,16 @@ describe('a full context', () => {
     expect(large.limits()).toEqual([]);
   });
 
+  it('is recognized just below the limit, if the answer ends at the size of a context', async () => {
+    const small = server(() => cutOff({ prompt_tokens: 100, completion_tokens: 8092 }));
+    expect((await fleet.run(ask([small.model, answering().model]), BUDGET)).output).toBe('Done');
+  });
+
+  it("is recognized in FastAPI's form of a rejection", async () => {
+    const small = server(() => Response.json({ detail: 'The prompt exceeds the context length.' }, { status: 400 }));
+    expect((await fleet.run(ask([small.model, answering().model]))).output).toBe('Done');
+  });
+
   it('of the only model is named in the log and on the step', async () => {
     const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
     expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);

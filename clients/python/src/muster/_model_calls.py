@@ -36,6 +36,8 @@ _DEFAULT_OUTPUT_TOKENS = 8192
 _SHORT_SHARE, _ESTIMATED_SHORT_SHARE = 0.9, 0.25
 # No context is smaller, so a lower usage is no evidence of a full one.
 _MIN_CONTEXT_TOKENS = 128
+# The usual sizes of contexts are multiples of this. An answer that ends at one needs no margin.
+_CONTEXT_STEP = 1024
 # An estimate misses most of the output of these models, as in tokens.ts.
 _HIDES_REASONING = re.compile(r"(^|[/.])(o\d|gpt-[5-9]|gemini-(2\.5|[3-9])|grok-[4-9])")
 # In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
@@ -353,7 +355,10 @@ def _is_short(model: str, tokens: Mapping[str, Any], limit: int) -> bool:
     output: int = tokens.get("output", limit)
     if tokens.get("estimated"):
         return not _HIDES_REASONING.search(model) and output < limit * _ESTIMATED_SHORT_SHARE
-    return output < limit * _SHORT_SHARE and tokens["input"] + output >= _MIN_CONTEXT_TOKENS
+    total: int = tokens.get("input", 0) + output
+    # A server may keep the last token of its context free.
+    ends_at_context_size = total % _CONTEXT_STEP in (0, _CONTEXT_STEP - 1)
+    return output < limit * (1 if ends_at_context_size else _SHORT_SHARE) and total >= _MIN_CONTEXT_TOKENS
 
 
 def _described(prompt: Prompt) -> dict[str, Any]:

@@ -77,7 +77,7 @@ def failed_response(error: Any) -> FailedResponse | None:
         return FailedResponse("no_credit", retryable=False) if is_out_of_quota else None
     headers = {name.lower(): str(value).strip() for name, value in (getattr(response, "headers", None) or {}).items()}
     holders = _holders(error, response)
-    fields = [holder.get(name) for holder in holders for name in ("code", "type", "status", "message")]
+    fields = [holder.get(name) for holder in holders for name in ("code", "type", "status", "message", "detail")]
     text = "\n".join(field[:_MAX_BODY] for field in fields if isinstance(field, str))
     codes = [_status_of(response), *(holder.get("code") for holder in holders)]
     status = next((int(str(code)) for code in codes if re.fullmatch("[45][0-9][0-9]", str(code))), None)
