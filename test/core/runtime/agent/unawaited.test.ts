@@ -30,6 +30,11 @@ it.each<[string, Offer]>([
   ["context.sleep('nap') was never awaited", inHandler((context) => void context.sleep('nap', 10))],
   ["context.once('load') was never awaited", inHandler((context) => void context.once('load', load))],
   [
+    "context.handOff('other') was never awaited",
+    inHandler((context) => void context.handOff('other', { reason: 'x' })),
+  ],
+  ["or '.catch()' to ignore the outcome", inFlow((flow) => void flow.event('cancel'))],
+  [
     "flow.step('mail') was never awaited, and has failed: no mailbox",
     inFlow(async (flow) => {
       void flow.step('mail', () => Promise.reject(final('no mailbox')));
@@ -72,6 +77,17 @@ it.each<[string, Offer]>([
   const { task } = await run(job);
   await world.advance(60_000);
   expect([task.warnings, world.warnings]).toEqual([undefined, []]);
+});
+
+it('the warning about a failed step does not say that nothing was done', async () => {
+  const { task } = await run(
+    inFlow(async (flow) => {
+      void flow.step('pay', () => flow.context.client.submit('receipt', {}, { timeoutMs: -1 }));
+      await flow.sleep('later', 60_000);
+    }),
+  );
+  expect(task.warnings).toEqual([expect.stringContaining('has failed: The task is not valid')]);
+  expect(task.warnings![0]).not.toMatch(/nothing was|send it again/i);
 });
 
 it('a promise in place of an id is named', async () => {

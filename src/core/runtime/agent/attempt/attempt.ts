@@ -525,7 +525,8 @@ export class Attempt implements Context, Host {
     this.#step('context.decision', key, ({ steps }) => steps.decision(key, options));
   readonly askCaller: Context['askCaller'] = (...args) =>
     this.#step('context.askCaller', args[0], ({ steps }) => steps.askCaller(...args));
-  readonly handOff: Context['handOff'] = async (to, options) => {
+  readonly handOff: Context['handOff'] = (to, options) => this.watch('context.handOff', to, this.#handOff(to, options));
+  readonly #handOff: Context['handOff'] = async (to, options) => {
     const declined = await this.#step('context.handOff', to, ({ handOffs }) => handOffs.handOff(to, options));
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;

@@ -4,8 +4,9 @@
 // Invariant: an operation is reported only if the handler has returned, and nothing has subscribed to its promise. Until
 // then, the code may still await it. clients/python/src/muster/_unawaited.py has the same rule.
 import { WatchedPromise } from '../../../../base/async/watched-promise.js';
-import { errorMessage } from '../../../../base/errors/record.js';
+import { errorRecord } from '../../../../base/errors/record.js';
 import { promisePathIn } from '../../../../base/validation/promises.js';
+import { withoutReassurance } from '../../../queue/tasks/attempts/begun-work.js';
 import { MAX_TOOL_ERRORS } from '../../../queue/tasks/rules/tool-errors.js';
 
 interface Operation {
@@ -37,8 +38,8 @@ export class Operations {
     return [...this.#unawaited].slice(0, MAX_TOOL_ERRORS).map(({ method, name, failure }) => {
       const call = `${method}(${typeof name === 'string' ? `'${name}'` : ''})`;
       return failure === undefined
-        ? `${call} was never awaited, so the code continued without its outcome. Add 'await'`
-        : `${call} was never awaited, and has failed: ${errorMessage(failure.error)}`;
+        ? `${call} was never awaited, so the code continued without its outcome. Add 'await', or '.catch()' to ignore the outcome`
+        : `${call} was never awaited, and has failed: ${withoutReassurance(errorRecord(failure.error)).message}`;
     });
   }
 }
