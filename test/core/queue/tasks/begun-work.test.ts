@@ -70,6 +70,21 @@ it.each([
   expect(error!.message).toContain('finished steps stand');
 });
 
+it('a handler whose subtask has rejected its input names both replays', async () => {
+  const order = capability('order').handle((_, context) => context.subtask('mail', 'mail', {}));
+  const mail = (fields: object) => capability('mail', { input: z.object({ ...fields }) }).handle(() => 'sent');
+  await offer(order, mail({ to: z.string() }));
+  const id = await start('order');
+  const { error } = await outcome(id);
+  expect(error!.message).toContain(`replay the task that it waits for, and run 'muster dlq replay ${id}'`);
+  await stopAgents();
+  await offer(order, mail({}));
+  const [subtask] = await world.client.tasks({ parent: id });
+  await replay(subtask!.id);
+  await replay(id);
+  expect(await result(id)).toBe('sent');
+});
+
 it("the application's own message is unchanged", async () => {
   await offer(capability('mail').handle(() => Promise.reject(final('Nothing was sent'))));
   expect((await outcome(await start('mail'))).error!.message).toBe('Nothing was sent');

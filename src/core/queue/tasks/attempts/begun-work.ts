@@ -54,9 +54,11 @@ export function forBegunWork(verdict: Verdict, task: FailedTask, finalAdvice?: s
   if (verdict.do !== 'die') return { ...verdict, error };
   if (!wasRefusal) return { ...verdict, error: finalAdvice === undefined ? error : withAdvice(error, finalAdvice) };
   const replay = `run 'muster dlq replay ${task.id}'`;
+  // The replay of a handler does not repeat its dead subtask.
+  const repair = error.code === 'TASK_DEAD' ? 'fix the cause, replay the task that it waits for' : 'fix the cause';
   const next = rejectsInput
     ? `deploy code that accepts the input and ${replay}, or run 'muster dlq edit ${task.id} --replay'`
-    : `fix the cause, and ${replay}`;
+    : `${repair}, and ${replay}`;
   return { ...verdict, error: withAdvice(error, `${STEPS_STAND} Next: ${next}.`) };
 }
 
