@@ -154,8 +154,8 @@ async function runAgain(instance: CoreInstance, id: string, by: string): Promise
     const { redriven, refused } = await instance.modules.replayDeadTask(id, by);
     if (redriven === 0)
       throw NotSupported(
-        `Workflow '${id}' was restored, but is still dead: ${refused[0]?.why ?? 'its dead letter was discarded'}`,
-        `Fix the cause and run 'muster dlq replay ${id}', or start it again`,
+        `Workflow '${id}' was restored, but is still dead: ${refused[0]?.why ?? 'its dead letter was discarded, or no manager has indexed it yet'}`,
+        `Fix the cause and run 'muster dlq replay ${id}'. A new task would repeat all finished steps`,
       );
   }
   // An attempt that began before the restore may be suspended while this loop runs.

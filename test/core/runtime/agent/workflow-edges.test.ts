@@ -317,7 +317,9 @@ it('reports that a restored workflow stays dead', async () => {
   await until(task.id, 'dead');
   const letters = await DeadLetters.of(client.instance);
   expect((await letters.discard({ task: task.id }, 'a test')).discarded).toHaveLength(1);
-  await expect(client.workflows.restoreCheckpoint(task, 'one')).rejects.toThrow('was restored, but is still dead');
+  await expect(client.workflows.restoreCheckpoint(task, 'one')).rejects.toThrow(
+    /was restored, but is still dead.*A new task would repeat all finished steps/,
+  );
 });
 
 it('keeps the idempotency key when failed code runs again', async () => {
