@@ -142,7 +142,9 @@ def _simplified(value: Any) -> Any:
         return str(value)
     if isinstance(value, set | frozenset):
         return list(value)
-    raise TypeError(f"it contains {missing_await(value) or f'a value of type {type(value).__name__}'}")
+    if call := missing_await(value):
+        raise TypeError(f"it contains {call}. Next: add 'await'.")
+    raise TypeError(f"it contains a value of type {type(value).__name__}")
 
 
 _ENCODER = json.JSONEncoder(default=_checked, allow_nan=False, separators=(",", ":"))

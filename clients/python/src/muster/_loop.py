@@ -76,10 +76,16 @@ async def pause(seconds: float) -> None:
 
 class ObservedTask(asyncio.Task[Any]):
     _is_read = False
+    has_subscriber = False
+    """Set by asyncio.wait() too, whose caller may ignore the outcome deliberately."""
 
     @property
     def has_unread_error(self) -> bool:
         return self.done() and not self._is_read and not self.cancelled() and super().exception() is not None
+
+    def add_done_callback(self, fn: Callback, /, **options: Any) -> None:
+        self.has_subscriber = True
+        super().add_done_callback(fn, **options)
 
     def result(self) -> Any:
         self._is_read = True

@@ -328,6 +328,9 @@ class Steps:
                 await self._threw(error)
             raise
         else:
+            for name, raised, task in self._raised_in:
+                if isinstance(task, ObservedTask) and not task.has_subscriber and task.has_unread_error:
+                    self.attempt.operations.add_failure(name, raised)
             if self._driver is not None or self.versions is not None:
                 await self._returned()
             return result

@@ -1,6 +1,7 @@
 """Finds the operations whose `await` the code has forgotten. Such a coroutine is true in a condition, and never runs.
 
-Invariant: an operation is reported only if the handler has returned, and nothing has started its coroutine.
+Invariant: an operation is reported only if the handler has returned, and nothing has started its coroutine, or it
+has failed in an asyncio task that nothing awaits.
 """
 
 import asyncio
@@ -27,12 +28,15 @@ class Operations:
         self._calls: list[tuple[Coroutine[Any, Any, Any], str, object]] = []
         self._prune_at = _MIN_PRUNED
         self._replaced: list[tuple[object, str]] = []
+        self._failures: list[str] = []
 
     def watch(self, owner: object, prefix: str) -> None:
         """Replaces the public async methods of this one object."""
         for name in _async_methods(type(owner)):  # type: ignore[arg-type]
             method = _Watched(getattr(owner, name))
             method.operations, method.label = self, f"{prefix}.{name}"
+            # Decorators and the tools of models read the name, docstring and annotations.
+            functools.update_wrapper(method, method.func)
             setattr(owner, name, method)
             self._replaced.append((owner, name))
 
@@ -48,14 +52,22 @@ class Operations:
             self._prune_at = max(_MIN_PRUNED, 2 * len(self._calls))
         self._calls.append((coroutine, label, name))
 
+    def add_failure(self, step: str, error: BaseException) -> None:
+        """For a step whose error no code has received."""
+        # The error of a refused call may say that nothing was done, which is not true of the step.
+        cause = error.code if isinstance(error, MusterError) else type(error).__name__
+        self._failures.append(f"Step {step!r} has failed with {cause} in an asyncio task that was never awaited")
+
     def take_warnings(self) -> list[str]:
+        failures, self._failures = self._failures, []
         calls, self._calls = [call for call in self._calls if _is_unstarted(call[0])], []
         scheduled = {task.get_coro() for task in asyncio.all_tasks()} if calls else set()
-        return [
+        unstarted = [
             f"{label}({repr(name) if isinstance(name, str) else ''}) was never awaited, so it did not run. Add 'await'"
             for coroutine, label, name in calls
             if coroutine not in scheduled
-        ][:_MAX_WARNINGS]
+        ]
+        return [*failures, *unstarted][:_MAX_WARNINGS]
 
 
 class _Watched(functools.partial[Any]):
