@@ -2,6 +2,7 @@
 
 It sends half of its tasks, waits for a line of input, and sends the rest. It sends every tenth task twice.
 """
+
 import os
 import sys
 

@@ -2,6 +2,7 @@
 
 It publishes half of the tasks, waits for a line of input, and publishes the rest.
 """
+
 import asyncio
 import json
 import os

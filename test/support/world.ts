@@ -286,7 +286,7 @@ export class World {
       ].map((kind) => `${this.keyPrefix}:${kind}`),
     );
     return (await this.redis.keys(`${this.keyPrefix}:*`))
-      .filter((key) => !own.has(key) && !/^[^:]+:(pulse:|breaker|openings:|queued:)/.test(key))
+      .filter((key) => !own.has(key) && !/^[^:]+:(pulse:|breaker|openings:|queued:|label:#refused:)/.test(key))
       .sort();
   }
 

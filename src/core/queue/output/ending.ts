@@ -30,9 +30,14 @@ export function findSubject(tasks: TaskStore, id: string, tree: boolean): Promis
 }
 
 async function readSubject(tasks: TaskStore, id: string, tree: boolean): Promise<Subject> {
-  const [task] = await tasks.findTreeTasks([id]);
-  const run = task === undefined ? await tasks.findRun(id) : undefined;
+  let [task] = await tasks.findTreeTasks([id]);
+  let run = task === undefined ? await tasks.findRun(id) : undefined;
   if (task === undefined && run === undefined) throw TaskNotFound(id);
+  if (run !== undefined) {
+    // A standalone task that was stored between the two reads is found as a run too.
+    [task] = await tasks.findTreeTasks([id]);
+    if (task !== undefined) run = undefined;
+  }
   if (task === undefined && !tree)
     throw InvalidInput(`'${id}'`, "it is a run of several tasks; read one of them, or the whole run with 'tree'");
   return {
