@@ -78,3 +78,9 @@ it('pauses a model that is rate limited, and charges nothing', async () => {
   expect((await pay({ name: 'gpt-4.1', usage })).output.paused).toBeGreaterThan(3000);
   expect((await pay({ usage })).cost?.tokens).toBe(1100);
 });
+
+it('hides a refused key that the server repeats', async () => {
+  const { error } = await pay({ name: 'Zq81localKey77x', ends: 'refused' });
+  expect(error?.message).toBe('Unknown key [redacted]');
+  expect(JSON.stringify(error)).not.toContain('Zq81');
+});

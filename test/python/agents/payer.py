@@ -8,6 +8,10 @@ from muster._model_calls import Model, ModelCall, Prompt, Usage
 agent = Agent("payer")
 
 
+class AuthenticationError(Exception):
+    status_code = 401
+
+
 @agent.capability
 async def pay(
     context: Context,
@@ -24,6 +28,8 @@ async def pay(
         return {"paused": error.after}
     if ends == "throttled":
         await call.fail(RateLimited("slow down", after=3600))
+    elif ends == "refused":
+        raise AuthenticationError(f"Unknown key {name}")
     elif ends == "broken":
         call.receive("four" * 50)
         await call.fail(ConnectionError("lost"))

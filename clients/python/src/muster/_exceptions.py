@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._classes import LOCAL, Classes, attributes_of, bare, imported, name_of, set_attributes
-from ._failure import error_record, members_of
+from ._failure import members_of, message_of
 from .errors import UnrecordableResult
 
 Parts = dict[str, Any]
@@ -21,7 +21,7 @@ def class_names(error: BaseException) -> list[list[str]]:
 
 def take_apart(error: BaseException, is_storable: Callable[[Any], bool]) -> Parts:
     """Omits what cannot be stored, since the failure must be recorded regardless."""
-    kind, message = type(error), error_record(error)["message"]
+    kind, message = type(error), message_of(error)
     parts: Parts = {"classes": class_names(error)}
     attributes = attributes_of(error)
     if kind is imported("pydantic_core", "ValidationError"):

@@ -1,5 +1,6 @@
 """Describes an exception as the failure of an attempt."""
 
+import re
 import traceback
 from collections.abc import Callable
 from typing import Any
@@ -13,6 +14,9 @@ from .errors import MusterError, NonRetryable, RateLimited, RetryLater
 _MAX_RETRY_AFTER = 86_400
 _MAX_CLASSES = 32
 _MAX_CAUSES = 10
+_MAX_REFUSAL = 4000
+# A long word with a digit. A server may repeat the key that it refuses, and a local key has no known prefix.
+_POSSIBLE_KEY = re.compile(r"(?<![\w-])(?=[\w-]*\d)[\w-]{12,}", re.ASCII)
 
 
 def failure_of(error: Any) -> dict[str, Any]:
@@ -108,10 +112,31 @@ def error_record(error: Any) -> dict[str, str]:
     name = type(error).__name__
     return {
         "code": _cut(code if isinstance(code, str) and code else name, 64),
-        "message": _cut(_read(lambda: str(error)) or name, 2000),
+        "message": _cut(_without_key(_text_of(error) or name, error), 2000),
         # The innermost frames come last.
-        "stack": _cut("".join(traceback.format_exception(error))[::-1], 4000)[::-1],
+        "stack": _cut(_without_key("".join(traceback.format_exception(error)), error)[::-1], 4000)[::-1],
     }
+
+
+def message_of(error: BaseException) -> str:
+    """The message as the program sees it, which a replay must reproduce."""
+    return _cut(_text_of(error) or type(error).__name__, 2000)
+
+
+def _without_key(text: str, error: BaseException) -> str:
+    """Hides the possible keys in each 401 that a model's client has raised."""
+    for refusal in filter(_is_unauthorized, _chain_of(error)):
+        for key in set(_POSSIBLE_KEY.findall(_text_of(refusal)[:_MAX_REFUSAL])):
+            text = text.replace(key, "[redacted]")
+    return text
+
+
+def _is_unauthorized(error: Any) -> bool:
+    return bool(_read(lambda: error.status_code == 401))
+
+
+def _text_of(error: BaseException) -> str:
+    return _read(lambda: str(error)) or ""
 
 
 def _read(get: Callable[[], Any]) -> Any:
