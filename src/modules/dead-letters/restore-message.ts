@@ -4,7 +4,7 @@
 // message, but would lose the messages that follow before the queue is bound (indexer.ts).
 import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import type { OutgoingMessage } from '../../base/bus/port.js';
-import { deadLetterQueue, deadLetterTopology } from '../../base/bus/topology.js';
+import { deadLetterQueue, deadLetterTopology, malformedQueue } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { sleep } from '../../base/time/clock.js';
@@ -20,12 +20,13 @@ export type RestoreMessage = (message: OutgoingMessage) => Promise<void>;
 export function createRestorer(deps: LetterDeps): RestoreMessage {
   /** By capability: whether the first message has reached its queue. */
   const firsts = new Map<string, Promise<boolean>>();
+  const publish = createPublisher(deps);
   const restore: RestoreMessage = async (message) => {
     const capability = capabilityOf(message.routingKey);
-    if (capability === undefined) return deps.bus.publish(message);
+    if (capability === undefined) return publish(message);
     const first = firsts.get(capability);
-    if (first !== undefined) return (await first) ? deps.bus.publish(message) : restore(message);
-    const publishing = publishFirst(deps, capability, message);
+    if (first !== undefined) return (await first) ? publish(message) : restore(message);
+    const publishing = publishFirst(deps, capability, () => publish(message));
     // If this message fails, the next one takes its place.
     const onFailure = (): boolean => {
       firsts.delete(capability);
@@ -40,12 +41,41 @@ export function createRestorer(deps: LetterDeps): RestoreMessage {
   return restore;
 }
 
-async function publishFirst(deps: LetterDeps, capability: string, message: OutgoingMessage): Promise<void> {
+/**
+ * The dead-letter exchange copies each message for the indexer. While no manager runs, those copies count as dead letters
+ * that are yet to be indexed, and fail an export. A login that may use the default exchange then avoids them.
+ */
+function createPublisher({ agents, bus, prefix }: LetterDeps): RestoreMessage {
+  const publishDirectly: RestoreMessage = (message) => {
+    const capability = capabilityOf(message.routingKey);
+    const queue = capability === undefined ? malformedQueue(prefix) : deadLetterQueue(prefix, capability);
+    return bus.publish({ ...message, exchange: '', routingKey: queue });
+  };
+  let isDirect: Promise<boolean> | undefined;
+  const tryDirectly = async (message: OutgoingMessage): Promise<boolean> => {
+    try {
+      if ((await agents.managers()).length > 0) return false;
+      await publishDirectly(message);
+      return true;
+    } catch (error) {
+      if (isBrokerDenial(error)) return false;
+      isDirect = undefined;
+      throw error;
+    }
+  };
+  return async (message) => {
+    if (isDirect !== undefined) return (await isDirect) ? publishDirectly(message) : bus.publish(message);
+    isDirect = tryDirectly(message);
+    if (!(await isDirect)) await bus.publish(message);
+  };
+}
+
+async function publishFirst(deps: LetterDeps, capability: string, publish: () => Promise<void>): Promise<void> {
   const { bus, clock, prefix } = deps;
   await needQueues(deps, [capability]);
   const queue = deadLetterQueue(prefix, capability);
   const exists = (await bus.inspect(queue)) !== undefined || (await declareIfAllowed(deps, capability));
-  await bus.publish(message);
+  await publish();
   const until = clock.monotonic() + MANAGER_WAIT_MS;
   while (!exists && !(await bus.inspect(queue))?.messages) {
     if (clock.monotonic() > until) throw TopologyMissing(`queue '${queue}'`);

@@ -5,9 +5,9 @@
 // then, the code may still await it. clients/python/src/muster/_unawaited.py has the same rule.
 import { WatchedPromise } from '../../../../base/async/watched-promise.js';
 import { errorRecord } from '../../../../base/errors/record.js';
-import { promisePathIn } from '../../../../base/validation/promises.js';
 import { withoutReassurance } from '../../../queue/tasks/attempts/begun-work.js';
 import { MAX_TOOL_ERRORS } from '../../../queue/tasks/rules/tool-errors.js';
+import { promisePathIn } from './promise-path.js';
 
 interface Operation {
   /** Such as 'flow.step'. */
