@@ -3,19 +3,20 @@
 // dead-letters an invalid one. A copy may therefore be dropped at any time: its task is only stored later.
 
 import { reportAndWait } from '../../base/async/retry-call.js';
-import { type Loop, repeat, type Service } from '../../base/async/service.js';
+import { type Loop, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { Turns } from '../../base/async/turns.js';
-import { addressOf, priorityOfKey, taskQueue } from '../../base/bus/names.js';
+import { addressOf, plainKey, taskQueue } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
-import { propertyOf } from '../../base/errors/record.js';
 import { isEager } from '../../base/instances.js';
-import { toClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
-import { isWorthRetrying, storeTask } from '../../core/queue/tasks/attempts/store-message.js';
+import { enlist, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
+import { ticketOf } from '../../core/queue/backlog/waitlist/store.js';
+import { classOfKey, isInWrongQueue, needsOwnMessage, storeCopy } from '../../core/queue/tasks/attempts/store-copy.js';
+import { isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
 import type { TaskMessage } from '../../core/queue/tasks/contract.js';
 import { orderedBy } from '../../core/queue/tasks/dispatch/arrival-order.js';
 import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
@@ -101,7 +102,7 @@ class Ingest implements Service {
       const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });
       const { capability } = decoded.task;
       const isAddressed = addressOf(message) !== undefined;
-      if (!isAddressed && message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
+      if (!isAddressed && plainKey(message.routingKey) !== taskKey(capability, classOfKey(message))) return undefined;
       return toClaim(this.#instance, message, decoded);
     } catch {
       // The agent finds the same error, and reports it in the dead letter.
@@ -127,10 +128,7 @@ class Ingest implements Service {
     while (ports.clock.now() < giveUpAt) {
       if (delivery.lost || this.#stopped) return;
       try {
-        await this.#store(task, delivery.message).catch((error) => {
-          if (propertyOf(error, 'code') !== 'BACKLOG_FULL') throw error;
-          return ports.tasks.addOverflow(task.message.capability);
-        });
+        await this.#store(task, delivery.message).catch((error) => this.#waitlist(task, delivery.message, error));
         break;
       } catch (error) {
         if (!isWorthRetrying(error)) break;
@@ -143,27 +141,28 @@ class Ingest implements Service {
   async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
     const { dispatcher } = this.#instance;
     if (isUnsafeForEagerAgent(task.message, message) && (await this.#hasEagerAgent(task.message, message))) return;
-    const ready = (await storeTask(this.#instance, task, message, !needsOwnMessage(task.message, message)))?.ready;
+    const ready = (await storeCopy(this.#instance, task, message))?.ready;
     if (ready !== undefined && isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
   }
+
+  /** Rejects with `refusal` unless it is that of a cap. */
+  async #waitlist(task: TaskToClaim, message: IncomingMessage, refusal: unknown): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const list = waitlistFor(task, refusal);
+    if (list === undefined) throw refusal;
+    if (await this.#hasEagerAgent(task.message, message)) return ports.tasks.addOverflow(task.message.capability);
+    const [known, since] = await Promise.all([
+      ports.tasks.changeTicket(ticketOf(task), { kind: 'read' }),
+      ports.schedules.now(),
+    ]);
+    if (known !== undefined) return;
+    await enlist(this.#instance, list, { task, message, since }, 'queued').catch((error) => {
+      if (isWorthRetrying(error)) throw error;
+      reportFailure(emitter, 'waitlist', error);
+      return ports.tasks.addOverflow(task.message.capability);
+    });
+  }
 }
-
-const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(routingKey));
-
-/** Whether the task belongs in an agent's inbox, or in a more urgent queue. */
-function isInWrongQueue(task: TaskMessage, message: IncomingMessage): boolean {
-  if (task.requires?.length) return true;
-  if (addressOf(message) !== undefined) return false;
-  return (
-    task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message)
-  );
-}
-
-/** Whether the task starts only from a message of Muster, once it is stored. */
-const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>
-  task.unique?.debounce_ms !== undefined ||
-  task.constraints?.requires_approval === true ||
-  isInWrongQueue(task, message);
 
 /** Whether an eager agent would run the stored task twice, or under another id, or without its reports counting. */
 function isUnsafeForEagerAgent(task: TaskMessage, message: IncomingMessage): boolean {

@@ -1,4 +1,4 @@
-// Handles a message in `muster.rescue`: it has waited too long in an agent's inbox, or its agent has left.
+// Handles a message in `muster.rescue`: it has waited too long in an agent's inbox or on a waitlist, or its agent has left.
 
 import { addressOf, exchangeName } from '../../base/bus/names.js';
 import type { Delivery } from '../../base/bus/port.js';
@@ -11,6 +11,8 @@ import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
 import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Instance } from '../instance.js';
+import { rescueWaitlisted } from './waitlists.js';
+import { hasLeftWaitlist } from '../../core/queue/backlog/waitlist/message.js';
 
 /**
  * A task that is assigned to the agent, or needs tags or a release, is dispatched again. Any other goes to the queue of
@@ -19,6 +21,7 @@ import type { Instance } from '../instance.js';
 export async function rescueMessage(instance: Instance, delivery: Delivery): Promise<void> {
   const { ports, config } = instance;
   const { appId, headers, messageId } = delivery.message;
+  if (hasLeftWaitlist(delivery.message)) return rescueWaitlisted(instance, delivery);
   if (appId !== 'muster' && addressOf(delivery.message) !== undefined) return rescuePublished(instance, delivery);
   const key = headers['x-muster-key'];
   if (typeof key !== 'string')

@@ -1,6 +1,7 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
 import { repeat, type Service } from '../../base/async/service.js';
+import { waitlistKeeper } from './waitlists.js';
 import { overflowCounter } from '../../core/queue/backlog/overflow.js';
 import { blobSweeper } from '../../core/queue/blobs/sweeper.js';
 import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
@@ -93,6 +94,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...(MUSTER_HEALTH_POLL_MS > 0 ? [healthPoller(instance)] : []),
     taskIndexer(instance),
     overflowCounter(instance),
+    waitlistKeeper(instance),
     riskApprover(instance),
     routingTuner(instance),
     releaseKeeper(instance),

@@ -42,6 +42,12 @@ export const ingestQueue = (prefix: string, ttlMs?: number): string =>
 /** The exchange that copies the published tasks of one queue to the ingest queue. */
 export const tapName = (prefix: string, capability: string, priority: PriorityClass): string =>
   `${prefix}.ingest.${capability}.p${priority}`;
+/** Routes to the waitlists of caps, by the names of their queues. */
+export const waitlistExchange = (prefix: string): string => `${prefix}.waitlist`;
+export const waitlistQueue = (prefix: string, name: string, priority: PriorityClass): string =>
+  `${prefix}.waitlist.${name}.p${priority}`;
+/** The exchange that copies the messages with REFUSED_HEADER to the ingest queue. */
+export const refusedExchange = (prefix: string): string => `${prefix}.waitlist-refused`;
 /** The exchange that keeps the tasks which other programs address to agents, or one of the exchanges behind it. */
 export const addressExchange = (prefix: string, part?: 'stored' | 'published' | 'inboxes'): string =>
   `${prefix}.address${part === undefined ? '' : `.${part}`}`;
@@ -150,6 +156,9 @@ export const COPY_HEADER = 'x-muster-copy';
 
 /** `true` on Muster's own task messages, whose tasks are stored. The broker copies all others to the ingest queue. */
 export const STORED_HEADER = 'x-muster-stored';
+
+/** `true` on a published task that a cap has refused, and that is on no waitlist yet. */
+export const REFUSED_HEADER = 'x-muster-refused';
 
 /** `true` on a published task whose publisher asks for the outcome at `reply_to`. */
 export const REPLY_HEADER = 'x-muster-reply';

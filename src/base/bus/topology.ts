@@ -20,7 +20,11 @@ import {
   instanceQueue,
   keptBroadcastsQueue,
   LEVELS,
+  ladderEntrance,
   lettersQueue,
+  REFUSED_HEADER,
+  refusedExchange,
+  waitlistExchange,
   malformedKey,
   malformedQueue,
   pushKey,
@@ -98,6 +102,7 @@ const BROADCASTS_MAX_BYTES = 64 * 1024 * 1024;
 const REQUESTS_EXPIRE_MS = 5 * 60_000;
 /** How long a request waits for an HTTP agent to claim it. */
 export const UNCLAIMED_MS = 5000;
+const WAITLIST_TTL_MS = 10 * 60_000;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
 const INGEST_TTL_MS = 3_600_000;
@@ -204,6 +209,55 @@ export function ingestTopology(prefix: string, retentionMs: number): Topology {
       },
     ],
     bindings: [{ exchange, queue, routingKey: '' }],
+  };
+}
+
+/**
+ * The queue of a cap's waitlist. Only Redis knows which of them exist, so after ten minutes a message moves to the
+ * managers, who append it again. It thus survives a loss of Redis, and a rollback to a version without waitlists.
+ */
+export function waitlistTopology(prefix: string, queue: string): Topology {
+  const exchange = waitlistExchange(prefix);
+  return {
+    exchanges: [{ name: exchange, type: 'direct' }],
+    queues: [
+      {
+        name: queue,
+        kind: 'quorum',
+        arguments: {
+          ...taskQueueArguments(prefix, ''),
+          ...keptQueueArguments(),
+          'x-dead-letter-exchange': exchangeName(prefix, 'rescue'),
+          'x-message-ttl': WAITLIST_TTL_MS,
+        },
+      },
+    ],
+    bindings: [{ exchange, queue, routingKey: queue }],
+    isOwn: true,
+  };
+}
+
+/**
+ * An agent defers a refused task that is on no waitlist by `delayMs`, and may publish it nowhere else. This gives the
+ * managers a copy, in case they never got the first one.
+ */
+export function refusedTopology(prefix: string, delayMs: number): Topology {
+  const entrance = ladderEntrance(prefix, delayMs, '#');
+  const filter = refusedExchange(prefix);
+  const ingest = exchangeName(prefix, 'ingest');
+  return {
+    exchanges: [
+      { name: entrance.exchange, type: 'topic' },
+      { name: filter, type: 'headers', internal: true },
+      { name: ingest, type: 'fanout' },
+    ],
+    queues: [],
+    bindings: [],
+    links: [
+      { exchange: filter, to: ingest, routingKey: '', header: REFUSED_HEADER },
+      { ...entrance, to: filter },
+    ],
+    isOwn: true,
   };
 }
 

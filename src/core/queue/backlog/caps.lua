@@ -25,6 +25,20 @@ local function refusal_of(capability, tenant)
   return refusal('capability:', capability, count_of_capability) or refusal('tenant:', tenant, count_of_tenant)
 end
 
+local function refusal_by_waitlist(cap, class)
+  for ahead = 0, tonumber(class) do
+    if redis.call('SISMEMBER', PREFIX .. ':waiters:#waitlists', cap .. '.p' .. ahead) == 1 then
+      return { 'capped', cap, tonumber(redis.call('HGET', CAPS, cap)) or 0 }
+    end
+  end
+end
+
+-- A newly published task waits behind the waitlisted ones, even if the cap has room or was removed.
+local function refusal_behind(capability, tenant, class)
+  return refusal_by_waitlist('capability:' .. capability, class)
+    or tenant and refusal_by_waitlist('tenant:' .. tenant, class)
+end
+
 -- `subjects`: JSON of a list of [capability] or [capability, tenant].
 local function refusal_of_any(subjects)
   for _, subject in ipairs(cjson.decode(subjects)) do
@@ -33,4 +47,4 @@ local function refusal_of_any(subjects)
   end
 end
 
-return { refusal_of = refusal_of, refusal_of_any = refusal_of_any }
+return { refusal_of = refusal_of, refusal_behind = refusal_behind, refusal_of_any = refusal_of_any }

@@ -2,7 +2,8 @@
 //
 // Invariant: while that backlog has reached its cap, no new root is stored. The script that would store it decides, after
 // it has ruled out a duplicate. Children, retries, replays and recovered tasks are counted, but never refused. Nor is a
-// published task with an order key or a debounce: waiting in RabbitMQ, it would lose its position.
+// published task with an order key or a debounce: waiting in RabbitMQ, it would lose its position. Any other
+// published task waits on a waitlist; see waitlist/store.ts.
 import { BacklogFull } from '../tasks/errors.js';
 
 export interface Cap {
@@ -31,6 +32,10 @@ const RETRY_AFTER_SECONDS = 5;
 
 export const backlogFull = ({ cap: { name, max } }: Capped): Error =>
   BacklogFull(name, max, { details: { cap: name, max, retry_after_seconds: RETRY_AFTER_SECONDS } });
+
+/** The names of the caps that would apply to a task. */
+export const capsOver = ({ capability, tenant }: Omit<CapSubject, 'id'>): string[] =>
+  tenant === undefined ? [`capability:${capability}`] : [`capability:${capability}`, `tenant:${tenant}`];
 
 export function subjectOf(cap: string): { readonly tenant: string } | { readonly capability: string } {
   const name = cap.slice(cap.indexOf(':') + 1);

@@ -12,6 +12,11 @@ export const backlogKeys = {
     'waiters:#overflows',
     'hash; capability -> the estimated number of its published tasks that a cap has left in RabbitMQ; until its queues are empty',
   ),
+  waitlists: key('waiters:#waitlists', 'set; "<name of a cap>.p<class>" of each waitlist that has tickets'),
+  waitlist: key(
+    (list: string) => `waiters:#waitlist:${list}`,
+    'hash per waitlist; digest of a published task -> whether its original message is "queued" or "dropped"; until the task is stored',
+  ),
   backlogCaps: key(
     'waiters:#caps',
     'hash; capability:<name> or tenant:<name> -> the maximum of its backlog; until an operator removes it',

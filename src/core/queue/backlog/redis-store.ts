@@ -9,6 +9,7 @@ import { cappedAnswer } from '../tasks/redis/replies.js';
 import { type Cap, subjectOf } from './caps.js';
 import { type Backlog, joinGroups, MAX_GROUPS, tasksIn } from './groups.js';
 import type { BacklogStore } from './store.js';
+import { redisWaitlists } from './waitlist/redis-store.js';
 
 const FOLDER = 'core/queue/backlog';
 const scripts = {
@@ -23,7 +24,9 @@ const BATCH = 250;
 
 type Row = [name: string, count: number, since: number, first: string, startedAt: number];
 
-export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogStore {
+export function redisBacklog(connection: TaskConnection): BacklogStore {
+  const { redis, keys, execute } = connection;
+
   async function read(maxSampled: number): Promise<Backlog> {
     const reply = await execute(scripts.read, [MAX_GROUPS, maxSampled]);
     const [isMore, isOutdated, rows] = reply as [number, number, Row[]];
@@ -53,6 +56,7 @@ export function redisBacklog({ redis, keys, execute }: TaskConnection): BacklogS
   }
 
   return {
+    ...redisWaitlists(connection),
     backlog: () => read(MAX_SAMPLED),
     waitingIn: (group, limit) =>
       withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),

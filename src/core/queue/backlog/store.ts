@@ -2,8 +2,9 @@
 
 import type { Cap, Capped, CapState, CapSubject } from './caps.js';
 import type { Backlog } from './groups.js';
+import type { WaitlistStore } from './waitlist/store.js';
 
-export interface BacklogStore {
+export interface BacklogStore extends WaitlistStore {
   /** Its cost depends on the number of groups, and not on that of tasks. */
   backlog(): Promise<Backlog>;
   /** The ids of the first tasks of a group. */
@@ -15,7 +16,7 @@ export interface BacklogStore {
   capStates(): Promise<readonly CapState[]>;
   /** The cap that would refuse these tasks of one run now. */
   fullCap(tasks: readonly CapSubject[]): Promise<Capped | undefined>;
-  /** By capability: about how many published tasks a cap has left in RabbitMQ. */
+  /** By capability: about how many published tasks a cap has left in their task queues, and on no waitlist. */
   overflows(): Promise<ReadonlyMap<string, number>>;
   /** Counts one more. */
   addOverflow(capability: string): Promise<void>;

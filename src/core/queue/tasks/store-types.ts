@@ -61,6 +61,8 @@ export interface NewTask {
   readonly publishedIn?: PriorityClass | undefined;
   /** When that message expires. The first attempt cannot start from then on. */
   readonly startBy?: number | undefined;
+  /** Set if it comes from a waitlist. It counts as submitted at `since`. With `isUncapped`, no cap refuses it. */
+  readonly waitlisted?: { readonly since: number; readonly isUncapped: boolean } | undefined;
   /** Another program has published a message from which the first attempt can start. */
   readonly hasMessage?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */

@@ -266,6 +266,16 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     overflows: () => router.first.overflows(),
     addOverflow: (...args) => router.first.addOverflow(...args),
     setOverflow: (...args) => router.first.setOverflow(...args),
+    async waitlists() {
+      const total = new Map<string, number>();
+      for (const part of await router.all((store) => store.waitlists()))
+        for (const [list, tasks] of part) total.set(list, (total.get(list) ?? 0) + tasks);
+      return total;
+    },
+    changeTicket: (ticket, change) => router.of(ticket.id).changeTicket(ticket, change),
+    async clearWaitlist(list) {
+      await router.all((store) => store.clearWaitlist(list));
+    },
     setCap: (...args) => router.first.setCap(...args),
     async capStates() {
       const all = await router.all((store) => store.capStates());

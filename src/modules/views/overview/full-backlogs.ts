@@ -3,6 +3,7 @@
 import { shellQuote } from '../../../base/shell-quote.js';
 import { count } from '../../../base/wording.js';
 import { type CapState, subjectOf } from '../../../core/queue/backlog/caps.js';
+import { tasksByCap } from '../../../core/queue/backlog/waitlist/store.js';
 import type { Need } from './contract.js';
 import type { ServerProblem } from './server-rules.js';
 
@@ -17,6 +18,16 @@ export function fullBacklogNeeds(caps: readonly CapState[]): Need[] {
       ...subjectOf(name),
       command: `muster queue cap ${shellQuote(name)} N`,
     }));
+}
+
+export function waitlistProblems(waitlists: ReadonlyMap<string, number>): ServerProblem[] {
+  return [...tasksByCap(waitlists)].map(([cap, tasks]) => ({
+    check: 'backlog cap',
+    cause: `The cap on ${cap} keeps ${count(tasks, 'published task')} in RabbitMQ`,
+    effect: "a manager stores them as the cap gets room; until then, 'muster task list' omits them",
+    next: "keep a manager running, and raise the cap, or repair them with 'muster task cancel' or 'muster task move'",
+    command: 'muster queue caps',
+  }));
 }
 
 export function overflowProblems(overflows: ReadonlyMap<string, number>): ServerProblem[] {

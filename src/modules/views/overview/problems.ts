@@ -11,7 +11,7 @@ import { STALL_ADVICE } from '../../../core/queue/registry/stalls.js';
 import { latestWait } from '../../../core/runtime/outages/waits.js';
 import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
-import { overflowProblems } from './full-backlogs.js';
+import { overflowProblems, waitlistProblems } from './full-backlogs.js';
 import { outboxProblems } from './outbox.js';
 import type { OverviewStores } from './ports.js';
 import { postgresProblems } from './postgres.js';
@@ -57,6 +57,7 @@ export async function readProblems(
       formats,
       stallProblems(stores),
       stores.tasks.overflows().then(overflowProblems),
+      stores.tasks.waitlists().then(waitlistProblems),
     ])
   ).flat();
   // An unavailable server already explains why tasks wait.

@@ -14,6 +14,7 @@ import { newTraceparent } from '../../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import type { Partitioning } from '../../../stores.js';
+import type { WaitlistStore } from '../../backlog/waitlist/store.js';
 import type { Breakers } from '../../breakers/breakers.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskCommands } from '../commands.js';
@@ -28,10 +29,10 @@ import type { Stated } from '../prepare.js';
 import { checkedReplyRequest, type ReplyRequest } from '../replies/request.js';
 import type { ReplyStore } from '../replies/store.js';
 import type { AttemptStore, TaskLookup } from '../store.js';
-import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, SettleAnswer } from '../store-types.js';
+import type { ClaimAnswer, ClaimRequest, Grant, NewTask, PickRequest, SettleAnswer } from '../store-types.js';
 import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
 
-type Tasks = AttemptStore & TaskLookup & ReplyStore;
+type Tasks = AttemptStore & TaskLookup & ReplyStore & WaitlistStore;
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -60,6 +61,7 @@ export interface TaskToClaim
   readonly expiresAt: number | undefined;
   /** Set if its publisher asks for the outcome. */
   readonly reply?: ReplyRequest | undefined;
+  readonly waitlisted?: NewTask['waitlisted'];
 }
 
 /** A subset of Instance. */

@@ -8,6 +8,7 @@ import {
   ladderEntrance,
   plainKey,
   priorityOfKey,
+  REFUSED_HEADER,
 } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
@@ -16,6 +17,7 @@ import { toClass } from '../../../../base/priority.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { publishedTaskSpan } from '../../../spans.js';
+import { ticketOf } from '../../backlog/waitlist/store.js';
 import { type PublishedTask, publishedTask, type TaskMessage } from '../contract.js';
 import { orderedBy } from '../dispatch/arrival-order.js';
 import { parseBody, publishedAs } from '../dispatch/read-message.js';
@@ -27,8 +29,8 @@ import type { ReadyTask } from '../store-types.js';
 import type { ClaimDeps, TaskToClaim } from './claim.js';
 import { deadLetterMalformed } from './dead-letter.js';
 
-/** How long a published task waits before it tries a full Redis again: one level of the delay ladder. */
-const DEFERRED_MS = 3200;
+/** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
+export const DEFERRED_MS = 3200;
 
 /**
  * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
@@ -41,7 +43,7 @@ export async function storeTask(
   message: IncomingMessage,
   hasMessage = false,
 ): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
-  const { otherId, stated, hops, fingerprint, expiresAt } = task;
+  const { otherId, stated, hops, fingerprint, expiresAt, waitlisted } = task;
   const { capability, priority } = task.message;
   const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
   const span = task.isUntraced ? publishedTaskSpan(traced, message.exchange) : undefined;
@@ -56,7 +58,7 @@ export async function storeTask(
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
     const adopted = await taskCommands.submissions.adopt(
-      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, expiresInMs },
+      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs },
       { traceparent, root, hops, isAccepted: isOwn },
     );
     if (adopted.outcome === 'conflict') continue;
@@ -96,7 +98,7 @@ export async function storeDelivery(
     delivery.ack();
   } catch (error) {
     // A deferred task would lose its position, so one whose position matters is held and retried instead.
-    if (hasNoRoom(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
+    if (hasNoRoom(error) && orderedBy(task.message).length === 0) await defer(deps, task, delivery, error);
     else if (isWorthRetrying(error)) throw error;
     else await deadLetter(deps, delivery, error);
   }
@@ -104,7 +106,14 @@ export async function storeDelivery(
 }
 
 /** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
-async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery): Promise<void> {
+async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
+  const isCapped = !isStoreFull(refusal);
+  const isWaitlisted = isCapped && (await deps.ports.tasks.changeTicket(ticketOf(task), { kind: 'drop' })) !== undefined;
+  if (!isWaitlisted) await delay(deps, delivery, isCapped);
+  delivery.ack();
+}
+
+async function delay({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery, isCapped: boolean): Promise<void> {
   const { MUSTER_PREFIX: prefix } = config;
   const { queue, routingKey } = delivery.message;
   const inboxes = inboxQueue(prefix, '');
@@ -112,8 +121,8 @@ async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Deliver
   const key = address === undefined ? plainKey(routingKey) : agentKey(address);
   const later = ladderEntrance(prefix, DEFERRED_MS, key);
   await dispatcher.openLadder();
-  await ports.bus.publish(copyOf(delivery, later.exchange, later.routingKey));
-  delivery.ack();
+  const copy = copyOf(delivery, later.exchange, later.routingKey);
+  await ports.bus.publish({ ...copy, headers: { ...copy.headers, [REFUSED_HEADER]: isCapped } });
 }
 
 async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {

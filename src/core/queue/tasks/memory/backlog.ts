@@ -1,6 +1,6 @@
 // The backlog of the model. It is computed from the records, and so checks the index that the scripts maintain.
 
-import type { Cap, Capped, CapState, CapSubject } from '../../backlog/caps.js';
+import { type Cap, type Capped, type CapState, type CapSubject, capsOver } from '../../backlog/caps.js';
 import { type Backlog, joinGroups, type StoredGroup, type WaitKind } from '../../backlog/groups.js';
 import { chosenRelease, writeRoute } from '../../routes/names.js';
 import { isConfirmed, undeferred } from '../rules/outbox.js';
@@ -61,9 +61,6 @@ export function backlogOf(model: TaskModel): Backlog {
   const groups = joinGroups(entriesOf(model)).map((group) => ({ ...group, startedAt: starts.get(group.route)! }));
   return { groups, isMore: false, isOutdated: false };
 }
-
-const capsOver = ({ capability, tenant }: CapSubject): string[] =>
-  tenant === undefined ? [`capability:${capability}`] : [`capability:${capability}`, `tenant:${tenant}`];
 
 const waitingUnder = ({ tasks }: TaskModel, name: string): number =>
   [...tasks.values()].filter((record) => kindOf(record) !== undefined && capsOver(record.task).includes(name)).length;

@@ -1,6 +1,7 @@
 // The state of the task store's model: what the scripts keep in Redis, as plain maps. machine.ts mutates it. Times are
 // in ms. An index maps ids to scores, like a Redis sorted set.
 
+import type { Original } from '../../backlog/waitlist/store.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { PriorityClass } from '../../../../base/priority.js';
@@ -302,6 +303,8 @@ export interface TaskModel {
   readonly runs: Map<string, RunRecord>;
   readonly caps: Map<string, number>;
   readonly overflows: Map<string, number>;
+  /** By waitlist and by the digest of a ticket. */
+  readonly waitlists: Map<string, Map<string, Original>>;
   /**
    * By task: the dependents to release when it ends. By run, while it is being submitted: its tasks without
    * dependencies.
@@ -423,6 +426,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     runs: new Map(),
     caps: new Map(),
     overflows: new Map(),
+    waitlists: new Map(),
     dependents: new Map(),
     fallen: new Map(),
     reviving: new Map(),

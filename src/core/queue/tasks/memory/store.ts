@@ -34,6 +34,7 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
+import { changeTicket } from './waitlists.js';
 import { backlogOf, capStates, capsOf, fullCap, waitingIn } from './backlog.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
@@ -403,6 +404,15 @@ class MemoryTaskStore implements TaskStore {
   async setOverflow(capability: string, tasks: number | undefined): Promise<void> {
     if (tasks === undefined) this.#model.overflows.delete(capability);
     else this.#model.overflows.set(capability, tasks);
+  }
+
+  waitlists: TaskStore['waitlists'] = async () =>
+    new Map([...this.#model.waitlists.keys()].sort().map((list) => [list, this.#model.waitlists.get(list)!.size]));
+
+  changeTicket: TaskStore['changeTicket'] = async (ticket, change) => changeTicket(this.#model, ticket, change);
+
+  async clearWaitlist(list: string): Promise<void> {
+    this.#model.waitlists.delete(list);
   }
 
   async setCap(name: string, max: number | undefined): Promise<void> {

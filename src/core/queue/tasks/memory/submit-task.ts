@@ -18,6 +18,7 @@ import { NEW_RECORD, type TaskModel, type TaskRecord } from './model.js';
 import { askIfLast, describe, enterOutbox, hasFingerprint } from './moves.js';
 import { hasRoomInOrder, joinOrder } from './order.js';
 import { inheritPin } from './pins.js';
+import { refusalBehind } from './waitlists.js';
 
 export function submit(
   model: TaskModel,
@@ -53,8 +54,9 @@ export function submit(
   }
   if (task.orderKey !== undefined && !hasRoomInOrder(model, task.orderKey, 1)) return { outcome: 'order_full' };
   const keepsPosition = digest === RESTORED_DIGEST && (task.orderKey ?? debounce) !== undefined;
-  const capped = keepsPosition ? undefined : refusalOfNewWork(model, [task], context);
+  const capped = keepsPosition ? undefined : refusalOfOne(model, task, context);
   if (capped !== undefined) return capped;
+  const submittedAt = task.waitlisted?.since ?? model.now;
   const notBefore = debounce === undefined ? task.notBefore : model.now + debounce.ms;
   const waits = notBefore !== undefined && notBefore > model.now;
   const record: TaskRecord = {
@@ -62,7 +64,7 @@ export function submit(
     ...splitTaskId(task.id),
     context,
     digest,
-    submittedAt: model.now,
+    submittedAt,
     state: task.requiresApproval ? 'blocked' : waits ? 'scheduled' : 'ready',
     ...NEW_RECORD,
     history: [],
@@ -73,7 +75,7 @@ export function submit(
   if (joinOrder(model, record)) record.state = 'blocked';
   askIfLast(model, record);
   model.tasks.set(task.id, record);
-  model.submitted.set(task.id, model.now);
+  model.submitted.set(task.id, submittedAt);
   if (task.deadlineAt !== undefined) model.deadlines.set(task.id, task.deadlineAt);
   if (task.startBy !== undefined) model.expiring.set(task.id, task.startBy);
   if (unique !== undefined) {
@@ -88,6 +90,12 @@ export function submit(
   const ready = isPublished ? dispatch(model, record, assigns === true) : undefined;
   admitLater(model);
   return ready === undefined ? { outcome: 'accepted' } : { outcome: 'accepted', ready };
+}
+
+function refusalOfOne(model: TaskModel, task: NewTask, context: SubmitContext): SubmitAnswer | undefined {
+  const refusal = refusalOfNewWork(model, task.waitlisted?.isUncapped ? [] : [task], context);
+  const isNewMessage = task.fingerprint !== undefined && task.waitlisted === undefined;
+  return refusal ?? (isNewMessage && context.watermark !== undefined ? refusalBehind(model, task) : undefined);
 }
 
 function dispatch(model: TaskModel, record: TaskRecord, assigns: boolean): ReadyTask {

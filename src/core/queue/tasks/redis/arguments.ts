@@ -192,6 +192,8 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
     task.startBy ?? '',
     task.hasMessage === true ? RECHECK_MS : '',
     task.release === undefined ? '' : 1,
+    task.waitlisted?.since ?? '',
+    task.waitlisted?.isUncapped ? 1 : '',
   ];
   const sent = options.every((option) => option === '') ? [] : options;
   const direct = assigns && isAssignable(task) ? task.capability : '';

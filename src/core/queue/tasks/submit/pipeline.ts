@@ -126,7 +126,7 @@ async function provision(
   const entrance = await deps.watermark.entrance(id, origin, hasBudget);
   // A refusal would leave the budget behind.
   const capped =
-    hasBudget && entrance.watermark && !keepsPosition(request, records[0]!) && (await deps.tasks.fullCap(records));
+    hasBudget && entrance.watermark && !isUncapped(request, records[0]!) && (await deps.tasks.fullCap(records));
   if (capped) return closedBy(backlogFull(capped));
   const mayBeKnown = isRepeatable(request) && request.appendTo === undefined;
   if ((hasBudget || (mayBeKnown && origin.root === undefined)) && entrance.refusal === undefined)
@@ -135,8 +135,8 @@ async function provision(
 }
 
 /** No cap refuses such a task: see backlog/caps.ts. */
-const keepsPosition = ({ message }: SubmitRequest, { orderKey, unique }: NewTask): boolean =>
-  message !== undefined && (orderKey ?? unique?.debounce) !== undefined;
+const isUncapped = ({ message }: SubmitRequest, { orderKey, unique, waitlisted }: NewTask): boolean =>
+  waitlisted?.isUncapped === true || (message !== undefined && (orderKey ?? unique?.debounce) !== undefined);
 
 /**
  * Sets the budget of a new root. Throws INVALID_INPUT if the submitter is a handler. With `mayBeKnown`, a task or run

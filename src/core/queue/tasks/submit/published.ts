@@ -21,7 +21,7 @@ import type { Entrance } from '../watermark.js';
 import type { Placed, Submission, SubmitRequest } from './pipeline.js';
 import type { TaskWriter } from './writer.js';
 
-export interface Published extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply'> {
+export interface Published extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
   /** Validated, and with the fields that its routing key supplies. */
   readonly task: PublishedTask;
   readonly stated: Stated;
@@ -69,7 +69,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
 
   async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
     const { tasks, limits, defaults, storeTime } = this.#writer.deps;
-    const { kind, stated, hasMessage, publishedIn, fingerprint, reply, expiresInMs } = this.#published;
+    const { kind, stated, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
     let spec = placed!;
     if (kind !== 'restored' && hasTenantKeys(spec))
       spec = await withStoredKeysOfOne(tasks, id, spec, { ...origin, defaults });
@@ -79,6 +79,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       publishedIn,
       fingerprint,
       reply,
+      waitlisted,
       startBy: expiresInMs === undefined ? undefined : Math.floor((await storeTime()) + expiresInMs),
       hasPriorityOfKey: stated.priority === undefined && record.priority !== toClass(undefined),
       hasDerivedFields: this.#hasDerivedFields(spec),

@@ -104,9 +104,11 @@ local function accept(submission, watermark, lineage)
     return { 'order_full' }
   end
   local full = not taken and above_watermark(watermark)
-  local keeps_position = digest == 'adopted' and (order_key or debounce)
-  if not (full or taken or keeps_position) and watermark ~= '' and not is_unrestricted() then
-    full = module(load_caps).refusal_of(submission.capability, tenant)
+  local is_uncapped = options.is_uncapped or digest == 'adopted' and (order_key or debounce)
+  if not (full or taken or is_uncapped) and watermark ~= '' and not is_unrestricted() then
+    local caps, is_new_message = module(load_caps), options.fingerprint and not options.waitlisted_at
+    full = caps.refusal_of(submission.capability, tenant)
+      or is_new_message and caps.refusal_behind(submission.capability, tenant, class)
   end
   if full and redis.call('EXISTS', body_key) == 0 then return full end
   -- NX checks that the id is free and writes the body in one command.
@@ -117,8 +119,8 @@ local function accept(submission, watermark, lineage)
     end
     return { (task.submitted_at and (task.digest or '') == (digest or '')) and 'duplicate' or 'conflict' }
   end
-  collect(into_sorted_sets, RUNS, NOW, id)
-  if options.indexes then index_run(id, NOW, options.indexes, true) end
+  collect(into_sorted_sets, RUNS, submission.submitted_at, id)
+  if options.indexes then index_run(id, submission.submitted_at, options.indexes, true) end
   if deadline then redis.call('ZADD', DEADLINES, deadline, id) end
   if options.start_by then collect(into_sorted_sets, EXPIRING, options.start_by, id) end
   if unique then

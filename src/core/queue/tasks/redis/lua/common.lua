@@ -190,6 +190,7 @@ local function is_unrestricted()
       PREFIX .. ':draining',
       PREFIX .. ':health',
       PREFIX .. ':waiters:#caps',
+      PREFIX .. ':waiters:#waitlists',
       PREFIX .. ':waiters:#stalled'
     )
   return restrictions == 0

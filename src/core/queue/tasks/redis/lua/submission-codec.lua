@@ -24,6 +24,8 @@ local function decode_options(at)
     start_by = given(15),
     recheck_ms = given(16),
     is_pinned = given(17),
+    waitlisted_at = given(18),
+    is_uncapped = given(19),
   }
 end
 
@@ -55,12 +57,16 @@ local NO_OPTIONS = {}
 --   start_by: ms when that message expires
 --   recheck_ms: if that message is queued, the time until a manager checks for its loss
 --   is_pinned: 1 if its record names a release, of which Redis may have no record
+--   waitlisted_at: ms, if it comes from a waitlist. This counts as the time of its submission
+--   is_uncapped: 1 if a repair takes it from there
 -- Record: field, value, field, value ..., stored verbatim
 -- -> the submission, whose `fields` are its record with the time of submission, and the index of the next argument
 local function decode_submission(i)
   local id, body, class, direct, option_count, field_count = unpack(ARGV, i, i + 5)
   local first = i + 6 + option_count
   local following = first + field_count
+  local options = option_count == '0' and NO_OPTIONS or decode_options(i + 6)
+  local submitted_at = options.waitlisted_at or NOW
   local submission = {
     id = id,
     body = body,
@@ -68,8 +74,9 @@ local function decode_submission(i)
     direct = direct,
     -- The record starts with the capability.
     capability = ARGV[first + 1],
-    options = option_count == '0' and NO_OPTIONS or decode_options(i + 6),
-    fields = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) },
+    options = options,
+    submitted_at = submitted_at,
+    fields = { TASK.submitted_at, submitted_at, unpack(ARGV, first, following - 1) },
   }
   return submission, following
 end

@@ -1,0 +1,103 @@
+// Stores waitlisted tasks as their caps get room. core/queue/backlog/waitlist/store.ts explains the waitlists.
+
+import { repeat, type Service } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
+import type { Delivery } from '../../base/bus/port.js';
+import { refusedTopology } from '../../base/bus/topology.js';
+import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
+import { fromWaitlist, queueOf } from '../../core/queue/backlog/waitlist/message.js';
+import { classOf, ticketOf } from '../../core/queue/backlog/waitlist/store.js';
+import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
+import type { Instance } from '../instance.js';
+
+/** The interval doubles from the first to the second while no task finds room, so a small cap keeps its agents busy. */
+const MIN_WAIT_MS = 10;
+const MAX_WAIT_MS = 1000;
+/** The interval without any cap. */
+const IDLE_MS = 10_000;
+const MAX_BATCH = 128;
+
+export function waitlistKeeper(instance: Instance): Service {
+  const { ports, config, emitter } = instance;
+  let waitMs = MAX_WAIT_MS;
+  let isTapped = false;
+  const turn = async (signal: AbortSignal): Promise<number> => {
+    const [waitlists, caps] = await Promise.all([ports.tasks.waitlists(), ports.tasks.caps()]);
+    const lists = [...waitlists.keys()].sort((a, b) => classOf(a) - classOf(b));
+    let taken = 0;
+    for (const list of lists) if (!signal.aborted) taken += await drain(instance, list);
+    if (caps.length > 0 && !isTapped) {
+      isTapped = true;
+      await ports.bus.declare(refusedTopology(config.MUSTER_PREFIX, DEFERRED_MS));
+    }
+    waitMs = taken > 0 ? MIN_WAIT_MS : Math.min(2 * waitMs, MAX_WAIT_MS);
+    return caps.length + lists.length === 0 ? IDLE_MS : waitMs;
+  };
+  return repeat('waitlist', turn, { clock: ports.clock, emitter, everyMs: IDLE_MS, reportsOnce: true });
+}
+
+/** Takes growing batches until the cap is full. Resolves to the number of tasks that have left the waitlist. */
+async function drain(instance: Instance, list: string): Promise<number> {
+  const { bus, tasks } = instance.ports;
+  const queue = queueOf(instance.config.MUSTER_PREFIX, list);
+  const { messages = 0, consumers = 0 } = (await bus.inspect(queue)) ?? {};
+  // A repair that holds messages counts as a consumer.
+  if (messages === 0 && consumers === 0) await tasks.clearWaitlist(list);
+  let taken = 0;
+  for (let size = 1; size <= MAX_BATCH && taken < messages; size *= 2) {
+    const batch: Delivery[] = [];
+    try {
+      while (batch.length < size) {
+        const delivery = await bus.get(queue);
+        if (delivery === undefined) break;
+        batch.push(delivery);
+      }
+      const left = (await waitForAll(batch.map((delivery) => take(instance, delivery, list)))).filter(Boolean).length;
+      taken += left;
+      if (left < size) break;
+    } finally {
+      // Has no effect on a delivery that was acknowledged.
+      for (const delivery of batch) delivery.requeue();
+    }
+  }
+  return taken;
+}
+
+/** Handles a message that has waited so long that RabbitMQ has moved it to `muster.rescue`. */
+export async function rescueWaitlisted(instance: Instance, delivery: Delivery): Promise<void> {
+  await take(instance, delivery, undefined);
+}
+
+/** Stores a waitlisted task, or moves it to the cap that refuses it. Resolves to false if it must stay in `list`. */
+async function take(instance: Instance, delivery: Delivery, list: string | undefined): Promise<boolean> {
+  let entry: Entry | undefined;
+  try {
+    entry = readEntry(instance, delivery.message);
+    const ready = (await admit(instance, entry))?.ready;
+    if (ready !== undefined) instance.dispatcher.dispatch([ready]);
+  } catch (error) {
+    const refusedBy = entry && waitlistFor(entry.task, error);
+    if (refusedBy === undefined && isWorthRetrying(error)) throw error;
+    if (refusedBy === undefined) return refuse(instance, delivery, entry, error);
+    if (refusedBy === list) return false;
+    await enlist(instance, refusedBy, entry!, 'dropped');
+  }
+  delivery.ack();
+  return true;
+}
+
+/** Makes a dead letter of a task that can never be stored, unless the agent that takes its original will. */
+async function refuse(instance: Instance, delivery: Delivery, entry: Entry | undefined, error: unknown): Promise<true> {
+  const original = entry && (await instance.ports.tasks.changeTicket(ticketOf(entry.task), { kind: 'remove' }));
+  const published: Delivery = {
+    message: fromWaitlist(instance.config.MUSTER_PREFIX, delivery.message).message,
+    ack: () => delivery.ack(),
+    requeue: (why) => delivery.requeue(why),
+    reject: () => delivery.reject(),
+    lighten: () => delivery.lighten(),
+    lost: delivery.lost,
+  };
+  if (original === 'queued') delivery.ack();
+  else await deadLetter(instance, published, error);
+  return true;
+}

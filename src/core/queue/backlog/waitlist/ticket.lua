@@ -1,0 +1,37 @@
+#!lua flags=allow-oom
+-- Reads or changes the ticket of a waitlisted task; see store.ts.
+--
+-- ARGV[4..]: 'read' | 'drop' | 'remove' | 'add', the id of the task, the digest of its ticket,
+--   for 'add' the waitlist and the state of the original ('' otherwise), then the waitlists that may have the ticket
+-- Reply: the state of the original before the change | ''
+
+-- @include core/queue/tasks/redis/lua/common
+
+local change, id, digest, target, given = unpack(ARGV, 4, 8)
+local WAITLISTS = PREFIX .. ':waiters:#waitlists'
+
+local function tickets_of(list) return PREFIX .. ':waiters:#waitlist:' .. list end
+
+local function find()
+  for i = 9, #ARGV do
+    local original = redis.call('HGET', tickets_of(ARGV[i]), digest)
+    if original then return ARGV[i], original end
+  end
+end
+
+local function remove_from(list)
+  redis.call('HDEL', tickets_of(list), digest)
+  if redis.call('EXISTS', tickets_of(list)) == 0 then redis.call('SREM', WAITLISTS, list) end
+end
+
+local is_write = change == 'add' or change == 'drop'
+if is_write and redis.call('EXISTS', key_of('task', id)) == 1 then return '' end
+
+local list, original = find()
+if list and change == 'drop' then redis.call('HSET', tickets_of(list), digest, 'dropped') end
+if list and (change == 'remove' or change == 'add') then remove_from(list) end
+if change == 'add' then
+  redis.call('HSET', tickets_of(target), digest, original or given)
+  redis.call('SADD', WAITLISTS, target)
+end
+return original or ''
