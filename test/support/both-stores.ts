@@ -261,7 +261,7 @@ async function carryOut(
     case 'move':
       return store.move(command);
     case 'runNow':
-      return store.runNow(command.id);
+      return store.runNow(command.id, command);
     case 'setPriority':
       return store.setPriority(command.id, command.priority);
     case 'deleteRejected':

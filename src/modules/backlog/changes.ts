@@ -1,48 +1,59 @@
 // The changes that a repair can apply to a task: cancel it, move it to another capability, or end its delay.
+import { propertyOf } from '../../base/errors/record.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { isFinal, type Task, type TaskMessage, taskState } from '../../core/queue/tasks/contract.js';
 import { hasUndoKey } from '../../core/queue/tasks/rules/of-workflow.js';
-import type { BacklogAnswer } from '../../core/queue/tasks/store-types.js';
+import type { AsSelected, BacklogAnswer } from '../../core/queue/tasks/store-types.js';
+import { countDependents } from './dependents.js';
 import { moveCheck, REFUSALS } from './refusals.js';
-import type { RepairFilter, Selected, TaskChange, Verdict } from './repair.js';
+import type { Outcome, RepairFilter, TaskChange } from './repair.js';
 
 const UNFINISHED: readonly Task['status'][] = taskState.options.filter((state) => !isFinal(state));
 const PAGE = 1000;
 
+/** By id: the ancestors of each task that has some. */
+type Paths = ReadonlyMap<string, readonly string[]>;
+
 export function cancelling(instance: CoreInstance, filter: RepairFilter, by: string, note?: string): TaskChange {
-  const stored = (filter.states ?? UNFINISHED).map((state) => (state === 'dispatched' ? 'ready' : state));
+  let paths: Paths = new Map();
+  const isOfCompensation = (id: string): boolean => [id, ...(paths.get(id) ?? [])].some(hasUndoKey);
+  const cancel = async (id: string, { backlogStates, seen }: AsSelected): Promise<Outcome> => {
+    try {
+      const answer = await instance.taskCommands.cancel(id, 'cancelled_by_request', note, by, backlogStates, seen);
+      return { verdict: answer.cancelled ? 'changed' : REFUSALS.changed };
+    } catch (error) {
+      // It was deleted since the selection, or its run is still being submitted.
+      if (propertyOf(error, 'code') === 'TASK_NOT_FOUND') return { verdict: REFUSALS.changed };
+      throw error;
+    }
+  };
   return {
     states: UNFINISHED,
-    order: (tasks) => inCancelOrder(instance, tasks),
-    async plan(task) {
-      if (await isOfCompensation(instance, task)) return REFUSALS.compensation;
-      return async () => {
-        const { cancelled } = await instance.taskCommands.cancel(task.id, 'cancelled_by_request', note, by, stored);
-        return cancelled ? 'changed' : 'skipped';
-      };
+    async order(tasks) {
+      paths = await readPaths(instance, tasks);
+      return inCancelOrder(tasks, paths);
     },
+    plan: async ({ id }) => (isOfCompensation(id) ? REFUSALS.compensation : (conditions) => cancel(id, conditions)),
+    countDependents: (tasks) => countDependents(instance, filter, tasks),
   };
+}
+
+async function readPaths({ ports }: CoreInstance, tasks: readonly Task[]): Promise<Paths> {
+  const children = tasks.filter(({ parent }) => parent !== undefined).map(({ id }) => id);
+  const paths = new Map<string, readonly string[]>();
+  for (let from = 0; from < children.length; from += PAGE)
+    for (const { id, path } of await ports.tasks.findTreeTasks(children.slice(from, from + PAGE))) paths.set(id, path);
+  return paths;
 }
 
 /**
  * So that no cancellation starts or fails another selected task: a parent precedes its children, a task precedes those
  * that it may wait for, and running tasks free their slots last.
  */
-async function inCancelOrder({ ports }: CoreInstance, tasks: Selected[]): Promise<Selected[]> {
-  const children = tasks.filter(({ isChild }) => isChild).map(({ id }) => id);
-  const depths = new Map<string, number>();
-  for (let from = 0; from < children.length; from += PAGE)
-    for (const { id, path } of await ports.tasks.findTreeTasks(children.slice(from, from + PAGE)))
-      depths.set(id, path.length);
-  const depth = ({ id }: Selected): number => depths.get(id) ?? 0;
-  const rank = ({ status }: Selected): number =>
-    status === 'running' ? UNFINISHED.length : UNFINISHED.indexOf(status);
+function inCancelOrder(tasks: Task[], paths: Paths): Task[] {
+  const depth = ({ id }: Task): number => paths.get(id)?.length ?? 0;
+  const rank = ({ status }: Task): number => (status === 'running' ? UNFINISHED.length : UNFINISHED.indexOf(status));
   return tasks.reverse().sort((a, b) => depth(a) - depth(b) || rank(a) - rank(b));
-}
-
-async function isOfCompensation({ ports }: CoreInstance, { id, parent }: Task): Promise<boolean> {
-  const [member] = parent === undefined ? [] : await ports.tasks.findTreeTasks([id]);
-  return [id, ...(member?.path ?? [])].some(hasUndoKey);
 }
 
 export async function moving(
@@ -64,24 +75,24 @@ export async function moving(
       const refusal = await refusalOf(task, message);
       if (refusal !== undefined) return refusal;
       const body = JSON.stringify({ ...message, capability: to, assigned_to: undefined });
-      return async () => {
-        const answer = await ports.tasks.move({ id, judgedBody, capability: to, body });
+      return async (conditions) => {
+        const answer = await ports.tasks.move({ id, judgedBody, capability: to, body, ...conditions });
         if (answer.outcome === 'done') {
           emitter.emit('task.moved', { task: id, capability: to, previous, by });
           await backup?.moved({ ...task, capability: to });
         }
-        return conclude(instance, answer);
+        return outcomeOf(answer);
       };
     },
   };
 }
 
-export const runningNow = (instance: CoreInstance): TaskChange => ({
+export const runningNow = ({ ports }: CoreInstance): TaskChange => ({
   states: ['scheduled', 'retrying'],
-  plan: async (task) => async () => conclude(instance, await instance.ports.tasks.runNow(task.id)),
+  plan: async (task) => async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
 });
 
-function conclude({ taskCommands }: CoreInstance, { outcome, ready }: BacklogAnswer): Verdict {
-  taskCommands.release(ready);
-  return outcome === 'done' ? 'changed' : REFUSALS[outcome];
-}
+const outcomeOf = ({ outcome, ready }: BacklogAnswer): Outcome => ({
+  verdict: outcome === 'done' ? 'changed' : REFUSALS[outcome],
+  ready,
+});

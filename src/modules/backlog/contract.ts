@@ -9,6 +9,9 @@ export const repairReport = z.strictObject({
   selected: z.int().meta({ description: 'The number of unfinished tasks that matched the filter.' }),
   changed: z.int().meta({ description: 'The number of tasks that were cancelled, moved or made due.' }),
   states: z.record(z.string(), z.int()).meta({ description: 'The changed tasks, counted by their previous state.' }),
+  dependents: z.int().optional().meta({
+    description: 'In a dry run of a cancellation: how many other tasks would end because they depend on these.',
+  }),
   skipped: z.int().meta({ description: 'The number of tasks that no longer matched, or needed no change.' }),
   refused: z.int().meta({ description: 'The number of tasks that cannot be changed safely.' }),
   refusals: z

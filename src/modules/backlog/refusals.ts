@@ -57,9 +57,9 @@ export async function moveCheck(instance: CoreInstance, to: string) {
       .map(({ id, agent }) => agent ?? `key:${id}`),
   );
   return async (task: Task, message: TaskMessage) => {
-    if (undoneBy(task.parameters) !== undefined) return REFUSALS.compensation;
+    if (undoneBy(message.parameters) !== undefined) return REFUSALS.compensation;
     if (await hasStarted(instance, task)) return REFUSALS.started;
-    if (task.constraints?.requires_approval) return REFUSALS.approval;
+    if (message.constraints?.requires_approval) return REFUSALS.approval;
     // The move then only removes the address.
     if (task.capability === to) return undefined;
     const isTurn = task.parent === undefined && task.labels?.[CONVERSATION_LABEL] !== undefined;
@@ -68,7 +68,7 @@ export async function moveCheck(instance: CoreInstance, to: string) {
     if (barred.has(message.submitted_by ?? '')) return REFUSALS.scope;
     if (task.untrusted !== undefined && guard === 'refuse') return REFUSALS.untrusted;
     if (isSpread(task.run) && !spreads(to)) return REFUSALS.spread;
-    const [problem] = problemsOf(to, (await values.load(task)).parameters);
+    const [problem] = problemsOf(to, (await values.load(message)).parameters);
     return problem === undefined ? undefined : refusal('INVALID_INPUT', `its input does not fit '${to}': ${problem}`);
   };
 }

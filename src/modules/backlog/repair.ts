@@ -1,7 +1,7 @@
 // Applies one change to every unfinished task that matches a filter.
 //
-// Invariant: a task changes only if it was submitted by the cutoff and still matches at its turn. Each change is atomic,
-// and the repair stores nothing else, so it may be interrupted and repeated at any point.
+// Invariant: a task changes only if it was submitted by the cutoff and still matches at its turn, which the store
+// checks together with the change. The repair stores nothing else, so it may be interrupted and repeated at any point.
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { CoreInstance } from '../../core/instance.js';
@@ -9,21 +9,31 @@ import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
-import type { PageFilter } from '../../core/queue/tasks/store-types.js';
+import type { AsSelected, PagedTask, PageFilter, ReadyTask } from '../../core/queue/tasks/store-types.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
 import { MAX_REFUSALS, type RepairReport } from './contract.js';
 
 export type RepairFilter = Omit<PageFilter, 'limit'>;
-export type Selected = Pick<Task, 'id' | 'status'> & { readonly submittedAt: number; readonly isChild: boolean };
 export type Verdict = 'changed' | 'skipped' | { readonly code: string; readonly why: string };
+
+export interface Outcome {
+  readonly verdict: Verdict;
+  /** The repair dispatches these. */
+  readonly ready?: readonly ReadyTask[];
+}
+
+/** The verdict, or the function that changes the task. */
+export type Plan = Exclude<Verdict, 'changed'> | ((conditions: AsSelected) => Promise<Outcome>);
 
 export interface TaskChange {
   /** The states to which the change can apply. */
   readonly states: readonly TaskState[];
   /** Reorders the tasks, which are given oldest first. */
-  readonly order?: (tasks: Selected[]) => Promise<Selected[]>;
-  /** Changes nothing. Resolves to the verdict, or to the function that changes the task. */
-  readonly plan: (task: Task) => Promise<Exclude<Verdict, 'changed'> | (() => Promise<Verdict>)>;
+  readonly order?: (tasks: Task[]) => Promise<Task[]>;
+  /** Changes nothing. The task may be an outline, and out of date. */
+  readonly plan: (task: Task) => Promise<Plan>;
+  /** For a dry run: how many other tasks would end together with these. */
+  readonly countDependents?: (tasks: readonly Task[]) => Promise<number>;
 }
 
 export interface RepairOptions {
@@ -36,8 +46,8 @@ export interface RepairOptions {
   readonly onProgress?: ((done: number, of: number) => void) | undefined;
 }
 
-/** The number of concurrent changes. Other clients of Redis wait for at most one batch. */
-const BATCH = 50;
+/** The number of concurrent changes. The store divides them into short calls, between which it serves other clients. */
+const BATCH = 200;
 const PAGE = 500;
 
 export async function repair(
@@ -71,25 +81,54 @@ export async function repair(
     ...(unstored > 0 && { unstored }),
     schedules: await refillingSchedules(instance, sources, isScoped ? {} : filter),
   };
-  // These two cannot change, and `root` may name any member of the tree.
-  const changeable = { ...filter, root: undefined, text: undefined };
-  const planOf = async ({ id }: Selected) => {
-    const task = await ports.tasks.find(id);
-    return task !== undefined && isWantedTask(task, changeable) ? change.plan(task) : 'skipped';
-  };
+  const changed: Task[] = [];
   while (report.left > 0 && report.changed < limit && signal?.aborted !== true) {
     const from = ordered.length - report.left;
     const batch = ordered.slice(from, from + Math.min(BATCH, limit - report.changed));
     await dispatcher.waitForCapacity();
-    // All plans come first, so that the changes reach the store in order.
-    const plans = await waitForAll(batch.map(planOf));
-    const verdicts = await waitForAll(
-      plans.map(async (plan): Promise<Verdict> => (typeof plan !== 'function' ? plan : isDryRun ? 'changed' : plan())),
-    );
+    const verdicts = await changeBatch({ instance, filter, change, isDryRun }, batch);
     for (const [i, verdict] of verdicts.entries()) addVerdict(report, batch[i]!, verdict);
+    changed.push(...batch.filter((_, i) => verdicts[i] === 'changed'));
     onProgress?.(from + batch.length, ordered.length);
   }
+  if (isDryRun && change.countDependents !== undefined) report.dependents = await change.countDependents(changed);
   return report;
+}
+
+interface Job {
+  readonly instance: CoreInstance;
+  readonly filter: RepairFilter & { readonly states: readonly string[] };
+  readonly change: TaskChange;
+  readonly isDryRun: boolean;
+}
+
+/** A refusal may be due to a change since the selection, so only the refused tasks are read again. */
+async function changeBatch(job: Job, batch: readonly Task[]): Promise<Verdict[]> {
+  const verdicts = await apply(job, batch);
+  const refused = batch.filter((_, i) => typeof verdicts[i] !== 'string');
+  const current = await waitForAll(refused.map(({ id }) => job.instance.ports.tasks.find(id)));
+  // These two cannot change, and `root` may name any member of the tree.
+  const changeable = { ...job.filter, root: undefined, text: undefined };
+  const matching = current.filter((task): task is Task => task !== undefined && isWantedTask(task, changeable));
+  const second = new Map((await apply(job, matching)).map((verdict, i) => [matching[i]!.id, verdict]));
+  return verdicts.map((verdict, i) =>
+    typeof verdict === 'string' ? verdict : (second.get(batch[i]!.id) ?? 'skipped'),
+  );
+}
+
+/** Each stage ends for all tasks before the next begins, so that the store and RabbitMQ receive them in order. */
+async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonly Task[]): Promise<Verdict[]> {
+  const plans = await waitForAll(tasks.map(change.plan));
+  const backlogStates = filter.states.map((state) => (state === 'dispatched' ? 'ready' : state));
+  const carryOut = async (plan: Plan, { capability, assigned_to, agent }: Task): Promise<Outcome> => {
+    if (typeof plan !== 'function') return { verdict: plan };
+    if (isDryRun) return { verdict: 'changed' };
+    const holder = filter.agent === undefined ? undefined : agent;
+    return plan({ backlogStates, seen: { capability, assignedTo: assigned_to, holder } });
+  };
+  const outcomes = await waitForAll(plans.map((plan, i) => carryOut(plan, tasks[i]!)));
+  instance.taskCommands.release(outcomes.flatMap(({ ready = [] }) => ready));
+  return outcomes.map(({ verdict }) => verdict);
 }
 
 function statesOf({ states }: RepairFilter, change: TaskChange): readonly string[] {
@@ -101,15 +140,22 @@ function statesOf({ states }: RepairFilter, change: TaskChange): readonly string
 
 /** The matching tasks, oldest first, and the names of the schedules that have submitted them. */
 async function select({ ports }: CoreInstance, filter: RepairFilter, signal: AbortSignal | undefined) {
-  const found: Selected[] = [];
+  const found: PagedTask[] = [];
   const sources = new Set<string | undefined>();
-  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, limit: PAGE })) {
-    const { id, status, submitted_at, parent } = task;
-    found.push({ id, status, submittedAt: Date.parse(submitted_at), isChild: parent !== undefined });
+  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, withArrival: true, limit: PAGE })) {
+    found.push(task);
     sources.add(scheduleOfTask(rootOfTask(task)));
     if (signal?.aborted) break;
   }
-  return { found: found.sort((a, b) => a.submittedAt - b.submittedAt), sources };
+  return { found: found.sort(byAge), sources };
+}
+
+/** The tasks of one run compare as equal, and so stay in their order. */
+function byAge(a: PagedTask, b: PagedTask): number {
+  if (a.submitted_at !== b.submitted_at) return a.submitted_at < b.submitted_at ? -1 : 1;
+  if (a.arrival !== b.arrival) return (a.arrival ?? -1) - (b.arrival ?? -1);
+  if (a.run !== b.run) return a.run < b.run ? -1 : 1;
+  return 0;
 }
 
 async function refillingSchedules(
@@ -126,7 +172,7 @@ async function refillingSchedules(
     .map(({ name }) => name);
 }
 
-function addVerdict(report: RepairReport, { id, status }: Selected, verdict: Verdict): void {
+function addVerdict(report: RepairReport, { id, status }: Task, verdict: Verdict): void {
   report.left -= 1;
   report[typeof verdict === 'string' ? verdict : 'refused'] += 1;
   if (verdict === 'changed') report.states[status] = (report.states[status] ?? 0) + 1;

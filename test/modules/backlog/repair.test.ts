@@ -81,11 +81,11 @@ describe.each(['cancel', 'move'] as const)('%s', (repair) => {
 });
 
 it('continues an interrupted repair up to its cutoff', async () => {
-  for (let n = 0; n < 60; n++) await submit(n);
-  expect(await client.backlog.cancel(OLD, { dryRun: true })).toMatchObject({ changed: 60 });
+  for (let n = 0; n < 210; n++) await submit(n);
+  expect(await client.backlog.cancel(OLD, { dryRun: true })).toMatchObject({ changed: 210 });
   const stop = new AbortController();
   const first = await world.until(client.backlog.cancel(OLD, { signal: stop.signal, onProgress: () => stop.abort() }));
-  expect(first).toMatchObject({ changed: 50, left: 10 });
+  expect(first).toMatchObject({ changed: 200, left: 10 });
   await world.advance(1);
   await submit('later');
   await world.until(client.backlog.cancel({ ...OLD, until: new Date(first.until) }));
@@ -93,7 +93,7 @@ it('continues an interrupted repair up to its cutoff', async () => {
   await world.advance(5000);
   expect(runs).toEqual(['old later']);
   const entries = await client.instance.ports.journal.read({ limit: 10 });
-  expect(entries.flatMap(({ details }) => details?.changed ?? []).sort()).toEqual([10, 50]);
+  expect(entries.flatMap(({ details }) => details?.changed ?? []).sort()).toEqual([10, 200]);
 });
 
 it('starts and fails no task by cancelling the one before it', async () => {

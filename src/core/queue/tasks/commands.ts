@@ -23,7 +23,7 @@ import type { Limits } from './prepare.js';
 import type { TaskBackup } from './recovery/backup.js';
 import { MESSAGE_EXPIRED } from './rules/states.js';
 import type { TaskStore } from './store.js';
-import type { ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
+import type { ReadyTask, Redrive, RedriveAnswer, SeenFields, SettleAnswer } from './store-types.js';
 import { Submissions } from './submissions.js';
 import type { Watermark } from './watermark.js';
 
@@ -89,7 +89,7 @@ export class TaskCommands {
 
   /**
    * Ends an unfinished task. Its dependents fail, are skipped or continue according to their failure rules. `by` is the
-   * requester. `backlogStates`: see CancelOptions.
+   * requester. `backlogStates` and `seen`: see AsSelected.
    */
   async cancel(
     id: string,
@@ -97,14 +97,16 @@ export class TaskCommands {
     note?: string,
     by?: string,
     backlogStates?: readonly string[],
+    seen?: SeenFields,
   ): Promise<{ cancelled: boolean; state: string }> {
     const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
     if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
-    let answer = await tasks.cancel(id, { state, reason, note, backlogStates });
+    const how = { state, reason, note, backlogStates, seen } as const;
+    let answer = await tasks.cancel(id, how);
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
-      if (await backup.recover(id)) answer = await tasks.cancel(id, { state, reason, note, backlogStates });
+      if (await backup.recover(id)) answer = await tasks.cancel(id, how);
     }
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
     if (answer.outcome === 'already_final') return { cancelled: false, state: answer.state };

@@ -210,6 +210,7 @@ export const TASK = defineHash('TASK', {
   start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
   published_in: number('mp', 'class of the task queue that has its published message'),
+  arrival: number('arv', 'orders the tasks with a chosen id that were stored in one ms'),
   fingerprint: text('fi', 'digest of the published message from which it was stored'),
   reply: text('ry', 'JSON of the request for a reply in that message'),
   replies_owed: number('ryn', 'number of its requests in the outbox of replies, which retain it'),

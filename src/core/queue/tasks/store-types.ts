@@ -294,7 +294,23 @@ export interface PickScope {
   readonly capabilities: readonly string[];
 }
 
-export interface TaskMove {
+/** The fields by which a repair has selected a task, and that can change. */
+export interface SeenFields {
+  readonly capability: string;
+  readonly assignedTo: string | undefined;
+  /** The instance that runs the task or ran it last. undefined: any. */
+  readonly holder: string | undefined;
+}
+
+/** The conditions of a change by filter. The store checks them atomically, so the caller need not read the task again. */
+export interface AsSelected {
+  /** Only in these stored states. A cancelled task's message then stays void beyond its retention. */
+  readonly backlogStates?: readonly string[] | undefined;
+  /** Only if the task still has these fields. Requires `backlogStates`. */
+  readonly seen?: SeenFields | undefined;
+}
+
+export interface TaskMove extends AsSelected {
   readonly id: string;
   /** The task moves only if it still has this body. */
   readonly judgedBody: string;
@@ -676,14 +692,12 @@ export interface RunningAttempt
  * `code` is the error code and defaults to the reason. With `onlyReady`, a task in any other state is unchanged and the
  * result is 'already_final'.
  */
-export type CancelOptions = {
+export type CancelOptions = AsSelected & {
   readonly state: 'cancelled' | 'dead';
   readonly reason: TaskReason;
   readonly code?: string;
   readonly note?: string;
   readonly onlyReady?: boolean;
-  /** For a cancellation by filter: only in these stored states. Its message then stays void beyond its retention. */
-  readonly backlogStates?: readonly string[] | undefined;
   /** Like `onlyReady`, for the state 'limited'. */
   readonly onlyLimited?: boolean;
   /** Like `onlyReady`, for a task with `startBy` that has neither started nor been replayed. */
@@ -864,6 +878,8 @@ export interface TaskFilter {
 export interface PageFilter extends TaskFilter {
   /** If true, returns the tasks in the form of outlines(). */
   readonly outline?: boolean;
+  /** With `outline`: adds `arrival` to the tasks. */
+  readonly withArrival?: boolean;
   /** Inclusive bounds on the submission time, in Unix ms. Tasks added to an older run are not found. */
   readonly since?: number | undefined;
   readonly until?: number | undefined;
@@ -1004,8 +1020,12 @@ export interface TaskCursor {
   /** The position of the next task within the run. */
   readonly offset: number;
 }
+export interface PagedTask extends Task {
+  /** Orders the standalone tasks of one ms. Unset if their ids do that, or if an earlier version stored them. */
+  readonly arrival?: number | undefined;
+}
 export interface TaskPage {
-  readonly tasks: readonly Task[];
+  readonly tasks: readonly PagedTask[];
   /** Unset on the last page. A page with `next` may be short or empty, if its tasks were large or few matched. */
   readonly next?: TaskCursor;
 }

@@ -13,6 +13,7 @@ import type { PickCounts } from './rules/pick-lists.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
+  AsSelected,
   BacklogAnswer,
   CachedAnswer,
   CachedTask,
@@ -278,7 +279,7 @@ export interface TaskControlStore {
   /** Moves a task that has never started to a capability, for any agent. Its earlier messages become obsolete. */
   move(request: TaskMove): Promise<BacklogAnswer>;
   /** Ends the delay of a scheduled or retrying task. */
-  runNow(id: string): Promise<BacklogAnswer>;
+  runNow(id: string, conditions?: AsSelected): Promise<BacklogAnswer>;
   /** Moves a task that is not running to another release. A dead task is then replayed there. */
   repin(request: Repin): Promise<RepinAnswer>;
   approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;

@@ -45,6 +45,7 @@ const PLACE_BATCH = 1000;
 
 export class RedisWorkflowStore implements WorkflowStore {
   readonly #write: (change: readonly Argument[]) => Promise<Reply>;
+  readonly #find: (id: string) => Promise<StoredWorkflow | undefined>;
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #options: WorkflowStoreOptions;
@@ -54,6 +55,7 @@ export class RedisWorkflowStore implements WorkflowStore {
     this.#keys = keys;
     this.#options = options;
     this.#write = batched(BATCH, (changes) => this.#run('write', counted(changes)) as Promise<Reply[]>);
+    this.#find = batched(FIND_BATCH, (ids) => this.#findEach(ids), Number.POSITIVE_INFINITY);
   }
 
   #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
@@ -85,7 +87,13 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
-    return (await this.#load([id]))[0];
+    return this.#find(id);
+  }
+
+  async #findEach(ids: readonly string[]): Promise<(StoredWorkflow | undefined)[]> {
+    // A single id usually has a history, so findMany() would only add a round trip.
+    const found = await (ids.length === 1 ? this.#load(ids) : this.findMany(ids));
+    return ids.map((id) => found.find((workflow) => workflow.id === id));
   }
 
   async findMany(ids: readonly string[]): Promise<readonly StoredWorkflow[]> {

@@ -22,8 +22,6 @@ import { PageBuilder } from './tree.js';
 const GROUP = 25;
 /** An offset beyond the last task of any run. */
 const END = 2 ** 31;
-/** The maximum number of pages that list() reads from the archive. */
-const MAX_PAGES = 20;
 
 export class ArchiveLists {
   readonly #access: ArchiveAccess;
@@ -77,7 +75,7 @@ export class ArchiveLists {
       const since = own.length === limit ? Date.parse(own.at(-1)!.submitted_at) : undefined;
       const archived: Task[] = [];
       let from: TaskCursor | undefined;
-      for (let pages = 0; archived.length < limit && pages < MAX_PAGES && (pages === 0 || from); pages++) {
+      for (let pages = 0; archived.length < limit && (pages === 0 || from); pages++) {
         const { tasks, next } = await this.#page({ ...asPage, since, limit: limit - archived.length }, from, kept);
         archived.push(...tasks);
         from = next;

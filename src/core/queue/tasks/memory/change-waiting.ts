@@ -3,17 +3,28 @@
 import { admitFreed } from '../../admission/memory/limits.js';
 import { leaveLimit } from '../../admission/memory/slots.js';
 import { isFinalState } from '../rules/states.js';
-import type { BacklogAnswer, TaskMove } from '../store-types.js';
-import { DEPENDENT_BATCH_SIZE, type TaskModel } from './model.js';
+import type { AsSelected, BacklogAnswer, TaskMove } from '../store-types.js';
+import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, canExpire, makeReady, newChanges } from './moves.js';
 import { markSpare, mayGetEagerAgent } from './old-messages.js';
 import { unlist } from './pick-lists.js';
 import { inheritPin } from './pins.js';
 
-export function move(model: TaskModel, { id, judgedBody, capability, body }: TaskMove): BacklogAnswer {
+/** The model of as-selected.lua. */
+export function isAsSelected({ state, task, holder }: TaskRecord, { backlogStates, seen }: AsSelected): boolean {
+  if (backlogStates?.includes(state) === false) return false;
+  if (seen === undefined) return true;
+  return (
+    seen.capability === task.capability && seen.assignedTo === task.assignedTo && (seen.holder ?? holder) === holder
+  );
+}
+
+export function move(model: TaskModel, request: TaskMove): BacklogAnswer {
+  const { id, judgedBody, capability, body } = request;
   const record = accepted(model, id);
   if (record === undefined || isFinalState(record.state) || record.attempt > 0 || record.task.body !== judgedBody)
     return { outcome: 'changed', ready: [] };
+  if (!isAsSelected(record, request)) return { outcome: 'changed', ready: [] };
   if (canExpire(record)) return { outcome: 'expiring', ready: [] };
   const { state, task } = record;
   if (state === 'ready' || record.queuedFor !== undefined) {
@@ -38,9 +49,11 @@ export function move(model: TaskModel, { id, judgedBody, capability, body }: Tas
   return { outcome: 'done', ready: changes.ready };
 }
 
-export function runNow(model: TaskModel, { id }: { readonly id: string }): BacklogAnswer {
+export function runNow(model: TaskModel, request: AsSelected & { readonly id: string }): BacklogAnswer {
+  const { id } = request;
   const record = accepted(model, id);
   if (record?.state !== 'scheduled' && record?.state !== 'retrying') return { outcome: 'changed', ready: [] };
+  if (!isAsSelected(record, request)) return { outcome: 'changed', ready: [] };
   if (record.state === 'retrying' && record.dueAt !== undefined) {
     if (mayGetEagerAgent(model, record.task.capability)) return { outcome: 'eager', ready: [] };
     markSpare(model, id, record.attempt + 1);

@@ -36,7 +36,7 @@ import { claim, overdue, rescue, settle } from './attempts.js';
 import { restoreChecks } from './backlog.js';
 import { resumeCached } from './cached.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
-import { move, runNow } from './change-waiting.js';
+import { isAsSelected, move, runNow } from './change-waiting.js';
 import { release, releaseDependents } from './dependents.js';
 import { deleteRejected, expire, review } from './expiry.js';
 import { follow } from './follow.js';
@@ -190,7 +190,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   const isUnapproved = state === 'blocked' && record.open.has(APPROVAL);
   if (
     isFinalState(state) ||
-    how.backlogStates?.includes(state) === false ||
+    !isAsSelected(record, how) ||
     (how.onlyReady === true && state !== 'ready') ||
     (how.onlyLimited === true && state !== 'limited') ||
     (how.onlyExpiring === true && !(isOwnMessage && canExpire(record))) ||

@@ -65,6 +65,8 @@ export interface TaskRecord {
   /** The priority that it was submitted with, once that has been changed. */
   submittedPriority?: PriorityClass;
   movedFrom?: readonly string[];
+  /** See PagedTask. */
+  arrival?: number;
   /** The number of failed attempts. */
   failed: number;
   /** The number of attempts that were lost with their agent. */

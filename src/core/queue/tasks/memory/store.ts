@@ -279,7 +279,7 @@ class MemoryTaskStore implements TaskStore {
   resumeCached: TaskStore['resumeCached'] = async (task) => this.#world.carryOut({ do: 'resumeCached', ...task });
 
   move: TaskStore['move'] = async (request) => this.#world.carryOut({ do: 'move', ...request });
-  runNow: TaskStore['runNow'] = async (id) => this.#world.carryOut({ do: 'runNow', id });
+  runNow: TaskStore['runNow'] = async (id, conditions) => this.#world.carryOut({ do: 'runNow', id, ...conditions });
   repin: TaskStore['repin'] = async (request) => this.#world.carryOut({ do: 'repin', ...request });
 
   rejectInput: TaskStore['rejectInput'] = async (id, token) => this.#world.carryOut({ do: 'rejectInput', id, token });

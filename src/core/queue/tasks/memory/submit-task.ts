@@ -68,6 +68,7 @@ export function submit(
     history: [],
     open: new Set(task.requiresApproval ? [APPROVAL] : []),
   };
+  if (digest !== '') record.arrival = model.tasks.size;
   inheritPin(model, record);
   if (task.hasMessage === true) record.queuedFor = 1;
   if (joinOrder(model, record)) record.state = 'blocked';

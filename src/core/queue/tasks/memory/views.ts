@@ -28,6 +28,7 @@ import { APPROVAL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
 import {
   PAGE_BYTES,
+  type PagedTask,
   type PageFilter,
   type RunCursor,
   type RunFilter,
@@ -233,7 +234,7 @@ export function pageTasks(model: TaskModel, filter: PageFilter, from?: TaskCurso
   const atOf = (run: string): string => (filter.run === undefined ? String(model.submitted.get(run)) : '');
   const passed = (run: string): boolean =>
     from !== undefined && (Number(atOf(run)) > Number(from.at) || (atOf(run) === from.at && run > from.run));
-  const tasks: Task[] = [];
+  const tasks: PagedTask[] = [];
   let held = 0;
   const { since = 0, until = Number.POSITIVE_INFINITY } = filter;
   const isWithin = (run: string): boolean => Number(atOf(run)) >= since && Number(atOf(run)) <= until;
@@ -246,7 +247,8 @@ export function pageTasks(model: TaskModel, filter: PageFilter, from?: TaskCurso
       if (filter.outline !== true)
         held += Buffer.byteLength(record.task.body) + Buffer.byteLength(record.outcome ?? '');
       if (held > PAGE_BYTES && tasks.length > 0) return { tasks, next: { at: atOf(run), run, offset } };
-      tasks.push(filter.outline === true ? outlineOf(task) : task);
+      const shown = filter.outline === true ? outlineOf(task) : task;
+      tasks.push(filter.withArrival === true ? { ...shown, arrival: record.arrival } : shown);
       if (tasks.length === filter.limit) return { tasks, next: { at: atOf(run), run, offset: offset + 1 } };
     }
   }

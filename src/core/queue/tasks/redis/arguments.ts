@@ -2,7 +2,7 @@
 
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { hashArguments } from '../../../../base/redis/fields.js';
-import type { Argument } from '../../../../base/redis/script.js';
+import { type Argument, jsonForLua } from '../../../../base/redis/script.js';
 import type { CapSubject } from '../../backlog/caps.js';
 import { isRefusable } from '../cancellation/rules.js';
 import type { FailureRule } from '../contract.js';
@@ -13,6 +13,7 @@ import { isAssignable } from '../rules/assignable.js';
 import { countByOrderKey } from '../rules/order.js';
 import { RECHECK_MS } from '../rules/outbox.js';
 import type {
+  AsSelected,
   CancelOptions,
   ConfirmedMessage,
   Debounce,
@@ -209,6 +210,12 @@ export function lineageArgument(task: NewTask | undefined, context: SubmitContex
   if (task === undefined || !isRefusable(task, context)) return '';
   return `${context.root} ${task.lineage!.detached_ancestor ?? ''} ${pathOf(task.lineage!).join(' ')}`;
 }
+
+/** The arguments `states` and `seen` of as-selected.lua. */
+export const asSelected = ({ backlogStates, seen }: AsSelected): Argument[] => [
+  backlogStates === undefined ? '' : `,${backlogStates.join()},`,
+  seen === undefined ? '' : jsonForLua(seen),
+];
 
 /** The argument `only` of cancel.lua. */
 export function cancelCondition(how: CancelOptions): string {

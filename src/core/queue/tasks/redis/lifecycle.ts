@@ -20,6 +20,7 @@ import type { TaskStore } from '../store.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
+  AsSelected,
   BacklogAnswer,
   CachedAnswer,
   CachedTask,
@@ -60,6 +61,7 @@ import type { Untrusted } from '../untrusted/contract.js';
 import { markJson } from '../untrusted/rules.js';
 import {
   acceptedTask,
+  asSelected,
   CHUNK_TASKS,
   cancelCondition,
   chunkRun,
@@ -113,6 +115,10 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
   const [once, forget, observe] = [batchedCall('once'), batchedCall('forget'), batchedCall('observe')];
   const [readTimes, watch] = [batchedCall('taskTimes'), batchedCall('watch')];
   const follow = batchedCall('follow');
+  // The calls that a repair makes for each task.
+  const cancel = batchedCall('cancel');
+  const move = batchedCall('move');
+  const runNow = batchedCall('runNow');
 
   function call(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
     return execute(scripts[name], args);
@@ -234,12 +240,12 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return (await call('markUntrusted', [id, token, markJson(mark)])) === 1;
     },
 
-    async move({ id, judgedBody, capability, body }: TaskMove): Promise<BacklogAnswer> {
-      return backlogAnswer(await call('move', [id, judgedBody, capability, body]));
+    async move({ id, judgedBody, capability, body, ...conditions }: TaskMove): Promise<BacklogAnswer> {
+      return backlogAnswer(await move([id, judgedBody, capability, body, ...asSelected(conditions)]));
     },
 
-    async runNow(id: string): Promise<BacklogAnswer> {
-      return backlogAnswer(await call('runNow', [id]));
+    async runNow(id: string, conditions: AsSelected = {}): Promise<BacklogAnswer> {
+      return backlogAnswer(await runNow([id, ...asSelected(conditions)]));
     },
 
     async repin({ id, from = '', to = '', attempt }: Repin): Promise<RepinAnswer> {
@@ -364,9 +370,9 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
         cancelCondition(how),
         JSON.stringify(how.decision) ?? '',
         how.fingerprint ?? '',
-        how.backlogStates === undefined ? '' : `,${how.backlogStates.join()},`,
+        ...asSelected(how),
       ];
-      const [outcome, state, holder, capability, ...released] = (await call('cancel', args)) as [
+      const [outcome, state, holder, capability, ...released] = (await cancel(args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
         ...Released,
       ];

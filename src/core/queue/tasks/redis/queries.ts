@@ -35,6 +35,7 @@ import {
   type ListedRun,
   type Overdue,
   PAGE_BYTES,
+  type PagedTask,
   type PageFilter,
   type RunCursor,
   type RunFilter,
@@ -56,8 +57,6 @@ import { findTreeTasks, readTree, runsInTree } from './tree.js';
 type Hash = Readonly<Record<string, string>>;
 
 const CLASSES = [0, 1, 2, 3] as const;
-/** The maximum number of tasks that one `list` call reads. */
-const SCAN_LIMIT = 20_000;
 /**
  * The maximum number of non-matching tasks or runs that one `page` or `runs` call reads. The caller can continue from
  * the cursor.
@@ -78,6 +77,12 @@ const MAX_EFFECT_KEYS = 5000;
 export function taskQueries(connection: TaskConnection) {
   const { redis, keys, storeTime } = connection;
   const reader = new TaskReader(redis, keys);
+
+  const readBody = batched(
+    PAGE,
+    (ids: readonly string[]) => query('body', () => redis.mget(ids.map((id) => keys.body(id)))),
+    Number.POSITIVE_INFINITY,
+  );
 
   function find(id: string): Promise<Task | undefined> {
     return query('find', async () => (await reader.load([id]))[0]);
@@ -156,12 +161,10 @@ export function taskQueries(connection: TaskConnection) {
   /** Reads tasks without their bodies, and passes those that match to `take`. */
   async function search(filter: TaskFilter, take: (found: readonly Outline[]) => Promise<Task[]>): Promise<Task[]> {
     const found: Task[] = [];
-    let seen = 0;
     for await (const ids of candidateIds(filter)) {
       const wanted = (await reader.outline(ids)).filter(({ task }) => isWanted(task, filter));
       found.push(...(await take(wanted.slice(0, filter.limit - found.length))));
-      seen += ids.length;
-      if (found.length >= filter.limit || seen >= SCAN_LIMIT) break;
+      if (found.length >= filter.limit) break;
     }
     return found;
   }
@@ -231,7 +234,6 @@ export function taskQueries(connection: TaskConnection) {
     } else if (only('limited')) {
       yield* limitedIds();
     } else {
-      let cost = 0;
       for await (const places of taskPages(redis, keys, {})) {
         yield* pages(
           await prefilter(
@@ -239,8 +241,6 @@ export function taskQueries(connection: TaskConnection) {
             filter,
           ),
         );
-        cost += places.length * PREFILTER_COST;
-        if (cost >= SCAN_LIMIT) return;
       }
     }
   }
@@ -300,8 +300,8 @@ export function taskQueries(connection: TaskConnection) {
       return scanHash(redis, keys.once(id));
     },
 
-    body(id: string): Promise<string | undefined> {
-      return query('body', async () => (await redis.get(keys.body(id))) ?? undefined);
+    async body(id: string): Promise<string | undefined> {
+      return (await readBody(id)) ?? undefined;
     },
 
     history(id: string): Promise<readonly PastAttempt[]> {
@@ -412,7 +412,7 @@ export function taskQueries(connection: TaskConnection) {
 
     page(filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
       return query('page', async () => {
-        const wanted: Task[] = [];
+        const wanted: PagedTask[] = [];
         const { text: _, ...rest } = filter;
         let [seen, held] = [0, 0];
         const whole = async (): Promise<readonly Task[]> => {
@@ -432,12 +432,12 @@ export function taskQueries(connection: TaskConnection) {
           const found = await prefilter([...placeOf.keys()], filter);
           for (const some of pages(found, Math.min(PAGE, Math.max(MIN_PAGE, filter.limit)))) {
             const outlines = await reader.outline(some);
-            for (const { task, bytes } of outlines) {
+            for (const { task, bytes, arrival } of outlines) {
               if (!isWantedTask(task, rest)) continue;
               const { offset, ...at } = placeOf.get(task.id)!;
               if (filter.outline !== true) held += bytes;
               if (held > PAGE_BYTES && wanted.length > 0) return until({ ...at, offset });
-              wanted.push(task);
+              wanted.push(filter.withArrival === true ? { ...task, arrival } : task);
               if (wanted.length === filter.limit) return until({ ...at, offset: offset + 1 });
             }
           }

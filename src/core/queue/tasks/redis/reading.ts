@@ -1,18 +1,34 @@
 // Reads tasks in bulk, with or without their potentially large bodies and outcomes.
 import type { ChainableCommander, Redis } from 'ioredis';
 import { readHash } from '../../../../base/redis/fields.js';
+import { runScript } from '../../../../base/redis/script.js';
 import type { CoreKeys } from '../../../catalog.js';
 import type { Task } from '../contract.js';
 import { TASK } from '../keys.js';
 import { toDependency, toRunningAttempt, toTask } from '../records.js';
 import type { RunningAttempt } from '../store-types.js';
+import { taskScript } from './scripts.js';
 
 const CLASSES = [0, 1, 2, 3] as const;
+const readOutlines = taskScript('read-outlines');
+
+type OutlineRow = [
+  hash: Readonly<Record<string, string>>,
+  bytes: number,
+  open: string[] | false,
+  after: string[] | false,
+  timer: string | false,
+  ready: string | false,
+];
+
+const toScore = (reply: unknown): number | undefined => (typeof reply === 'string' ? Number(reply) : undefined);
 
 /** A task without its body and outcome, plus their combined size. */
 export interface Outline {
   readonly task: Task;
   readonly bytes: number;
+  /** See PagedTask. */
+  readonly arrival: number | undefined;
 }
 
 export class TaskReader {
@@ -41,12 +57,22 @@ export class TaskReader {
   }
 
   async outline(ids: readonly string[]): Promise<Outline[]> {
-    const sizes = (pipeline: ChainableCommander, id: string): ChainableCommander =>
-      pipeline.strlen(this.#keys.body(id)).strlen(this.#keys.outcome(id));
-    return (await this.#read(ids, sizes)).map(({ id, bodies, ...stored }) => {
-      const [body, outcome] = bodies as [number, number];
-      const { error: _, ...task } = toTask(id, { ...stored, body: null, outcome: null });
-      return { task, bytes: body + outcome };
+    if (ids.length === 0) return [];
+    const reply = await runScript(this.#redis, readOutlines, [this.#keys.prefix, '', 0, ...ids]);
+    return (JSON.parse(reply as string) as (OutlineRow | false)[]).flatMap((row, n) => {
+      if (row === false) return [];
+      const [hash, bytes, open, after, timer, ready] = row;
+      const fields = readHash(TASK, hash);
+      const task = toTask(ids[n]!, {
+        fields: { ...fields, error: undefined },
+        body: null,
+        outcome: null,
+        open: open || [],
+        after: (after || []).map(toDependency),
+        dueAt: toScore(timer),
+        dispatchAt: toScore(ready),
+      });
+      return [{ task, bytes, arrival: fields.arrival }];
     });
   }
 
@@ -73,9 +99,8 @@ export class TaskReader {
       ];
       const fields = readHash(TASK, hash);
       if (fields.state === undefined) return [];
-      const [dueAt, dispatchAt] = [timer, ready.find((score) => score !== null)].map((score) =>
-        typeof score === 'string' ? Number(score) : undefined,
-      );
+      const dueAt = toScore(timer);
+      const dispatchAt = toScore(ready.find((score) => score !== null));
       return [{ id, bodies: [one, two], fields, open, after: after.map(toDependency), dueAt, dispatchAt }];
     });
   }

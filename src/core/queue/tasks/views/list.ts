@@ -5,7 +5,7 @@ import { validate } from '../../../../base/validation/validate.js';
 import type { Task } from '../contract.js';
 import { rootOfTask } from '../records.js';
 import type { TaskListing, TaskLookup } from '../store.js';
-import type { PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
+import type { PagedTask, PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
 
 type Tasks = TaskListing & TaskLookup;
 
@@ -60,7 +60,7 @@ export async function findTasks(tasks: Tasks, filter: PageFilter): Promise<reado
 }
 
 /** All tasks that match, newest run first. `filter.limit` only bounds the size of each read. */
-export async function* eachTask(tasks: Tasks, filter: PageFilter): AsyncGenerator<Task> {
+export async function* eachTask(tasks: Tasks, filter: PageFilter): AsyncGenerator<PagedTask> {
   const indexed = { ...(await withRoot(tasks, filter)), limit: Math.min(1000, filter.limit) };
   let from: TaskCursor | undefined;
   do {

@@ -118,6 +118,11 @@ local function accept(submission, watermark, lineage)
     return { (task.submitted_at and (task.digest or '') == (digest or '')) and 'duplicate' or 'conflict' }
   end
   collect(into_sorted_sets, RUNS, NOW, id)
+  -- Generated ids sort by age. Each task takes more than 1 us, so the next call counts from a higher number.
+  if digest then
+    fields[#fields + 1] = TASK.arrival
+    fields[#fields + 1] = digits(now_us % 1000 + #into_sorted_sets[RUNS] / 2)
+  end
   if options.indexes then index_run(id, NOW, options.indexes, true) end
   if deadline then redis.call('ZADD', DEADLINES, deadline, id) end
   if options.start_by then collect(into_sorted_sets, EXPIRING, options.start_by, id) end

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- Ends an unfinished task. The agent running it is notified to stop, and its later reports are rejected.
 --
--- ARGV[4..]:
+-- The arguments of each call (calls.lua):
 --   id
 --   ends_as: "cancelled" | "dead"
 --   reason
@@ -11,7 +11,8 @@
 --   decision: JSON for the journal | ''
 --   fingerprint: with "expiring", that of the message which has expired | ''
 --   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
--- Reply:
+--   seen: see as-selected.lua
+-- Its reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
 --   {"unknown"}
@@ -21,45 +22,54 @@
 -- @include core/queue/ledger/outbox
 -- @lazy suspended
 -- @include finish-task
+-- @include as-selected
+-- @include calls
 
-local id, ends_as, reason, err, only, decision, fingerprint, backlog_states = unpack(ARGV, 4, 11)
-local task = read_task(id)
-local state = task.state
-local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
-if is_expiring then
-  -- The attempt may yet be declined, or end before its handler.
-  local RECHECK_MS = 10000
-  if state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
-    redis.call('ZADD', EXPIRING, 'XX', digits(now + RECHECK_MS), id)
-  else
-    redis.call('ZREM', EXPIRING, id)
+local budget = BUDGET
+
+local function cancel(given)
+  local id, ends_as, reason, err, only, decision, fingerprint, backlog_states, seen = unpack(given)
+  local task = read_task(id)
+  local state = task.state
+  local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
+  if is_expiring then
+    -- The attempt may yet be declined, or end before its handler.
+    local RECHECK_MS = 10000
+    if state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
+      redis.call('ZADD', EXPIRING, 'XX', digits(now + RECHECK_MS), id)
+    else
+      redis.call('ZREM', EXPIRING, id)
+    end
   end
+  if not state or is_open(id) then return { 'unknown' } end
+  local capability = task.capability
+  local is_eligible = only == '' or state == only or is_expiring and can_expire(task)
+  if only == 'approval' then
+    is_eligible = state == 'blocked' and redis.call('SISMEMBER', key_of('open', id), '#approval') == 1
+  elseif backlog_states ~= '' then
+    is_eligible = is_as_selected(task, backlog_states, seen)
+  end
+  if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
+    return { 'already_final', state, '', capability, {}, {}, 0 }
+  end
+  record_decision(PREFIX, decision)
+  -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
+  if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
+  -- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
+  local is_stopping = state == 'running' and task.defaults and module(load_grace).begin(id, task)
+  local ready, ended, parents = {}, {}, {}
+  end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
+  local holder = ''
+  if state == 'running' then
+    holder = task.holder
+    notify(holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. reason .. '"}')
+  end
+  local more, left = release_dependents(parents, budget, ready, ended)
+  budget = admit_freed(left, ready)
+  resume_waiters(ready)
+  return { 'cancelled', state, holder, capability, ready, ended, more }
 end
-if not state or is_open(id) then return { 'unknown' } end
-local capability = redis.call('HGET', key_of('task', id), TASK.capability)
-local is_eligible = only == '' or state == only or is_expiring and can_expire(task)
-if only == 'approval' then
-  is_eligible = state == 'blocked' and redis.call('SISMEMBER', key_of('open', id), '#approval') == 1
-elseif backlog_states ~= '' then
-  is_eligible = string.find(backlog_states, ',' .. state .. ',', 1, true)
-end
-if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
-  return { 'already_final', state, '', capability, {}, {}, 0 }
-end
-record_decision(PREFIX, decision)
--- The queue of a backlog may stay paused or stuck for longer than the record is kept.
-if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
--- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
-local is_stopping = state == 'running' and task.defaults and module(load_grace).begin(id, task)
-local ready, ended, parents = {}, {}, {}
-end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
-local holder = ''
-if state == 'running' then
-  holder = task.holder
-  notify(holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. reason .. '"}')
-end
-local more, budget = release_dependents(parents, BUDGET, ready, ended)
-admit_freed(budget, ready)
-resume_waiters(ready)
+
+local replies = each_call(cancel)
 flush_notices()
-return { 'cancelled', state, holder, capability, ready, ended, more }
+return replies

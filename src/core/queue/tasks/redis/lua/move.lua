@@ -4,45 +4,56 @@
 -- Invariant: no message from before the move starts the task. The move advances TASK.deaths, with which the claims of
 -- every version compare a message.
 --
--- ARGV[4..]: id, the body that the caller has judged, the new capability, the new body
--- Reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"} | {"eager"}; see BacklogAnswer
+-- The arguments of each call (calls.lua): id, the body that the caller has judged, the new capability, the new body,
+--   and `states` and `seen` of as-selected.lua
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"} | {"eager"}; see BacklogAnswer
 
 -- @include prelude
 -- @include old-messages
+-- @include as-selected
+-- @include calls
 
-local id, judged_body, capability, body = unpack(ARGV, 4, 7)
-local key, task = key_of('task', id), read_task(id)
-local state = task.state
-if not state or is_open(id) or task.finished_at or (tonumber(task.attempt) or 0) > 0 then return { 'changed' } end
-if redis.call('GET', key_of('body', id)) ~= judged_body then return { 'changed' } end
-if can_expire(task) then return { 'expiring' } end
-if state == 'ready' or task.queued_for then
-  if may_get_eager_agent(task.capability) then return { 'eager' } end
-  mark_spare(id, task)
-  redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
+local budget = BUDGET
+
+local function move(given)
+  local id, judged_body, capability, body, states, seen = unpack(given)
+  local key, task = key_of('task', id), read_task(id)
+  local state = task.state
+  if not state or is_open(id) or task.finished_at or (tonumber(task.attempt) or 0) > 0 then return { 'changed' } end
+  if not is_as_selected(task, states, seen) then return { 'changed' } end
+  if redis.call('GET', key_of('body', id)) ~= judged_body then return { 'changed' } end
+  if can_expire(task) then return { 'expiring' } end
+  if state == 'ready' or task.queued_for then
+    if may_get_eager_agent(task.capability) then return { 'eager' } end
+    mark_spare(id, task)
+    redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
+  end
+
+  -- Its positions at limits and locks are named after its capability, which may also declare limits.
+  if state == 'ready' then
+    redis.call('ZREM', ready_key(task.priority), id)
+    release_reservation(id, task)
+  end
+  if task.listed_in then unlist(id, task) end
+  if task.limit then limits().leave_limit(id, task.limit, state) end
+  if task.locks then task_locks().leave_all(id, task) end
+  if task.release then pins().set(id, task, nil) end
+
+  local moved_from = (task.moved_from and task.moved_from .. ' ' or '') .. task.capability
+  redis.call('HSET', key, TASK.capability, capability, TASK.moved_from, moved_from)
+  redis.call('HINCRBY', key, TASK.deaths, 1)
+  redis.call('HDEL', key, TASK.assigned_to, TASK.queued_for, TASK.rejected_by)
+  redis.call('SET', key_of('body', id), body)
+  task = read_task(id)
+  if has_releases() then pins().inherit(id, task) end
+
+  local ready = {}
+  if state == 'ready' or state == 'limited' then make_ready(id, ready, task) end
+  backlog().update(id)
+  budget = admit_freed(budget, ready)
+  return { 'done', ready }
 end
 
--- Its positions at limits and locks are named after its capability, which may also declare limits.
-if state == 'ready' then
-  redis.call('ZREM', ready_key(task.priority), id)
-  release_reservation(id, task)
-end
-if task.listed_in then unlist(id, task) end
-if task.limit then limits().leave_limit(id, task.limit, state) end
-if task.locks then task_locks().leave_all(id, task) end
-if task.release then pins().set(id, task, nil) end
-
-local moved_from = (task.moved_from and task.moved_from .. ' ' or '') .. task.capability
-redis.call('HSET', key, TASK.capability, capability, TASK.moved_from, moved_from)
-redis.call('HINCRBY', key, TASK.deaths, 1)
-redis.call('HDEL', key, TASK.assigned_to, TASK.queued_for, TASK.rejected_by)
-redis.call('SET', key_of('body', id), body)
-task = read_task(id)
-if has_releases() then pins().inherit(id, task) end
-
-local ready = {}
-if state == 'ready' or state == 'limited' then make_ready(id, ready, task) end
-backlog().update(id)
-admit_freed(BUDGET, ready)
+local replies = each_call(move)
 flush_notices()
-return { 'done', ready }
+return replies

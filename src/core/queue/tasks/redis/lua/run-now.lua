@@ -1,26 +1,36 @@
 -- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply.
 -- The model is memory/change-waiting.ts.
 --
--- ARGV[4]: id
--- Reply: {"done", {tasks that are now ready}} | {"changed"} | {"eager"}; see BacklogAnswer
+-- The arguments of each call (calls.lua): id, and `states` and `seen` of as-selected.lua
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"eager"}; see BacklogAnswer
 
 -- @include prelude
 -- @include old-messages
+-- @include as-selected
+-- @include calls
 
-local id = ARGV[4]
-local task = read_task(id)
-if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
-if task.state == 'retrying' and task.due_at then
-  -- Its message still returns from the delay ladder.
-  if may_get_eager_agent(task.capability) then return { 'eager' } end
-  mark_spare(id, task)
+local budget = BUDGET
+
+local function run_now(given)
+  local id, states, seen = unpack(given)
+  local task = read_task(id)
+  if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
+  if not is_as_selected(task, states, seen) then return { 'changed' } end
+  if task.state == 'retrying' and task.due_at then
+    -- Its message still returns from the delay ladder.
+    if may_get_eager_agent(task.capability) then return { 'eager' } end
+    mark_spare(id, task)
+  end
+  redis.call('ZREM', PREFIX .. ':timers', id)
+  redis.call('HDEL', key_of('task', id), TASK.not_before)
+  if task.listed_in then unlist(id, task) end
+
+  local ready = {}
+  make_ready(id, ready, task)
+  budget = admit_freed(budget, ready)
+  return { 'done', ready }
 end
-redis.call('ZREM', PREFIX .. ':timers', id)
-redis.call('HDEL', key_of('task', id), TASK.not_before)
-if task.listed_in then unlist(id, task) end
 
-local ready = {}
-make_ready(id, ready, task)
-admit_freed(BUDGET, ready)
+local replies = each_call(run_now)
 flush_notices()
-return { 'done', ready }
+return replies
