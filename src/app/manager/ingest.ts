@@ -11,10 +11,10 @@ import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { isEager } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
 import { enlist, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { ticketOf } from '../../core/queue/backlog/waitlist/store.js';
+import type { AgentRecord } from '../../core/queue/registry/contract.js';
+import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
 import { classOfKey, isInWrongQueue, needsOwnMessage, storeCopy } from '../../core/queue/tasks/attempts/store-copy.js';
 import { isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
 import type { TaskMessage } from '../../core/queue/tasks/contract.js';

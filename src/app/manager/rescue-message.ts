@@ -4,6 +4,7 @@ import { addressOf, exchangeName } from '../../base/bus/names.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { toClass } from '../../base/priority.js';
+import { hasLeftWaitlist } from '../../core/queue/backlog/waitlist/message.js';
 import { toClaim } from '../../core/queue/tasks/attempts/claim.js';
 import { storeDelivery } from '../../core/queue/tasks/attempts/store-message.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
@@ -12,7 +13,6 @@ import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
-import { hasLeftWaitlist } from '../../core/queue/backlog/waitlist/message.js';
 
 /**
  * A task that is assigned to the agent, or needs tags or a release, is dispatched again. Any other goes to the queue of

@@ -1,7 +1,6 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
 import { repeat, type Service } from '../../base/async/service.js';
-import { waitlistKeeper } from './waitlists.js';
 import { overflowCounter } from '../../core/queue/backlog/overflow.js';
 import { blobSweeper } from '../../core/queue/blobs/sweeper.js';
 import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
@@ -55,6 +54,7 @@ import { expiredAddresses } from './expired-addresses.js';
 import { gateway } from './gateway.js';
 import { ingest } from './ingest.js';
 import { unusedQueues } from './unused-queues.js';
+import { waitlistKeeper } from './waitlists.js';
 
 /** In the order in which they start. */
 export async function servicesOf(instance: Instance): Promise<Service[]> {

@@ -22,13 +22,12 @@ import {
   LEVELS,
   ladderEntrance,
   lettersQueue,
-  REFUSED_HEADER,
-  refusedExchange,
-  waitlistExchange,
   malformedKey,
   malformedQueue,
   pushKey,
   pushQueue,
+  REFUSED_HEADER,
+  refusedExchange,
   requestKey,
   requestQueue,
   rescueQueue,
@@ -41,6 +40,7 @@ import {
   taskKey,
   taskQueue,
   unroutedQueue,
+  waitlistExchange,
 } from './names.js';
 import type { Link, Tap, Topology } from './port.js';
 

@@ -19,7 +19,7 @@ export const repairReport = z.strictObject({
     .meta({ description: 'The first 1,000 refused tasks, each with its reason.' }),
   left: z.int().meta({ description: 'The number of tasks that were not reached. Repeat the request with `until`.' }),
   unstored: z.int().optional().meta({
-    description: 'About how many published tasks a cap has left in RabbitMQ. They may match, but cannot be selected.',
+    description: 'About how many published tasks are not stored yet, and were out of reach. They may match.',
   }),
   schedules: z.array(z.string()).meta({ description: 'The active schedules that will submit more such tasks.' }),
 });

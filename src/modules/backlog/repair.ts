@@ -5,16 +5,18 @@
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { CoreInstance } from '../../core/instance.js';
+import { HeldWaitlists } from '../../core/queue/backlog/waitlist/held.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
 import type { AsSelected, PagedTask, PageFilter, ReadyTask } from '../../core/queue/tasks/store-types.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
-import { MAX_REFUSALS, type RepairReport } from './contract.js';
+import type { RepairReport } from './contract.js';
+import { Tally, type TallyOptions, type Verdict } from './tally.js';
+import { countOverflow, waitForIngest } from './unstored.js';
 
 export type RepairFilter = Omit<PageFilter, 'limit'>;
-export type Verdict = 'changed' | 'skipped' | { readonly code: string; readonly why: string };
 
 export interface Outcome {
   readonly verdict: Verdict;
@@ -36,16 +38,13 @@ export interface TaskChange {
   readonly countDependents?: (tasks: readonly Task[]) => Promise<number>;
 }
 
-export interface RepairOptions {
-  readonly isDryRun: boolean;
-  /** The maximum number of tasks to change. */
-  readonly limit?: number | undefined;
-  /** The caller may learn only of the schedules that submitted its tasks. */
+export interface RepairOptions extends TallyOptions {
+  /** The caller may learn only of its own tasks, and of the schedules that submitted them. */
   readonly isScoped: boolean;
-  readonly signal?: AbortSignal | undefined;
-  readonly onProgress?: ((done: number, of: number) => void) | undefined;
 }
 
+/** A task could start between being stored and being changed, so these batches are short. */
+const WAITLIST_BATCH = 100;
 /** The number of concurrent changes. The store divides them into short calls, between which it serves other clients. */
 const BATCH = 200;
 const PAGE = 500;
@@ -54,45 +53,36 @@ export async function repair(
   instance: CoreInstance,
   given: RepairFilter,
   change: TaskChange,
-  { isDryRun, limit = Number.POSITIVE_INFINITY, isScoped, signal, onProgress }: RepairOptions,
+  options: RepairOptions,
 ): Promise<RepairReport> {
-  const { ports, dispatcher } = instance;
+  const { ports } = instance;
+  const { isDryRun, isScoped, signal } = options;
   const states = statesOf(given, change);
   await ports.recovery?.completed();
+  const notIngested = await waitForIngest(instance, signal);
   const until = Math.min(given.until ?? Number.POSITIVE_INFINITY, await ports.schedules.now());
   const filter = { ...given, states, until };
-  const { found, sources } = await select(instance, filter, signal);
-  const ordered = (await change.order?.(found)) ?? found;
-  const overflows = isScoped ? [] : [...(await ports.tasks.overflows())];
-  const unstored = overflows.reduce(
-    (sum, [name, tasks]) => sum + ((filter.capability ?? name) === name ? tasks : 0),
-    0,
-  );
-  const report: RepairReport = {
-    dry_run: isDryRun,
-    until: new Date(until).toISOString(),
-    selected: ordered.length,
-    changed: 0,
-    states: {},
-    skipped: 0,
-    refused: 0,
-    refusals: [],
-    left: ordered.length,
-    ...(unstored > 0 && { unstored }),
-    schedules: await refillingSchedules(instance, sources, isScoped ? {} : filter),
-  };
-  const changed: Task[] = [];
-  while (report.left > 0 && report.changed < limit && signal?.aborted !== true) {
-    const from = ordered.length - report.left;
-    const batch = ordered.slice(from, from + Math.min(BATCH, limit - report.changed));
-    await dispatcher.waitForCapacity();
-    const verdicts = await changeBatch({ instance, filter, change, isDryRun }, batch);
-    for (const [i, verdict] of verdicts.entries()) addVerdict(report, batch[i]!, verdict);
-    changed.push(...batch.filter((_, i) => verdicts[i] === 'changed'));
-    onProgress?.(from + batch.length, ordered.length);
+  const waitlists = await HeldWaitlists.open(instance, filter);
+  try {
+    const { found, sources } = await select(instance, filter, signal);
+    const schedules = await refillingSchedules(instance, sources, isScoped ? {} : filter);
+    const tally = new Tally(options, { until, schedules, size: found.length + waitlists.size });
+    const job = { instance, filter, change, isDryRun, tally };
+    await changeStored(job, found);
+    await changeWaitlisted(job, waitlists);
+    if (waitlists.size > 0) {
+      // A manager may have stored some between the selection and their turn.
+      const { found: current } = await select(instance, filter, signal);
+      await changeStored(job, tally.unselected(current));
+    }
+    const { report } = tally;
+    if (isDryRun && change.countDependents !== undefined)
+      report.dependents = await change.countDependents(found.filter(({ id }) => tally.hasChanged(id)));
+    const unstored = notIngested + (await waitlists.missed()) + (await countOverflow(instance, filter.capability));
+    return unstored > 0 && !isScoped ? { ...report, unstored } : report;
+  } finally {
+    waitlists.close();
   }
-  if (isDryRun && change.countDependents !== undefined) report.dependents = await change.countDependents(changed);
-  return report;
 }
 
 interface Job {
@@ -100,6 +90,44 @@ interface Job {
   readonly filter: RepairFilter & { readonly states: readonly string[] };
   readonly change: TaskChange;
   readonly isDryRun: boolean;
+  readonly tally: Tally;
+}
+
+async function changeStored(job: Job, found: Task[]): Promise<void> {
+  const { instance, change, tally } = job;
+  const ordered = (await change.order?.(found)) ?? found;
+  tally.select(ordered);
+  for (let from = 0; from < ordered.length && tally.room > 0; ) {
+    const batch = ordered.slice(from, from + Math.min(BATCH, tally.room));
+    await instance.dispatcher.waitForCapacity();
+    tally.add(batch, await changeBatch(job, batch));
+    tally.advance(batch.length);
+    from += batch.length;
+  }
+}
+
+/** Stores each batch without dispatching it, changes it, and dispatches only what is unchanged. */
+async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
+  const { instance, filter, isDryRun, tally } = job;
+  for await (const { found, read } of waitlists.matches(WAITLIST_BATCH)) {
+    const taken = found.slice(0, tally.room);
+    tally.select(found.slice(taken.length).map(({ outline }) => outline));
+    if (isDryRun) {
+      const outlines = taken.map(({ outline }) => outline);
+      tally.select(outlines);
+      tally.add(outlines, Array(outlines.length).fill('changed'));
+    } else {
+      await instance.dispatcher.waitForCapacity();
+      const stored = (await waitForAll(taken.map((one) => waitlists.store(one)))).filter((one) => one !== undefined);
+      const records = await waitForAll(stored.map(({ id }) => instance.ports.tasks.find(id)));
+      const batch = tally.unselected(records.filter((task): task is Task => !!task && isWantedTask(task, filter)));
+      tally.select(batch);
+      tally.add(batch, await changeBatch(job, batch));
+      instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
+    }
+    tally.advance(read);
+    if (tally.isAborted) break;
+  }
 }
 
 /** A refusal may be due to a change since the selection, so only the refused tasks are read again. */
@@ -170,11 +198,4 @@ async function refillingSchedules(
         sources.has(name) || (task.capability === capability && task.tenant === (tenant ?? task.tenant)),
     )
     .map(({ name }) => name);
-}
-
-function addVerdict(report: RepairReport, { id, status }: Task, verdict: Verdict): void {
-  report.left -= 1;
-  report[typeof verdict === 'string' ? verdict : 'refused'] += 1;
-  if (verdict === 'changed') report.states[status] = (report.states[status] ?? 0) + 1;
-  else if (verdict !== 'skipped' && report.refused <= MAX_REFUSALS) report.refusals.push({ task: id, ...verdict });
 }

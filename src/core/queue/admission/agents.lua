@@ -91,16 +91,24 @@ local function offering(capability, count)
   return found
 end
 
-local function has_failed(instance, task)
-  return task.failed_on and string.find(' ' .. task.failed_on .. ' ', ' ' .. instance .. ' ', 1, true)
+-- `list`: names separated by spaces, the latest first | nil
+local function is_among(name, list) return list and string.find(' ' .. list .. ' ', ' ' .. name .. ' ', 1, true) end
+
+local function with_first(first, list)
+  local kept = { first }
+  for name in string.gmatch(list or '', '%S+') do
+    if name ~= first and #kept < MAX_FAILED then kept[#kept + 1] = name end
+  end
+  return table.concat(kept, ' ')
 end
 
+local function has_failed(instance, task) return is_among(instance, task.failed_on) end
+
+-- Whether the agent has let a reservation for the task expire. Only reserve.lua reads `task.unanswered`.
+local function is_unanswered(name, task) return task.reserved_agent == name or is_among(name, task.unanswered) end
+
 local function record_failure(id, task)
-  local failed = { task.holder }
-  for instance in string.gmatch(task.failed_on or '', '%S+') do
-    if instance ~= task.holder and #failed < MAX_FAILED then failed[#failed + 1] = instance end
-  end
-  redis.call('HSET', key_of('task', id), TASK.failed_on, table.concat(failed, ' '))
+  redis.call('HSET', key_of('task', id), TASK.failed_on, with_first(task.holder, task.failed_on))
 end
 
 local refusal
@@ -135,7 +143,7 @@ function refusal(instance, id, task, via)
 end
 
 -- The best of the candidates that may take a task: one that has not failed it, then a healthy one, then one that has not
--- let its reservation expire (`task.reserved_agent`), and then the least loaded.
+-- let a reservation expire, and then the least loaded.
 -- `load_at(candidate)`: its load relative to its slots | nil: it has no room. `turn`: rotates the order, for ties.
 -- -> the candidate and its rank, which is its load if nothing else counts against it | nil
 local function choose(candidates, id, task, load_at, turn)
@@ -147,7 +155,7 @@ local function choose(candidates, id, task, load_at, turn)
     if rank and (not best or rank < best_rank) and not refusal(instance, id, task, 'choice') then
       if has_failed(instance, task) then rank = rank + FAILED_RANK end
       if condition_of(instance).is_unhealthy then rank = rank + UNHEALTHY_RANK end
-      if task.reserved_agent and task.reserved_agent == candidate.name then rank = rank + UNANSWERED_RANK end
+      if task.reserved_agent and is_unanswered(candidate.name, task) then rank = rank + UNANSWERED_RANK end
       if not best or rank < best_rank then
         best, best_rank = candidate, rank
       end
@@ -165,4 +173,6 @@ return {
   offering = offering,
   occupied_slots = load_of,
   record_failure = record_failure,
+  is_unanswered = is_unanswered,
+  with_first = with_first,
 }

@@ -50,8 +50,8 @@ export interface Demand {
   readonly failedOn?: readonly string[] | undefined;
   /** Whether it would still wait for an agent that has not failed it. */
   readonly mayAwaitPeer?: boolean;
-  /** The agent that has let its reservation expire. */
-  readonly unansweredBy?: string | undefined;
+  /** The agents that have let a reservation for it expire. */
+  readonly unansweredBy?: readonly string[] | undefined;
 }
 
 export const withFailure = (failedOn: readonly string[] | undefined, holder: string): string[] =>
@@ -109,7 +109,7 @@ export function choose<Candidate extends { readonly instance: string }>(
     const { name, isUnhealthy } = facts.conditionOf(agent.instance);
     if (demand.failedOn?.includes(agent.instance)) rank += FAILED_RANK;
     if (isUnhealthy) rank += UNHEALTHY_RANK;
-    if (name !== undefined && name === demand.unansweredBy) rank += UNANSWERED_RANK;
+    if (name !== undefined && demand.unansweredBy?.includes(name)) rank += UNANSWERED_RANK;
     if (best === undefined || rank < best.rank) best = { agent, rank };
     if (rank === 0) break;
   }

@@ -3,7 +3,7 @@
 import { isEager } from '../../../base/instances.js';
 import type { Random } from '../../../base/time/clock.js';
 import { fleetBreaker } from '../breakers/rules.js';
-import { choose, type Demand, type Offering, refusal } from './agent-rules.js';
+import { choose, type Demand, type Offering, refusal, withFailure } from './agent-rules.js';
 import type { Choice, MemoryRegistryWorld } from './memory-world.js';
 import type { Reservation } from './store.js';
 
@@ -18,31 +18,33 @@ interface Request {
 
 export function reserve(world: MemoryRegistryWorld, random: Random, { capability, id, isLost }: Request): Reservation {
   const placing = world.placing(id);
-  const unansweredBy = world.chosenFor.get(id);
+  const { agent: chosen, unanswered: earlier = [] } = world.chosenFor.get(id) ?? {};
+  const unansweredBy = chosen === undefined ? [] : [chosen, ...earlier];
+  const unanswered = chosen === undefined || isLost ? earlier : withFailure(earlier, chosen);
   const demand = { ...(placing?.demand ?? { needs: { capability }, leastConnections: true }), unansweredBy };
   const offers = world.offers(demand.needs.capability);
-  const holder = offers.find(({ name }) => name === unansweredBy);
+  const holder = offers.find(({ name }) => name === chosen);
   const hasJustExpired = !isLost && placing?.isListed !== true;
   if (hasJustExpired && holder !== undefined && isEager(holder.instance, holder.asks)) return { none: 'reserved' };
   world.releaseReserved(id);
   if (world.isPastReserving(id)) return { none: 'all_full' };
   const best = placing?.isBehind ? undefined : findAgent(world, random, id, demand);
-  const hasAgent = (except?: string): boolean =>
+  const hasAgent = (except: readonly string[] = []): boolean =>
     offers.some(
       ({ name, instance }) =>
-        name !== except && (refusal(world, instance, demand, 'choice') ?? 'breaker') === 'breaker',
+        !except.includes(name) && (refusal(world, instance, demand, 'choice') ?? 'breaker') === 'breaker',
     );
   // The agent may be stalled, and the others only briefly full. The list is dispatched again within a second.
-  const isRepeated = hasJustExpired && best?.name === unansweredBy;
-  if (best !== undefined && !(isRepeated && placing?.hasRoute && hasAgent(best.name))) {
+  const isRepeated = hasJustExpired && best !== undefined && unansweredBy.includes(best.name);
+  if (best !== undefined && !(isRepeated && placing?.hasRoute && hasAgent(unansweredBy))) {
     placing?.take(best.name);
-    world.chosenFor.set(id, best.name);
+    world.chosenFor.set(id, { agent: best.name, unanswered });
     world.reserved.set(best.name, (world.reserved.get(best.name) ?? new Set<string>()).add(id));
     return { agent: best.name, ...(isEager(best.instance, best.asks) && { isEager: true }) };
   }
   if (placing?.hasRoute) {
     // It has no slot there, but the next choice ranks that agent lower too.
-    if (placing.wait() && !isLost && unansweredBy !== undefined) world.chosenFor.set(id, unansweredBy);
+    if (placing.wait() && !isLost && chosen !== undefined) world.chosenFor.set(id, { agent: chosen, unanswered });
     return { none: 'listed' };
   }
   return { none: hasAgent() ? 'all_full' : 'no_agent' };

@@ -99,7 +99,7 @@ export class MemoryRegistryWorld {
   onPaused: () => void = () => undefined;
   readonly reserved = new Map<string, Set<string>>();
   /** By task: the agent of its last reservation. Unlike the slot, it outlasts a restart and a wait in a list. */
-  readonly chosenFor = new Map<string, string>();
+  readonly chosenFor = new Map<string, { readonly agent: string; readonly unanswered: readonly string[] }>();
   /** By capability: the learned agent costs, and the choices made since; see reserve.lua. */
   readonly learned = new Map<string, Learned>();
   readonly chosen = new Map<string, Map<string, Choice>>();

@@ -70,10 +70,11 @@ local function find_agent(id, task)
   return agents().choose(fleet.free, id, task, load_at)
 end
 
--- Whether an agent, other than the one named `except`, may take the task once it has room.
-local function has_agent(id, task, except)
+-- Whether an agent may take the task once it has room. `must_answer`: not one that has let a reservation expire.
+local function has_agent(id, task, must_answer)
   for _, agent in ipairs(fleet_of(task.capability).all or agents().offering(task.capability, EXACT)) do
-    local reason = agent.name == except and 'excepted' or agents().refusal(agent.instance, id, task, 'choice')
+    local is_excepted = must_answer and agents().is_unanswered(agent.name, task)
+    local reason = is_excepted and 'excepted' or agents().refusal(agent.instance, id, task, 'choice')
     if not reason or reason == 'breaker' then return true end
   end
   return false
@@ -87,11 +88,18 @@ local function is_closed(capability)
 end
 
 -- The reservation has expired, its message was lost, or so was the reply to an earlier call.
-local function give_up_reservation(id, task)
+local function give_up_reservation(id, task, unanswered_by)
+  task.unanswered = redis.call('HGET', key_of('task', id), TASK.unanswered)
+  if unanswered_by then task.unanswered = agents().with_first(unanswered_by, task.unanswered) end
   occupied[task.reserved_agent] = nil
   if fleet_of(task.capability).free then fleets[task.capability] = nil end
   -- The record keeps the agent, which choose() then ranks lower.
   release_reservation(id, { reserved_agent = task.reserved_agent })
+end
+
+local function record_choice(id, task, agent)
+  redis.call('HSET', key_of('task', id), TASK.reserved_agent, agent)
+  if task.unanswered then redis.call('HSET', key_of('task', id), TASK.unanswered, task.unanswered) end
 end
 
 local function reserve(capability, id, is_lost)
@@ -103,17 +111,17 @@ local function reserve(capability, id, is_lost)
     local offer = has_just_expired and agents().offer_of(task.capability, unanswered_by)
     -- An eager agent would run a second message too.
     if offer and offer.is_eager then return { 'none', 'reserved' } end
-    give_up_reservation(id, task)
+    give_up_reservation(id, task, unanswered_by)
   end
   -- Already claimed or finished, so the slot would never be released.
   if task.state and task.state ~= 'ready' then return { 'none', 'all_full' } end
   local route = task.state and route_for(id, task)
   local best = not (route and is_behind(route, task)) and not is_closed(task.capability) and find_agent(id, task)
   -- The agent may be stalled, and the others only briefly full. The list is dispatched again within a second.
-  local is_repeated = best and has_just_expired and best.name == unanswered_by
-  if best and not (is_repeated and route and has_agent(id, task, best.name)) then
+  local is_repeated = best and has_just_expired and agents().is_unanswered(best.name, task)
+  if best and not (is_repeated and route and has_agent(id, task, true)) then
     occupied[best.name] = occupied[best.name] + redis.call('SADD', PREFIX .. ':reserved:' .. best.name, id)
-    if task.state then redis.call('HSET', key_of('task', id), TASK.reserved_agent, best.name) end
+    if task.state then record_choice(id, task, best.name) end
     if is_route(task.listed_in) then take_from_list(id, task, best.name) end
     return { best.is_eager and 'eager' or 'agent', best.name }
   end
@@ -121,7 +129,7 @@ local function reserve(capability, id, is_lost)
   if task.withheld_by then return { 'none', 'listed' } end
   wait_in_list(id, task, route)
   -- It has no slot there, but the next choice ranks that agent lower too.
-  if unanswered_by then redis.call('HSET', key_of('task', id), TASK.reserved_agent, unanswered_by) end
+  if unanswered_by then record_choice(id, task, unanswered_by) end
   return { 'none', 'listed' }
 end
 

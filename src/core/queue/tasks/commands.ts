@@ -14,7 +14,7 @@ import type { Journal } from '../journal/store.js';
 import type { Values } from '../values/values.js';
 import { TaskApprovals } from './approvals/approvals.js';
 import { TreeCanceller } from './cancellation/sweep.js';
-import type { TaskReason } from './contract.js';
+import type { TaskMessage, TaskReason } from './contract.js';
 import type { Dispatcher } from './dispatch/dispatcher.js';
 import { PriorityFixed, TaskNotFound } from './errors.js';
 import type { Outcomes } from './outcomes.js';
@@ -119,9 +119,17 @@ export class TaskCommands {
     return { cancelled: true, state };
   }
 
-  /** Ends a task whose published message has expired, unless it has started or has been replayed. */
+  /**
+   * Ends a task whose published message has expired, unless it has started or has been replayed. `fingerprint`: of a
+   * message that has reached its `expiration` in a queue.
+   */
   async expire(id: string, fingerprint?: string): Promise<void> {
     const { tasks, emitter, history } = this.#deps;
+    // RabbitMQ counts from the publication, but a delayed task has until its own `startBy`, and needs a new message.
+    const body = fingerprint === undefined ? undefined : await tasks.body(id);
+    const { not_before, unique, priority } = JSON.parse(body ?? '{}') as TaskMessage;
+    if ((not_before ?? unique?.debounce_ms) !== undefined)
+      return tasks.dispatched([{ id, priority: toClass(priority), isGone: true }], 0);
     const reason = 'deadline';
     const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
     const answer = await tasks.cancel(id, {

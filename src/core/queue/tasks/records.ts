@@ -254,8 +254,11 @@ export function toRun(id: string, run: Values<typeof RUN>): Run {
   };
 }
 
+/** The fields that a filter reads. */
+export type FilteredTask = Pick<Task, 'id' | 'status' | 'capability' | 'submitted_at'> & Partial<Task>;
+
 /** Whether the task matches the filter. `error` is the message of its last or final error. */
-export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, error?: string): boolean {
+export function isWantedTask(task: FilteredTask, filter: Omit<PageFilter, 'limit'>, error?: string): boolean {
   const { states, capability, agent, since = 0, until = Number.POSITIVE_INFINITY, text } = filter;
   const submittedAt = Date.parse(task.submitted_at);
   return (

@@ -1,12 +1,13 @@
-// Runs caps.suite.ts in memory, on virtual time.
+// Runs the suites of caps in memory, on virtual time.
 import { storeReader } from '../../../../src/app/stores.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
-import { capsSuite } from './caps.suite.js';
+import { capsSuite, type Stage } from './caps.suite.js';
+import { publish, waitlisted, waitlistsSuite } from './waitlists.suite.js';
 
-capsSuite(async () => {
+async function open(): Promise<Stage> {
   const world = await ManualWorld.open();
   const { client } = world;
   return {
@@ -16,39 +17,69 @@ capsSuite(async () => {
     run: (story) => world.until(story, 60_000),
     close: () => world.close(),
   };
-});
+}
 
-it('reports the published tasks that a cap has left in RabbitMQ, until they have run', async () => {
-  const world = await ManualWorld.open();
-  const { client } = world;
-  const { ports, config } = client.instance;
-  const needs = async () => overviewOf(await new FleetReader().read(storeReader(client.instance))).needs;
-  let ran = 0;
+capsSuite(open);
+waitlistsSuite(open);
+
+describe('a waitlist', () => {
+  let world: ManualWorld;
+  const ran: string[] = [];
   const ann = agent(
     'ann',
-    capability('job').handle(() => ++ran),
+    capability('job').handle((_, { id }) => void ran.push(id)),
   );
-  const running = await ann.start(client);
-  await ports.agents.setDraining('ann', true);
-  await world.advance(1000);
-  await ports.tasks.setCap('capability:job', 2);
-  const body = Buffer.from(JSON.stringify({ capability: 'job' }));
-  for (let n = 0; n < 10; n++)
-    await ports.bus.publish({
-      exchange: `${config.MUSTER_PREFIX}.task`,
-      routingKey: 'task.job.p2',
-      messageId: `t${n}`,
-      body,
-    });
-  await world.advance(15_000);
+  const tasks = () => world.client.instance.ports.tasks;
+  const ready = async (queue: string) => (await world.client.instance.ports.bus.inspect(`muster.${queue}`))?.messages;
 
-  expect(await world.until(client.backlog.cancel({ capability: 'job' }))).toMatchObject({ changed: 2, unstored: 8 });
-  await world.advance(120_000);
-  expect(await needs()).toMatchObject([{ title: 'A cap has left published tasks of job in RabbitMQ' }]);
+  beforeEach(async () => {
+    ran.length = 0;
+    world = await ManualWorld.open();
+    await tasks().setCap('capability:job', 1);
+    await world.until(world.client.submit('job', {}, { delayMs: 86_400_000 }));
+  });
+  afterEach(() => world.close());
 
-  await ports.agents.setDraining('ann', false);
-  await world.advance(60_000);
-  expect([ran, await needs()]).toEqual([8, []]);
-  await world.until(running.stop());
-  await world.close();
+  it('is reached by a repair while the originals wait for an agent', async () => {
+    await world.until(publish(world.client, ['a', 'b', 'c']));
+    await world.advance(15_000);
+    const report = await world.until(world.client.backlog.cancel({ capability: 'job' }));
+    expect([report.changed, report.unstored]).toEqual([4, undefined]);
+
+    const running = await world.until(ann.start(world.client));
+    await world.advance(60_000);
+    const { needs } = overviewOf(await new FleetReader().read(storeReader(world.client.instance)));
+    expect([ran, needs]).toEqual([[], []]);
+    await world.until(running.stop());
+  });
+
+  it('holds the only message of a task, which no longer passes through the delay ladder', async () => {
+    const running = await world.until(ann.start(world.client));
+    await world.until(publish(world.client, ['a', 'b']));
+    await world.advance(25 * 60_000);
+    expect(await Promise.all(['waitlist.job.p2', 'task.job.p2', 'delay.5'].map(ready))).toEqual([2, 0, 0]);
+    expect(await waitlisted(world.client)).toBe(2);
+    await world.until(running.stop());
+  });
+
+  it('runs its tasks once after its tickets were lost', async () => {
+    const running = await world.until(ann.start(world.client));
+    await world.until(publish(world.client, ['a', 'b']));
+    await world.advance(15_000);
+    await tasks().clearWaitlist('capability:job.p2');
+    await tasks().setCap('capability:job', undefined);
+    await world.advance(11 * 60_000);
+    expect(ran).toEqual(['a', 'b']);
+    await world.until(running.stop());
+  });
+
+  it('gets a task whose copy never reached a manager', async () => {
+    const running = await world.until(ann.start(world.client));
+    await world.advance(15_000);
+    // The delay ladder delivers to the task queue without a copy.
+    await world.until(publish(world.client, ['a'], {}, 'delay.deliver task.job.p2'));
+    await world.advance(15_000);
+    expect([await waitlisted(world.client), await ready('delay.5')]).toEqual([1, 0]);
+    await world.until(running.stop());
+  });
 });

@@ -1,7 +1,8 @@
 import { DeployedWorld } from '../../../support/deployed-world.js';
-import { capsSuite } from './caps.suite.js';
+import { capsSuite, type Stage } from './caps.suite.js';
+import { waitlistsSuite } from './waitlists.suite.js';
 
-capsSuite(async () => {
+async function open(): Promise<Stage> {
   const world = await DeployedWorld.open();
   await world.logins.apply({ agents: [{ id: 'ann', capabilities: ['parent', 'job'] }] });
   world.admin.note('ann', ['parent', 'job']);
@@ -11,4 +12,7 @@ capsSuite(async () => {
     world.connect('agent.ann'),
   ]);
   return { operator, app, worker, run: (story) => story, close: () => world.close() };
-});
+}
+
+capsSuite(open);
+waitlistsSuite(open);

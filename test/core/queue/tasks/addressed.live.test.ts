@@ -92,7 +92,7 @@ describe.each([
 
   it.each([
     ['queued', {}],
-    ['delayed', { delay_ms: 60_000 }],
+    ['delayed', { delay_ms: 1000 }],
   ])('ends a %s task, with one dead letter that can be replayed', async (name, fields) => {
     const id = `${exchange}-${name}`;
     const free = await occupy(`before-${id}`);
@@ -106,7 +106,20 @@ describe.each([
     await w.until('letter.kept', { letter: `${id}:1` });
     const desk = await DeadLetters.of(w.client.instance, 'operator');
     expect(await desk.replay({ filter: {} })).toMatchObject({ redriven: 1, refused: [] });
-    await reaches(id, name === 'queued' ? 'completed' : 'scheduled');
+    await reaches(id, 'completed');
+  });
+
+  it('runs a delayed task whose message has expired in its queue', async () => {
+    const id = `${exchange}-outlived`;
+    const free = await occupy(`before-${id}`);
+    const letters = await (await w.amqp()).createChannel();
+    const { queue } = await letters.assertQueue('', { exclusive: true });
+    await letters.bindQueue(queue, `${w.prefix}.${exchange === 'task' ? 'dlx' : 'rescue'}`, '#');
+    await publish(exchange, key, { id, delay_ms: 6000 }, { expiration: 3000 });
+    await new Promise((resolve) => letters.consume(queue, resolve));
+    free();
+    expect(await reaches(id, 'completed')).toMatchObject({ attempt: 1 });
+    await letters.close();
   });
 
   it('does not end a task that has started', async () => {

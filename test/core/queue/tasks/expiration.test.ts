@@ -1,4 +1,5 @@
 // Invariant: the handler of a published task never starts after its message has expired, whatever has held it back.
+// The expiration counts from a later start that the publisher has asked for.
 
 import { withExpiry } from '../../../../src/base/bus/codec.js';
 import { agent, capability } from '../../../../src/index.js';
@@ -24,7 +25,10 @@ async function publish(to: typeof TOPIC, fields: object, expirationMs: number, m
 
 /** Each prepares its obstacle, and resolves to the fields of the task. */
 const OBSTACLES: Record<string, () => Promise<object>> = {
-  'a delay': async () => ({ delay_ms: 3000 }),
+  'a pause that follows its delay': () =>
+    ports()
+      .agents.setPaused('sms', true)
+      .then(() => ({ delay_ms: 3000 })),
   'an approval': async () => ({ constraints: { requires_approval: true } }),
   'the guard against untrusted work': async () => ({ untrusted: { source: 'mail' } }),
   'a pause': () =>
@@ -51,6 +55,18 @@ describe.each([TOPIC, DIRECT])('a task on $exchange', (to) => {
     );
     await publish(to, { id: 'now' }, 0);
     expect(await world.until(world.client.result('now'))).toBe('sent');
+    await world.until(ann.stop());
+  });
+
+  it.each([
+    ['delay_ms', () => ({ delay_ms: 5000 })],
+    ['not_before', () => ({ not_before: new Date(world.clock.now() + 5000).toISOString() })],
+    ['a debounce', () => ({ unique: { key: 'k', debounce_ms: 5000 } })],
+  ])('starts after %s that is longer than its expiration', async (_, fields) => {
+    const sms = capability('sms').handle(() => 'sent');
+    const ann = await world.until(agent('ann', sms).start(world.client));
+    await publish(to, { id: 'later', ...fields() }, 2000);
+    expect(await world.until(world.client.result('later'))).toBe('sent');
     await world.until(ann.stop());
   });
 

@@ -24,7 +24,8 @@ export function toWaitlist(prefix: string, list: string, message: IncomingMessag
   const copy = copyOf({ message }, waitlistExchange(prefix), queueOf(prefix, list));
   const address = addressOf(message);
   const { [ADDRESS_HEADER]: _address, [KEY_HEADER]: _key, ...given } = copy.headers ?? {};
-  const route = address === undefined ? { [KEY_HEADER]: plainKey(message.routingKey) } : { [ADDRESS_HEADER]: address };
+  const route: Record<string, string> =
+    address === undefined ? { [KEY_HEADER]: plainKey(message.routingKey) } : { [ADDRESS_HEADER]: address };
   return { ...copy, headers: { ...given, ...route, [SINCE_HEADER]: since } };
 }
 

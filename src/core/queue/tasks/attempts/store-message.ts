@@ -108,7 +108,8 @@ export async function storeDelivery(
 /** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
 async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
   const isCapped = !isStoreFull(refusal);
-  const isWaitlisted = isCapped && (await deps.ports.tasks.changeTicket(ticketOf(task), { kind: 'drop' })) !== undefined;
+  const isWaitlisted =
+    isCapped && (await deps.ports.tasks.changeTicket(ticketOf(task), { kind: 'drop' })) !== undefined;
   if (!isWaitlisted) await delay(deps, delivery, isCapped);
   delivery.ack();
 }

@@ -1,11 +1,11 @@
 // The state of the task store's model: what the scripts keep in Redis, as plain maps. machine.ts mutates it. Times are
 // in ms. An index maps ids to scores, like a Redis sorted set.
 
-import type { Original } from '../../backlog/waitlist/store.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { TenantRecord } from '../../../ports/tenants/contract.js';
+import type { Original } from '../../backlog/waitlist/store.js';
 import type { WaitQueue } from '../../limits/rules.js';
 import type { LimitDefinition } from '../../limits/store.js';
 import type { StoredSchedule } from '../../schedules/store.js';

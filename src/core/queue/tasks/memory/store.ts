@@ -34,7 +34,6 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
-import { changeTicket } from './waitlists.js';
 import { backlogOf, capStates, capsOf, fullCap, waitingIn } from './backlog.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
@@ -63,6 +62,7 @@ import {
   viewTask,
   waitingForApproval,
 } from './views.js';
+import { changeTicket } from './waitlists.js';
 
 export interface MemoryTaskOptions {
   /** How long finished runs are retained, in ms. Default: 24 h. */

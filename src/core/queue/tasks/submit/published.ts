@@ -21,7 +21,8 @@ import type { Entrance } from '../watermark.js';
 import type { Placed, Submission, SubmitRequest } from './pipeline.js';
 import type { TaskWriter } from './writer.js';
 
-export interface Published extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
+export interface Published
+  extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
   /** Validated, and with the fields that its routing key supplies. */
   readonly task: PublishedTask;
   readonly stated: Stated;
@@ -80,7 +81,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       fingerprint,
       reply,
       waitlisted,
-      startBy: expiresInMs === undefined ? undefined : Math.floor((await storeTime()) + expiresInMs),
+      startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
       hasPriorityOfKey: stated.priority === undefined && record.priority !== toClass(undefined),
       hasDerivedFields: this.#hasDerivedFields(spec),
     };
@@ -138,6 +139,12 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     const earlier = await findSame(writer.deps.tasks, record, this.#published.stated);
     return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'known', traceparent: earlier.traceparent };
   }
+}
+
+/** The expiration counts from a later start that the publisher has asked for, unless it has passed already. */
+function startBy({ notBefore = 0, unique }: NewTask, now: number, expiresInMs: number): number {
+  const start = Math.max(notBefore, now + (unique?.debounce?.ms ?? 0));
+  return Math.floor((expiresInMs > 0 ? start : now) + expiresInMs);
 }
 
 /** The task that is stored under this id, unless it is another one. */

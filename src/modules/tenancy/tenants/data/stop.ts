@@ -1,8 +1,10 @@
 // The first stages of a walk: everything that would create further data of the tenant.
 
+import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { ApiKeys } from '../../../../core/queue/access/api-keys.js';
+import { HeldWaitlists } from '../../../../core/queue/backlog/waitlist/held.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
@@ -66,6 +68,23 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
   if ((submitted_priority ?? moved_from) !== undefined) return true;
   if (status === 'completed' || (ready_at === undefined && attempt === 0)) return false;
   return status !== 'dead' || attempt === 0 || reason === 'deadline';
+}
+
+/** Stores the tenant's waitlisted tasks without dispatching them, so that the next stage cancels them. */
+export async function visitWaitlisted({ instance, tenant, found, problem }: Visit): Promise<void> {
+  const waitlists = await HeldWaitlists.open(instance, { tenant });
+  try {
+    for await (const { found: own } of waitlists.matches(CANCEL_BATCH_SIZE))
+      await found('messages', { count: own.length, erase: () => waitForAll(own.map((one) => waitlists.store(one))) });
+    const missed = await waitlists.missed();
+    if (missed > 0)
+      problem({
+        what: `${missed} published tasks that a cap keeps in RabbitMQ could not be read, and may belong to the tenant`,
+        next: 'Repeat this with the RabbitMQ login of a manager',
+      });
+  } finally {
+    waitlists.close();
+  }
 }
 
 /** Cancels each task on its own, since a subtask may belong to another tenant. */

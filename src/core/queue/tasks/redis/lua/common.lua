@@ -308,7 +308,7 @@ local function is_route(list) return list and string.find(list, '?', 1, true) en
 local function release_reservation(id, task)
   if not task.reserved_agent then return end
   redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-  redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
+  redis.call('HDEL', key_of('task', id), TASK.reserved_agent, TASK.unanswered)
   task.reserved_agent = nil
 end
 

@@ -1,0 +1,138 @@
+// Invariant: a published task that a cap has refused is counted, a repair reaches it before it can start, and it
+// otherwise runs exactly once.
+import type { Client } from '../../../../src/app/client/client.js';
+import { storeReader } from '../../../../src/app/stores.js';
+import { sleep } from '../../../../src/base/time/clock.js';
+import { agent, capability } from '../../../../src/index.js';
+import { FleetReader } from '../../../../src/modules/views/overview/read.js';
+import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
+import type { Stage } from './caps.suite.js';
+
+const ids = (name: string, count: number) => Array.from({ length: count }, (_, n) => `${name}-${n}`);
+
+export async function until({ instance }: Client, isDone: () => unknown): Promise<void> {
+  while (!(await isDone())) await sleep(instance.ports.clock, 20);
+}
+
+export const waitlisted = async ({ instance }: Client): Promise<number> =>
+  [...(await instance.ports.tasks.waitlists()).values()].reduce((sum, tasks) => sum + tasks, 0);
+
+export async function publish(client: Client, names: string[], fields = {}, to = 'task task.job.p2'): Promise<void> {
+  const { ports, config } = client.instance;
+  const [exchange, routingKey] = to.split(' ') as [string, string];
+  const body = Buffer.from(JSON.stringify({ capability: 'job', tenant: 'acme', ...fields }));
+  await Promise.all(
+    names.map((messageId) =>
+      ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.${exchange}`, routingKey, messageId, body }),
+    ),
+  );
+}
+
+/** Fills a cap with two delayed tasks, beside an idle agent. */
+async function fill({ operator, app, worker }: Stage, cap: string) {
+  const ran: string[] = [];
+  const offers = ['job', 'parent'].map((name) =>
+    capability(name).handle((_, { id }) => void ran.push(name === 'job' ? id : `${id} as ${name}`)),
+  );
+  const ann = await agent('ann', offers, { concurrency: 1 }).start(worker);
+  await operator.instance.ports.tasks.setCap(cap, 2);
+  for (const _ of [1, 2]) await app.submit('job', {}, { tenant: 'acme', delayMs: 3_600_000 });
+  /** Proves that nothing else is about to run. */
+  const finish = async (): Promise<string[]> => {
+    await operator.instance.ports.tasks.setCap(cap, undefined);
+    await until(operator, async () => (await waitlisted(operator)) === 0);
+    await publish(app, ['last']);
+    await publish(app, ['last-addressed'], {}, 'agent ann');
+    await until(operator, () => ran.includes('last') && ran.includes('last-addressed'));
+    await ann.stop();
+    return ran.filter((id) => !id.startsWith('last'));
+  };
+  return { ran, finish };
+}
+
+const STORIES: Record<string, (stage: Stage, cap: string, to: string) => Promise<void>> = {
+  async 'status counts them, and a cancellation reaches all'(stage, cap, to) {
+    const { operator, app } = stage;
+    const { finish } = await fill(stage, cap);
+    await publish(app, ids('flood', 120), {}, to);
+    await until(operator, async () => (await waitlisted(operator)) === 120);
+    const { needs } = overviewOf(await new FleetReader().read(storeReader(operator.instance)));
+    expect(needs.map(({ title }) => title)).toContain(`The cap on ${cap} keeps 120 published tasks in RabbitMQ`);
+
+    const preview = await operator.backlog.cancel({ capability: 'job' }, { dryRun: true });
+    expect([preview.changed, await waitlisted(operator)]).toEqual([122, 120]);
+    const report = await operator.backlog.cancel({ capability: 'job', until: new Date(preview.until) });
+    expect(report).toMatchObject({ selected: 122, changed: 122, left: 0 });
+    expect(report.unstored).toBeUndefined();
+    expect(await operator.task('flood-119')).toMatchObject({ status: 'cancelled' });
+    expect(await finish()).toEqual([]);
+  },
+
+  async 'a filter leaves the others under the cap, and they run once'(stage, cap, to) {
+    const { operator, app } = stage;
+    const { finish } = await fill(stage, cap);
+    await publish(app, ids('good', 3), {}, to);
+    await publish(app, ids('bad', 5), { labels: { batch: 'bad' } }, to);
+    await until(operator, async () => (await waitlisted(operator)) === 8);
+    const filter = { labels: { batch: 'bad' } };
+    expect(await operator.backlog.cancel(filter, { limit: 2 })).toMatchObject({ selected: 5, changed: 2, left: 3 });
+    expect(await operator.backlog.cancel(filter)).toMatchObject({ selected: 3, changed: 3, left: 0 });
+    expect([await waitlisted(operator), await operator.task('good-0')]).toEqual([3, undefined]);
+    expect((await finish()).sort()).toEqual(ids('good', 3));
+  },
+};
+
+export function waitlistsSuite(open: () => Promise<Stage>): void {
+  const tell = async (story: (stage: Stage) => Promise<void>): Promise<void> => {
+    const stage = await open();
+    try {
+      await stage.run(story(stage));
+    } finally {
+      await stage.close();
+    }
+  };
+
+  describe.each([
+    ['capability:job', 'task task.job.p2'],
+    ['tenant:acme', 'agent ann'],
+  ])('tasks over the cap %s, published to %s', (cap, to) => {
+    for (const [title, story] of Object.entries(STORIES))
+      it(title, () => tell((stage) => story(stage, cap, to)), 90_000);
+  });
+
+  it(
+    'moves waitlisted tasks before they can start',
+    () =>
+      tell(async (stage) => {
+        const { operator, app } = stage;
+        const { ran, finish } = await fill(stage, 'capability:job');
+        await publish(app, ids('typo', 10));
+        await until(operator, async () => (await waitlisted(operator)) === 10);
+        expect(await operator.backlog.move({ capability: 'job' }, 'parent')).toMatchObject({ changed: 12, refused: 0 });
+        await until(operator, () => ran.length >= 10);
+        expect((await finish()).sort()).toEqual(ids('typo', 10).map((id) => `${id} as parent`));
+      }),
+    90_000,
+  );
+
+  it(
+    'gives room to an urgent task first, and stays within the cap',
+    () =>
+      tell(async (stage) => {
+        const { operator, app } = stage;
+        const { tasks } = operator.instance.ports;
+        const { ran, finish } = await fill(stage, 'capability:job');
+        await publish(app, ids('bulk', 40));
+        await publish(app, ['urgent'], {}, 'task task.job.p0');
+        await until(operator, async () => (await waitlisted(operator)) === 41);
+        await tasks.setCap('capability:job', 3);
+        await until(operator, async () => {
+          expect((await tasks.capStates())[0]!.waiting).toBeLessThanOrEqual(3);
+          return ran.length >= 41;
+        });
+        expect(ran[0]).toBe('urgent');
+        expect((await finish()).sort()).toEqual([...ids('bulk', 40), 'urgent'].sort());
+      }),
+    90_000,
+  );
+}
