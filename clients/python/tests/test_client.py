@@ -127,6 +127,16 @@ def test_errors_are_typed(client: Client) -> None:
         client.submit("add", timeout_ms=1)  # type: ignore[call-arg]
 
 
+def test_call_limits_its_wait(client: Client) -> None:
+    with pytest.raises(WaitTimeout, match="is still blocked"):
+        client.call("add", {"a": 1}, requires_approval=True, timeout=60, wait=0.05)
+
+
+def test_call_warns_that_timeout_does_not_limit_its_wait(client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    assert client.call("add", {"a": 1}, not_before=1.5, timeout=1) == {"total": 1}
+    assert "To limit the wait, pass `wait`" in caplog.text
+
+
 def test_approval_and_cancellation(client: Client) -> None:
     approved, refused, cancelled = (client.submit("add", {"a": 1}, requires_approval=True) for _ in range(3))
     with pytest.raises(WaitTimeout, match="is still blocked"):

@@ -1,6 +1,7 @@
 // The SDK client, created by connect(). It submits tasks, waits for results, sends requests, and publishes and
 // subscribes to events. Handlers get one as `context.client`, which propagates the trace and root of their task.
 
+import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { excusingCaller } from '../../base/async/running-handlers.js';
 import { exchangeName } from '../../base/bus/topology.js';
 import { type Calls, directCalls } from '../../base/calls.js';
@@ -773,7 +774,10 @@ export class Client {
     const task = await pendingTasks.orRelayed(String(id), () => findOrSurvivor(ports.tasks, String(id)));
     const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
     await this.callerContext.read(task && markOfResult(task));
-    return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
+    if (task === undefined) return undefined;
+    // For a waiting task, this would read all agents on every poll.
+    const shown = task.status === 'running' ? await withMaxAttempts(ports, task) : task;
+    return { ...(await values.load(shown)), ...(await ownCost(ports, task)) };
   }
 
   /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, tenant, time, state or capability. */

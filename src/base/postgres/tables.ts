@@ -44,7 +44,7 @@ export async function createSchema(query: Query, schema: string): Promise<void> 
  * can use an index. Tests can override it with `now`.
  */
 export const timeOf = (now?: () => number): string =>
-  now === undefined ? '(extract(epoch FROM statement_timestamp()) * 1000)::bigint' : `${now()}::bigint`;
+  now === undefined ? 'floor(extract(epoch FROM statement_timestamp()) * 1000)::bigint' : `${now()}::bigint`;
 
 export class Tables {
   /** The qualifier for table names in queries. */

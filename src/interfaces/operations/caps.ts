@@ -5,6 +5,8 @@ import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { subjectOf } from '../../core/queue/backlog/caps.js';
+import type { BacklogStore } from '../../core/queue/backlog/store.js';
+import { tasksByCap } from '../../core/queue/backlog/waitlist/store.js';
 import { sdkOperation } from './definition.js';
 import type { Change } from './journaled.js';
 
@@ -27,8 +29,14 @@ const cap = gives(
     name: capName,
     max,
     waiting: z.int().meta({ description: 'The tasks that count towards it, in the partition that has the most.' }),
+    waitlisted: z.int().optional().meta({ description: 'The published tasks that wait in RabbitMQ for room, if any.' }),
   }),
 );
+
+export async function readCaps(tasks: Pick<BacklogStore, 'capStates' | 'waitlists'>): Promise<z.output<typeof cap>[]> {
+  const [states, waitlisted] = await Promise.all([tasks.capStates(), tasks.waitlists().then(tasksByCap)]);
+  return states.map((state) => (waitlisted.has(state.name) ? { ...state, waitlisted: waitlisted.get(state.name) } : state));
+}
 
 const changed = (action: string, object: string): Change => ({
   action,
@@ -47,7 +55,7 @@ export const listCaps = sdkOperation({
   answer: 'A page of caps, sorted by name.',
   errors: [],
   run: async ({ client }, at) =>
-    pageByKey('caps', await client.instance.ports.tasks.capStates(), (one) => one.name, at),
+    pageByKey('caps', await readCaps(client.instance.ports.tasks), (one) => one.name, at),
 });
 
 export const setCap = sdkOperation({

@@ -38,9 +38,9 @@ export const operations = [purgeFinished];
 export async function purgeAs(
   { client: { instance }, actor, label }: Caller,
   { before, dry_run: dryRun = false }: z.output<typeof request>,
-  onProgress?: PurgeOptions['onProgress'],
+  listeners: Pick<PurgeOptions, 'onProgress' | 'onWait'> = {},
 ): Promise<PurgeReport> {
-  const options = { before: readBefore(before), dryRun, ...(onProgress && { onProgress }) };
+  const options = { before: readBefore(before), dryRun, ...listeners };
   if (dryRun) return purge(instance, options);
   const details = label === undefined ? undefined : { actor_label: label };
   return journaled(

@@ -1,5 +1,6 @@
 // Operations on tasks: submit, list, show, explain, cancel, reprioritize and approve them.
 
+import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
 import { reportFailure } from '../../base/async/service.js';
@@ -257,11 +258,12 @@ export const showTask = storeQuery({
   output: shownTask,
   answer: 'The task.',
   errors: ['TASK_NOT_FOUND', ...VALUE_ERRORS],
-  async run({ tasks, letters, risks, costs, values }, { task_id: id, max_bytes }) {
+  async run({ tasks, agents, letters, risks, costs, values }, { task_id: id, max_bytes }) {
     const [found, attempts, given] = await Promise.all([tasks.find(id), tasks.history(id), risks.given(id)]);
     if (found === undefined) throw await taskNotFound(letters, id);
     const cost = await ownCost({ costs }, found);
-    const [named = found] = await tasksWithPaths(tasks, [await values.load(found, max_bytes)]);
+    const loaded = await values.load(await withMaxAttempts({ tasks, agents }, found), max_bytes);
+    const [named = found] = await tasksWithPaths(tasks, [loaded]);
     return { ...named, ...cost, attempts: [...attempts], ...(given && { approved_by_rules: [...given] }) };
   },
 });

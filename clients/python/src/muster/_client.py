@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping, Sequence
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+_log = logging.getLogger("muster")
+_STILL_WAITING = "call() still waits for task '%s': `timeout` limits each attempt. To limit the wait, pass `wait`."
 _MAX_WAIT = 30
 _MAX_COMMIT_WAIT = 30
 """How long result() waits for the commit of a task that this process has written to the outbox."""
@@ -187,10 +190,18 @@ class AsyncClient(Messaging, Operating):
                 if time.monotonic() >= until:
                     raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
 
-    async def call(self, capability: str, input: object = None, **options: Unpack[TaskOptions]) -> Any:
-        """Submits a task and waits for its result."""
+    async def call(
+        self, capability: str, input: object = None, *, wait: Duration | None = None, **options: Unpack[TaskOptions]
+    ) -> Any:
+        """Submits a task and waits for its result. Raises WaitTimeout after `wait`; `timeout` limits each attempt."""
         _refuse_transaction(options)
-        return await self.result(await self.submit(capability, input, **options))
+        task = await self.submit(capability, input, **options)
+        if wait is None and options.get("timeout") is not None:
+            try:
+                return await self.result(task, timeout=options["timeout"])
+            except WaitTimeout:
+                _log.warning(_STILL_WAITING, task)
+        return await self.result(task, timeout=wait)
 
     async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
         """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""

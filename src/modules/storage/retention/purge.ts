@@ -24,12 +24,14 @@ export interface PurgeOptions {
   readonly dryRun: boolean;
   /** Called after each step, with the counts so far. */
   readonly onProgress?: (report: PurgeReport) => void;
+  /** Called before the purge waits until the latest work is old enough to be deleted. */
+  readonly onWait?: (ms: number) => void;
 }
 
 /** Safe to repeat after a failure, and to run concurrently. Rejects with INVALID_INPUT for a time in the future. */
 export async function purge(
   instance: RetentionHost,
-  { dryRun, onProgress, ...given }: PurgeOptions,
+  { dryRun, onProgress, onWait, ...given }: PurgeOptions,
 ): Promise<PurgeReport> {
   const { schedules, clock } = instance.ports;
   await instance.ports.recovery?.completed();
@@ -44,7 +46,11 @@ export async function purge(
     kept: { unfinished: 0, needed: 0, replayable: 0, queued: 0, dead_letters: 0 },
   };
   onProgress?.(report);
-  if (!dryRun && before + MIN_AGE_MS > now) await sleep(clock, before + MIN_AGE_MS - now);
+  const waitMs = dryRun ? 0 : before + MIN_AGE_MS - now;
+  if (waitMs > 0) {
+    onWait?.(waitMs);
+    await sleep(clock, waitMs);
+  }
   for await (const step of steps(instance, { before, dryRun, drained: await drainedCapabilities(instance) })) {
     addCounts(report.deleted, step.deleted);
     addCounts(report.kept, step.kept);

@@ -1,5 +1,6 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
+import { withMaxAttempts } from '../../../core/queue/tasks/views/max-attempts.js';
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
@@ -125,7 +126,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     ...(waiting &&
       splitByFit(chosen === undefined ? task : { ...task, release: chosen, pinned: true }, fleet.agents, releases)),
     id,
-    task,
+    task: await withMaxAttempts(stores, task),
     path: (await tasksWithPaths(stores.tasks, [task]))[0]?.path,
     paused: paused.has(task.capability),
     pause: paused.get(task.capability),

@@ -41,6 +41,9 @@ async function fill({ operator, app, worker }: Stage, cap: string) {
   const finish = async (): Promise<string[]> => {
     await operator.instance.ports.tasks.setCap(cap, undefined);
     await until(operator, async () => (await waitlisted(operator)) === 0);
+    const { ports, config } = operator.instance;
+    // An original that came before its ticket passes through the delay ladder once.
+    await until(operator, async () => (await ports.bus.inspect(`${config.MUSTER_PREFIX}.delay.5`))?.messages === 0);
     await publish(app, ['last']);
     await publish(app, ['last-addressed'], {}, 'agent ann');
     await until(operator, () => ran.includes('last') && ran.includes('last-addressed'));

@@ -197,6 +197,19 @@ describe.each(Object.entries(STORES))('in %s', (_, open) => {
     expect(answers).toEqual([{ agent: 'ann' }, { none: 'listed' }, { agent: 'bob' }]);
   });
 
+  it('a task does not return to any agent that let a reservation expire', async () => {
+    const stores = await open();
+    const { tasks, agents, close } = stores;
+    for (const agent of ['ann', 'bob', 'cid', 'dan'])
+      await agents.join(aCard(agent, { capabilities: [aCapability('build')], capacity: 2 }), `${agent}-aaaaaa`, 'full', LEASE_MS);
+    await start(stores, 'dan-aaaaaa', aTask('long'));
+    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
+    const chosen = [];
+    for (let n = 0; n < 4; n++) chosen.push(((await agents.reserve('build', 't')) as { agent: string }).agent);
+    await close();
+    expect([chosen.slice(0, 3).sort(), chosen[3]]).toEqual([['ann', 'bob', 'cid'], 'dan']);
+  });
+
   it.each(Object.entries(ROWS))('an agent that %s', async (_, row) => {
     const granted: Path[] = [];
     for (const path of ALL) {

@@ -111,13 +111,14 @@ describe.each([
 
   it('runs a delayed task whose message has expired in its queue', async () => {
     const id = `${exchange}-outlived`;
-    const free = await occupy(`before-${id}`);
+    await w.manager();
+    await (await join('cid')).stop();
     const letters = await (await w.amqp()).createChannel();
     const { queue } = await letters.assertQueue('', { exclusive: true });
     await letters.bindQueue(queue, `${w.prefix}.${exchange === 'task' ? 'dlx' : 'rescue'}`, '#');
     await publish(exchange, key, { id, delay_ms: 6000 }, { expiration: 3000 });
     await new Promise((resolve) => letters.consume(queue, resolve));
-    free();
+    await join('cid');
     expect(await reaches(id, 'completed')).toMatchObject({ attempt: 1 });
     await letters.close();
   });

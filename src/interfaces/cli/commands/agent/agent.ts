@@ -112,7 +112,7 @@ export async function agentDrain(output: Output, [word]: Args, options: Options)
     const { in_flight: inFlight } = await perform(operation, cliCaller(client), { agent_id: id });
     output.result({ agent: id, draining, in_flight: inFlight }, () =>
       draining
-        ? `${id} is draining and receives no new tasks; ${inFlight} still running`
+        ? `${id} is draining and receives no new tasks; ${inFlight} still running. A restart or --undo ends the drain`
         : `${id} receives tasks again`,
     );
     return EXITS.ok.code;

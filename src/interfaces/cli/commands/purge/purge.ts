@@ -24,9 +24,11 @@ const digits = (count: number): string => count.toLocaleString('en-US');
 export async function purge(output: Output, _: readonly unknown[], options: Options): Promise<number> {
   const given = { before: text(options, 'before')!, dry_run: options.dryRun === true };
   return withClient(async (client) => {
-    const report = await purgeAs(cliCaller(client), given, ({ deleted }) =>
-      output.progress(`purge: ${digits(deleted.tasks)} tasks and ${digits(deleted.events)} events so far`),
-    );
+    const report = await purgeAs(cliCaller(client), given, {
+      onWait: (ms) => output.note(`Waiting ${Math.ceil(ms / 1000)} s, until the latest work is old enough to be deleted.`),
+      onProgress: ({ deleted }) =>
+        output.progress(`purge: ${digits(deleted.tasks)} tasks and ${digits(deleted.events)} events so far`),
+    });
     output.result(report, () => reportText(report));
     return EXITS.ok.code;
   });

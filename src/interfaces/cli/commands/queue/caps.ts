@@ -1,7 +1,7 @@
 // `muster queue cap|uncap|caps`: caps the backlog of a capability or a tenant.
 
 import { count } from '../../../../base/wording.js';
-import { removeCap, setCap } from '../../../operations/caps.js';
+import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -28,8 +28,13 @@ export async function queueUncap(output: Output, [name]: Args): Promise<number> 
 }
 
 export async function queueCaps(output: Output): Promise<number> {
-  const caps = await withStores(({ tasks }) => tasks.capStates());
-  const rows = caps.map(({ name, max, waiting }) => [name, String(waiting), String(max), waiting >= max ? 'full' : '']);
+  const caps = await withStores(({ tasks }) => readCaps(tasks));
+  const rows = caps.map(({ name, max, waiting, waitlisted = 0 }) => [
+    name,
+    String(waiting),
+    String(max),
+    [waiting >= max && 'full', waitlisted > 0 && `${waitlisted} more in RabbitMQ`].filter(Boolean).join(', '),
+  ]);
   output.result(caps, () =>
     caps.length === 0
       ? "No backlog has a cap. Set one with 'muster queue cap tenant:NAME 10000'."

@@ -1,0 +1,66 @@
+// What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is away, and erasure.
+import { queueOf } from '../../../../src/core/queue/backlog/waitlist/message.js';
+import { capability } from '../../../../src/index.js';
+import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';
+import { eventually } from '../../../support/eventually.js';
+import { type World, world } from '../../../support/world.js';
+import { publish, until, waitlisted } from './waitlists.suite.js';
+
+let w: World;
+let ran: string[];
+beforeEach(async () => {
+  ran = [];
+  w = await world();
+  w.note('ann', ['job']);
+});
+afterEach(() => w.close());
+
+const job = capability('job').handle((_, { id }) => void ran.push(id));
+const tasks = () => w.client.instance.ports.tasks;
+
+async function fill(): Promise<void> {
+  await tasks().setCap('capability:job', 1);
+  await w.client.submit('job', {}, { tenant: 'acme', delayMs: 3_600_000 });
+  await Promise.all([w.manager(), w.join('ann', job)]);
+}
+
+it('returns a message that leaves its waitlist to a manager, after Redis has lost the ticket', async () => {
+  await fill();
+  await publish(w.client, ['a'], {}, 'agent ann');
+  await until(w.client, () => waitlisted(w.client));
+  await w.stopManagers();
+  await tasks().clearWaitlist('capability:job.p2');
+  const channel = await (await w.amqp()).createChannel();
+  const message = await eventually(() => channel.get(queueOf(w.prefix, 'capability:job.p2')), Boolean);
+  // This dead-letters it, like its time to live.
+  channel.reject(message as never, false);
+
+  await w.manager();
+  await until(w.client, () => waitlisted(w.client));
+  await tasks().setCap('capability:job', undefined);
+  await until(w.client, () => ran.length > 0);
+  expect(await w.client.task('a')).toMatchObject({ assigned_to: 'ann', attempt: 1 });
+});
+
+it('reports the tasks that no manager has stored, and waits for a manager that is storing them', async () => {
+  await (await w.join('ann', job)).stop();
+  await w.manager();
+  await w.stopManagers();
+  const names = Array.from({ length: 1500 }, (_, n) => `t${n}`);
+  await publish(w.client, names);
+  expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 1500 });
+
+  await w.manager();
+  const report = await w.client.backlog.cancel({ capability: 'job' });
+  expect([report.changed, report.unstored]).toEqual([1500, undefined]);
+});
+
+it("erases a tenant's waitlisted tasks, and starts only those of others", async () => {
+  await fill();
+  await publish(w.client, ['erased']);
+  await publish(w.client, ['kept'], { tenant: 'beta' });
+  await until(w.client, async () => (await waitlisted(w.client)) === 2);
+  const erasure = await (await startErasure(w.client.instance, 'acme', { dryRun: false, actor: 'test' })).ended;
+  await until(w.client, () => ran.length > 0);
+  expect([erasure.status, ran, await w.client.task('erased')]).toEqual(['completed', ['kept'], undefined]);
+});
