@@ -89,12 +89,15 @@ export const runTasksNow = sdkOperation({
 
 export const operations = [cancelTasks, moveTasks, runTasksNow];
 
-export function filterOf({ all: _, state, label, assigned_to, since, until, ...rest }: TaskSelection): RepairFilter {
+export function filterOf(selection: TaskSelection): RepairFilter {
+  const { all: _, id, state, label, assigned_to, pinned_to, since, until, ...rest } = selection;
   return {
     ...rest,
+    ids: id,
     states: state,
     labels: readLabels(label),
     assignedTo: assigned_to,
+    pinnedTo: pinned_to,
     since: since === undefined ? undefined : Date.parse(since),
     until: until === undefined ? undefined : Date.parse(until),
   };

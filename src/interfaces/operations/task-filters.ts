@@ -18,6 +18,7 @@ export const label = many(z.string().min(1).max(321)).meta({
 /** The filters of the list and of repairs, besides `state` and `capability`. */
 export const taskFilters = {
   tenant: tenantFilter,
+  id: many(taskId).meta({ description: 'Only the task with this id; may be repeated.' }),
   run: runId.optional(),
   root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
   parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),
@@ -30,6 +31,7 @@ export const taskFilters = {
     description: 'The agent, or the instance, that runs the task or ran it last.',
   }),
   assigned_to: agentName.optional().meta({ description: 'Only tasks that are addressed to this agent.' }),
+  pinned_to: z.string().min(1).max(128).optional().meta({ description: 'Only tasks that are pinned to this release.' }),
   requires: many(z.string().min(1).max(64)).meta({ description: 'Only tasks that require this tag; may be repeated.' }),
   text: z.string().min(1).max(500).optional().meta({
     description:

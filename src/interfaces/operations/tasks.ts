@@ -220,8 +220,8 @@ const listTasks = storeQuery({
   output: taskPage,
   answer: 'A page of tasks.',
   errors: [],
-  run: async ({ tasks }, { label, assigned_to: assignedTo, ...query }) =>
-    pageOfTasks(tasks, await withRoot(tasks, { ...query, assignedTo, labels: readLabels(label) })),
+  run: async ({ tasks }, { id: ids, label, assigned_to: assignedTo, pinned_to: pinnedTo, ...query }) =>
+    pageOfTasks(tasks, await withRoot(tasks, { ...query, ids, assignedTo, pinnedTo, labels: readLabels(label) })),
 });
 
 export const getReadyTasks = storeQuery({

@@ -2,6 +2,7 @@
 //
 // Invariant: a move carries nothing to the target that was decided or recorded for another capability.
 
+import { batched } from '../../base/async/batch.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { readCapabilities } from '../../base/names.js';
 import { isSpread } from '../../base/partitions.js';
@@ -17,6 +18,8 @@ import { FORK_LABEL } from '../../core/runtime/workflows/fork-label.js';
 import { schemaChecks } from '../dead-letters/schema.js';
 
 const refusal = (code: string, why: string) => ({ code, why });
+/** The number of inputs from the blob store that are in memory together. */
+const MAX_LOADED = 25;
 const AGAIN = 'cancel it and submit it again';
 
 export const REFUSALS = {
@@ -56,6 +59,8 @@ export async function moveCheck(instance: CoreInstance, to: string) {
       .filter(({ scope }) => scope?.capabilities?.includes(to) === false)
       .map(({ id, agent }) => agent ?? `key:${id}`),
   );
+  const problemOf = async (message: TaskMessage) => problemsOf(to, (await values.load(message)).parameters)[0];
+  const problemOfBlob = batched(MAX_LOADED, (some: readonly TaskMessage[]) => Promise.all(some.map(problemOf)), 1);
   return async (task: Task, message: TaskMessage) => {
     if (undoneBy(message.parameters) !== undefined) return REFUSALS.compensation;
     if (await hasStarted(instance, task)) return REFUSALS.started;
@@ -68,7 +73,7 @@ export async function moveCheck(instance: CoreInstance, to: string) {
     if (barred.has(message.submitted_by ?? '')) return REFUSALS.scope;
     if (task.untrusted !== undefined && guard === 'refuse') return REFUSALS.untrusted;
     if (isSpread(task.run) && !spreads(to)) return REFUSALS.spread;
-    const [problem] = problemsOf(to, (await values.load(message)).parameters);
+    const problem = await (message.parameters_blob === undefined ? problemOf : problemOfBlob)(message);
     return problem === undefined ? undefined : refusal('INVALID_INPUT', `its input does not fit '${to}': ${problem}`);
   };
 }

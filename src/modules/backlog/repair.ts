@@ -9,7 +9,13 @@ import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
-import type { AsSelected, PagedTask, PageFilter, ReadyTask } from '../../core/queue/tasks/store-types.js';
+import {
+  type AsSelected,
+  PAGE_BYTES,
+  type PagedTask,
+  type PageFilter,
+  type ReadyTask,
+} from '../../core/queue/tasks/store-types.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
 import { MAX_REFUSALS, type RepairReport } from './contract.js';
 
@@ -29,7 +35,7 @@ export interface TaskChange {
   /** The states to which the change can apply. */
   readonly states: readonly TaskState[];
   /** Reorders the tasks, which are given oldest first. */
-  readonly order?: (tasks: Task[]) => Promise<Task[]>;
+  readonly order?: (tasks: PagedTask[]) => Promise<PagedTask[]>;
   /** Changes nothing. The task may be an outline, and out of date. */
   readonly plan: (task: Task) => Promise<Plan>;
   /** For a dry run: how many other tasks would end together with these. */
@@ -47,8 +53,8 @@ export interface RepairOptions {
 }
 
 /** The number of concurrent changes. The store divides them into short calls, between which it serves other clients. */
-const BATCH = 200;
-const PAGE = 500;
+const BATCH = 250;
+const PAGE = 1000;
 
 export async function repair(
   instance: CoreInstance,
@@ -84,7 +90,7 @@ export async function repair(
   const changed: Task[] = [];
   while (report.left > 0 && report.changed < limit && signal?.aborted !== true) {
     const from = ordered.length - report.left;
-    const batch = ordered.slice(from, from + Math.min(BATCH, limit - report.changed));
+    const batch = withinBytes(ordered.slice(from, from + Math.min(BATCH, limit - report.changed)));
     await dispatcher.waitForCapacity();
     const verdicts = await changeBatch({ instance, filter, change, isDryRun }, batch);
     for (const [i, verdict] of verdicts.entries()) addVerdict(report, batch[i]!, verdict);
@@ -93,6 +99,16 @@ export async function repair(
   }
   if (isDryRun && change.countDependents !== undefined) report.dependents = await change.countDependents(changed);
   return report;
+}
+
+/** Ends a batch of large tasks early, since their bodies are in memory together. */
+function withinBytes(tasks: readonly PagedTask[]): readonly Task[] {
+  let bytes = 0;
+  for (const [i, task] of tasks.entries()) {
+    bytes += task.bytes ?? 0;
+    if (bytes >= PAGE_BYTES) return tasks.slice(0, i + 1);
+  }
+  return tasks;
 }
 
 interface Job {
@@ -116,7 +132,7 @@ async function changeBatch(job: Job, batch: readonly Task[]): Promise<Verdict[]>
   );
 }
 
-/** Each stage ends for all tasks before the next begins, so that the store and RabbitMQ receive them in order. */
+/** All plans come first, so that the changes reach the store in order. */
 async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonly Task[]): Promise<Verdict[]> {
   const plans = await waitForAll(tasks.map(change.plan));
   const backlogStates = filter.states.map((state) => (state === 'dispatched' ? 'ready' : state));
@@ -126,9 +142,12 @@ async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonl
     const holder = filter.agent === undefined ? undefined : agent;
     return plan({ backlogStates, seen: { capability, assignedTo: assigned_to, holder } });
   };
-  const outcomes = await waitForAll(plans.map((plan, i) => carryOut(plan, tasks[i]!)));
-  instance.taskCommands.release(outcomes.flatMap(({ ready = [] }) => ready));
-  return outcomes.map(({ verdict }) => verdict);
+  const outcomes = plans.map((plan, i) => carryOut(plan, tasks[i]!));
+  const dispatchInOrder = async (): Promise<void> => {
+    for (const outcome of outcomes) instance.taskCommands.release((await outcome).ready ?? []);
+  };
+  await waitForAll([...outcomes, dispatchInOrder()]);
+  return (await Promise.all(outcomes)).map(({ verdict }) => verdict);
 }
 
 function statesOf({ states }: RepairFilter, change: TaskChange): readonly string[] {
@@ -142,7 +161,7 @@ function statesOf({ states }: RepairFilter, change: TaskChange): readonly string
 async function select({ ports }: CoreInstance, filter: RepairFilter, signal: AbortSignal | undefined) {
   const found: PagedTask[] = [];
   const sources = new Set<string | undefined>();
-  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, withArrival: true, limit: PAGE })) {
+  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, forRepair: true, limit: PAGE })) {
     found.push(task);
     sources.add(scheduleOfTask(rootOfTask(task)));
     if (signal?.aborted) break;

@@ -4,6 +4,7 @@ import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import type { Offer } from '../../../src/core/runtime/agent/capability.js';
 import { agent, type Client, capability, type SubmitOptions, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
+import { reportLines } from '../../../src/modules/backlog/text.js';
 
 const HOUR_MS = 3_600_000;
 let world: ManualWorld;
@@ -81,11 +82,11 @@ describe.each(['cancel', 'move'] as const)('%s', (repair) => {
 });
 
 it('continues an interrupted repair up to its cutoff', async () => {
-  for (let n = 0; n < 210; n++) await submit(n);
-  expect(await client.backlog.cancel(OLD, { dryRun: true })).toMatchObject({ changed: 210 });
+  for (let n = 0; n < 260; n++) await submit(n);
+  expect(await client.backlog.cancel(OLD, { dryRun: true })).toMatchObject({ changed: 260 });
   const stop = new AbortController();
   const first = await world.until(client.backlog.cancel(OLD, { signal: stop.signal, onProgress: () => stop.abort() }));
-  expect(first).toMatchObject({ changed: 200, left: 10 });
+  expect(first).toMatchObject({ changed: 250, left: 10 });
   await world.advance(1);
   await submit('later');
   await world.until(client.backlog.cancel({ ...OLD, until: new Date(first.until) }));
@@ -93,7 +94,7 @@ it('continues an interrupted repair up to its cutoff', async () => {
   await world.advance(5000);
   expect(runs).toEqual(['old later']);
   const entries = await client.instance.ports.journal.read({ limit: 10 });
-  expect(entries.flatMap(({ details }) => details?.changed ?? []).sort()).toEqual([10, 200]);
+  expect(entries.flatMap(({ details }) => details?.changed ?? []).sort()).toEqual([10, 250]);
 });
 
 it('starts and fails no task by cancelling the one before it', async () => {
@@ -105,6 +106,43 @@ it('starts and fails no task by cancelling the one before it', async () => {
   expect((await REPAIRS.cancel()).changed).toBe(5);
   await world.advance(5000);
   expect(runs).toEqual([]);
+});
+
+it('counts in a dry run the dependents that a cancellation ends', async () => {
+  const after = (key: string, dependency: string, on_failure: 'fail' | 'skip' | 'continue') => ({
+    capability: 'other',
+    key,
+    after: [dependency],
+    on_failure,
+  });
+  const tasks = [
+    { ...OLD, key: 'a' },
+    { ...OLD, key: 'selected', after: ['a'] },
+    after('fails', 'a', 'fail'),
+    after('skipped', 'fails', 'skip'),
+    after('continues', 'a', 'continue'),
+    after('later', 'continues', 'fail'),
+  ];
+  await world.until(client.run({ tasks }));
+  const forecast = await client.backlog.cancel(OLD, { dryRun: true });
+  expect(forecast).toMatchObject({ changed: 2, dependents: 2 });
+  expect(reportLines(forecast, 'cancelled')).toContain('2 dependents would be cancelled too.');
+  await REPAIRS.cancel();
+  expect(await client.tasks({ states: ['cancelled'] })).toHaveLength(4);
+});
+
+it('moves the published tasks of one millisecond in their order of arrival', async () => {
+  const ids = ['m', 'z', 'a', 'q', 'b'];
+  await join(offer('new'));
+  const publish = (id: string) => {
+    const body = Buffer.from(JSON.stringify({ ...OLD, id, parameters: id }));
+    return client.instance.ports.bus.publish({ exchange: 'muster.task', routingKey: 'task.old.p2', body });
+  };
+  await world.until(Promise.all(ids.map(publish)));
+  await world.advance(30_000);
+  await REPAIRS.move();
+  await world.advance(5000);
+  expect(runs).toEqual(ids.map((id) => `new ${id}`));
 });
 
 it('lets the compensation of a cancelled workflow run', async () => {

@@ -72,7 +72,6 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     deaths: latestDeath(fields),
     moved_from: fields.moved_from?.split(' '),
     retired_by: fields.retired_by,
-    ...viewUses(limit),
     locks: locks?.split('\n'),
     submitted_priority: fields.submitted_priority === undefined ? undefined : PRIORITIES[fields.submitted_priority],
     tenant: fields.tenant,
@@ -103,7 +102,6 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     result_blob: ended?.output_blob as Task['result_blob'],
     // A completed task has no error, even if an earlier attempt failed.
     error: ended === undefined ? fields.error : ended.error,
-    ...splitLines(fields.tool_errors),
     ready_at: iso(fields.ready_at),
     started_at: iso(fields.started_at),
     suspended_at: iso(fields.suspended_at),
@@ -113,9 +111,11 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     deadline_at: iso(fields.deadline_at),
     traceparent: fields.traceparent,
   };
-  return {
+  const { run, key } = splitTaskId(id);
+  const task: Task = {
     id,
-    ...splitTaskId(id),
+    run,
+    key,
     capability: fields.capability!,
     priority: PRIORITIES[fields.priority as PriorityClass],
     status: (state === 'ready' && isConfirmed(dispatchAt ?? 0) ? 'dispatched' : state) as TaskState,
@@ -127,8 +127,14 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     waiting_for: state === 'blocked' || state === 'suspended' ? [...open].sort() : [],
     after,
     submitted_at: iso(fields.submitted_at)!,
-    ...(Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as Partial<Task>),
   };
+  return addDefined(task, Object.assign(optional, viewUses(limit), splitLines(fields.tool_errors)));
+}
+
+/** Several times faster than filtering the entries, which matters when a repair reads 100,000 tasks. */
+function addDefined<T extends Record<string, unknown>>(target: T, fields: Record<string, unknown>): T {
+  for (const name in fields) if (fields[name] !== undefined) (target as Record<string, unknown>)[name] = fields[name];
+  return target;
 }
 
 /** The message of another program may have further fields. */
@@ -263,6 +269,8 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (capability === undefined || task.capability === capability) &&
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
     (filter.requires?.every((tag) => task.requires?.includes(tag)) ?? true) &&
+    (filter.ids?.includes(task.id) ?? true) &&
+    (filter.pinnedTo === undefined || (task.pinned === true && task.release === filter.pinnedTo)) &&
     (filter.assignedTo === undefined || task.assigned_to === filter.assignedTo) &&
     (filter.tenant === undefined || task.tenant === filter.tenant) &&
     (filter.exceptTenant === undefined || task.tenant !== filter.exceptTenant) &&

@@ -878,8 +878,8 @@ export interface TaskFilter {
 export interface PageFilter extends TaskFilter {
   /** If true, returns the tasks in the form of outlines(). */
   readonly outline?: boolean;
-  /** With `outline`: adds `arrival` to the tasks. */
-  readonly withArrival?: boolean;
+  /** With `outline`: adds the fields of PagedTask. */
+  readonly forRepair?: boolean;
   /** Inclusive bounds on the submission time, in Unix ms. Tasks added to an older run are not found. */
   readonly since?: number | undefined;
   readonly until?: number | undefined;
@@ -887,6 +887,10 @@ export interface PageFilter extends TaskFilter {
   readonly agent?: string | undefined;
   /** The agent that the task is addressed to. */
   readonly assignedTo?: string | undefined;
+  /** The task is one of these. Has no index. */
+  readonly ids?: readonly string[] | undefined;
+  /** The release that the task is pinned to. */
+  readonly pinnedTo?: string | undefined;
   /** Tags that the task requires, possibly among others. */
   readonly requires?: readonly string[] | undefined;
   /** A case-insensitive substring of the id, capability, step name, label values or error message. */
@@ -1023,6 +1027,8 @@ export interface TaskCursor {
 export interface PagedTask extends Task {
   /** Orders the standalone tasks of one ms. Unset if their ids do that, or if an earlier version stored them. */
   readonly arrival?: number | undefined;
+  /** The size of its body and outcome. */
+  readonly bytes?: number;
 }
 export interface TaskPage {
   readonly tasks: readonly PagedTask[];

@@ -17,6 +17,7 @@ function selectionOf(filters: readonly Filter[]): object {
   const all = (name: string) => (query.has(name) ? query.getAll(name) : undefined);
   return {
     ...Object.fromEntries(query),
+    id: all('id'),
     state: all('state'),
     label: all('label'),
     requires: all('requires'),

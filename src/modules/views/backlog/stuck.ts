@@ -1,18 +1,20 @@
 // Names the work that makes no progress, with its cause and a command. Pure functions.
 //
 // Invariant: a queued group that no pause or breaker stops, and on whose route nothing starts, is reported, unless all
-// of its agents are busy with attempts that are not hung.
+// of its agents are busy with attempts that are not hung. A command that changes tasks selects only those that its item
+// counts.
 
 import { groupBy } from '../../../base/group-by.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { similarNames } from '../../../base/validation/closest.js';
 import { count, list } from '../../../base/wording.js';
-import { tasksIn } from '../../../core/queue/backlog/groups.js';
+import { isReady as isReadyGroup, tasksIn } from '../../../core/queue/backlog/groups.js';
 import { type AgentRecord, isProcessOf } from '../../../core/queue/registry/contract.js';
 import { isReady } from '../../../core/queue/releases/rules.js';
 import { readTags } from '../../../core/queue/routes/names.js';
 import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
+import { stateName } from '../../../core/queue/tasks/rules/state-names.js';
 import type { Need } from '../overview/contract.js';
 import type { Hung } from './hung.js';
 import { STALL_MS, type Work } from './read.js';
@@ -20,12 +22,15 @@ import { isGated, type Wait } from './waits.js';
 
 /** Longer than a restart of an agent takes. */
 const UNAVAILABLE_MS = 60_000;
+/** The number of hung tasks that a command, or the URL of a list, names. */
+const MAX_IDS = 50;
 
 /** '1 task is waiting', 'about 2,000 tasks are waiting'. */
 export const waitText = (tasks: number, { backlog }: Pick<Work, 'backlog'>): string =>
   `${backlog.isApproximate ? 'about ' : ''}${count(tasks, 'task')} ${tasks === 1 ? 'is' : 'are'} waiting`;
 
 type Waits = readonly [Wait, ...Wait[]];
+type Filter = NonNullable<Need['filter']>;
 
 export function stuckNeeds(work: Work): Need[] {
   const queued = work.waits.filter((wait) => wait.queued > 0 && !isRunByManagers(wait.capability));
@@ -33,29 +38,30 @@ export function stuckNeeds(work: Work): Need[] {
     const offering = work.agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
     const online = offering.filter(({ status }) => status !== 'offline');
     if (online.length === 0) return unoffered(waits, offering, work);
-    return [...groupBy(waits, ({ route }) => route).values()].flatMap(
-      (same) => untagged(same, online) ?? unavailable(same, online, work) ?? stalled(same, online, work) ?? [],
+    const needs = [...groupBy(waits, ({ route }) => route).values()].flatMap(
+      (same) => untagged(same, online, work) ?? unavailable(same, online, work) ?? stalled(same, online, work) ?? [],
     );
+    return withoutIncluded(needs, work);
   });
   return [...waiting, ...work.hung.map((hung) => hungNeed(hung, work))];
 }
 
 const queuedIn = (waits: Waits): number => waits.reduce((sum, { queued }) => sum + queued, 0);
 
+const statesOf = (waits: readonly Wait[]): string[] =>
+  waits.some(({ kind }) => kind === 'limited') ? ['ready', 'dispatched', 'limited'] : ['ready', 'dispatched'];
+
 /** The fields that count and select the tasks of a capability. */
 function ofCapability(waits: Waits) {
   const [{ capability }] = waits;
   const oldest = waits.reduce((first, wait) => (wait.since < first.since ? wait : first));
-  const state = waits.some(({ kind }) => kind === 'limited')
-    ? ['ready', 'dispatched', 'limited']
-    : ['ready', 'dispatched'];
-  const filter = { capability: [capability], state };
+  const filter = { capability: [capability], state: statesOf(waits) };
   return { count: queuedIn(waits), since: isoTime(oldest.since), capability, task: oldest.first, filter };
 }
 
 /** Likewise for one route. */
 function ofRoute(waits: Waits) {
-  const [{ agent, release, tags }] = waits;
+  const [{ agent, release, isDrawn, tags }] = waits;
   const { filter, ...fields } = ofCapability(waits);
   return {
     ...fields,
@@ -64,14 +70,58 @@ function ofRoute(waits: Waits) {
     filter: {
       ...filter,
       ...(agent !== undefined && { assigned_to: [agent] }),
+      ...(release !== undefined && !isDrawn && { pinned_to: [release] }),
       ...(tags !== undefined && { requires: readTags(tags) }),
     },
   };
 }
 
+/** The groups of the tasks that the filter selects. */
+function selectedBy({ capability, state, assigned_to, pinned_to, requires = [] }: Filter, { waits }: Work): Wait[] {
+  return waits.filter(
+    (wait) =>
+      wait.capability === capability![0] &&
+      (isReadyGroup(wait) || state!.includes(wait.kind)) &&
+      (assigned_to === undefined || wait.agent === assigned_to[0]) &&
+      (pinned_to === undefined || (wait.release === pinned_to[0] && !wait.isDrawn)) &&
+      requires.every((tag) => readTags(wait.tags ?? '').includes(tag)),
+  );
+}
+
+/** For a problem that also stops the tasks that have further needs, or no room at their limits. */
+function withSelected<Fields extends { readonly filter: Filter }>(fields: Fields, work: Work): Fields {
+  const selected = selectedBy({ ...fields.filter, state: ['limited'] }, work);
+  return { ...fields, count: tasksIn(selected), filter: { ...fields.filter, state: statesOf(selected) } };
+}
+
+/** Leaves out the advice to cancel tasks if larger items of its kind have counted all of them. */
+function withoutIncluded(needs: readonly Need[], work: Work): Need[] {
+  const counted = new Map<string, Set<Wait>>();
+  const isNew = (need: Need): boolean => {
+    if (need.command !== cancelCommand(need.filter!)) return true;
+    const known = counted.get(need.kind) ?? new Set();
+    const size = known.size;
+    for (const wait of selectedBy(need.filter!, work)) known.add(wait);
+    counted.set(need.kind, known);
+    return known.size > size;
+  };
+  return needs.toSorted((a, b) => b.count - a.count).filter(isNew);
+}
+
+/** The filter as options of `muster task cancel` and `muster task move`. */
+function flagsOf(filter: Filter): string {
+  const flags = Object.entries(filter).flatMap(([name, values]) => {
+    const typed = name === 'state' ? [[...new Set(values.map(stateName))].join()] : values.map(shellQuote);
+    return typed.map((value) => `--${name.replace('_', '-')} ${value}`);
+  });
+  return flags.join(' ');
+}
+
+const cancelCommand = (filter: Filter): string => `muster task cancel ${flagsOf(filter)} --dry-run`;
+
 function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): Need {
   const [{ capability }] = waits;
-  const need = { kind: 'no_agent', ...ofCapability(waits) } as const;
+  const need = { kind: 'no_agent', ...withSelected(ofCapability(waits), work) } as const;
   const waiting = waitText(need.count, work);
   if (offline.length > 0) {
     const who =
@@ -84,14 +134,14 @@ function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): N
   const offered = new Set(work.agents.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)));
   const alike = similarNames(capability, offered);
   if (alike.length === 0) {
-    const note = `If they are a mistake, run 'muster task cancel --capability ${capability} --dry-run'.`;
+    const note = `If they are a mistake, run '${cancelCommand(need.filter)}'.`;
     return { ...need, title, note, command: 'muster agent run FILE' };
   }
-  const command = `muster task move --capability ${capability} --to ${alike[0]} --dry-run`;
+  const command = `muster task move ${flagsOf(need.filter)} --to ${alike[0]} --dry-run`;
   return { ...need, title, note: `Agents offer ${list(alike)}, which has a similar name.`, command };
 }
 
-function untagged(waits: Waits, online: readonly AgentRecord[]): Need | undefined {
+function untagged(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
   const [{ capability, release, tags: written = '' }] = waits;
   const requires = readTags(written);
   const offering = online.filter((agent) => release === undefined || agent.release === release);
@@ -100,13 +150,14 @@ function untagged(waits: Waits, online: readonly AgentRecord[]): Need | undefine
   const unknown = requires.filter((tag) => !offering.some(({ tags }) => tags.includes(tag)));
   const missing = unknown.length > 0 ? unknown : requires;
   const which = `${missing.length === 1 ? 'the tag' : 'the tags'} ${list(missing, missing.length)}`;
-  const tasks = queuedIn(waits);
+  const fields = withSelected(ofRoute(waits), work);
+  const tasks = fields.count;
   return {
     kind: 'tags_missing',
     title: `No agent of ${capability}${release === undefined ? '' : ` in release ${release}`} has ${which}, and ${count(tasks, 'task')} ${tasks === 1 ? 'waits' : 'wait'}`,
     note: `Start an agent whose option 'tags' has ${list(requires, requires.length)}, or cancel the tasks. Other tasks are not delayed.`,
-    ...ofRoute(waits),
-    command: `muster task cancel --capability ${capability} ${requires.map((tag) => `--requires ${shellQuote(tag)}`).join(' ')} --dry-run`,
+    ...fields,
+    command: cancelCommand(fields.filter),
   };
 }
 
@@ -120,19 +171,20 @@ function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): 
   const [{ capability, agent, cause }] = waits;
   if (cause.accepting.length > 0 || !waits.some((wait) => isIdleFor(UNAVAILABLE_MS, wait, work))) return undefined;
   const [drained] = cause.draining;
+  const isAbsent = drained === undefined && agent !== undefined && !online.some((record) => isProcessOf(record, agent));
+  const fields = isAbsent ? withSelected(ofRoute(waits), work) : ofRoute(waits);
   const need = {
     kind: 'agents_unavailable',
-    title: `No agent can start ${capability}${agent === undefined ? '' : ` for ${agent}`}, ${waitText(queuedIn(waits), work)}`,
+    title: `No agent can start ${capability}${agent === undefined ? '' : ` for ${agent}`}, ${waitText(fields.count, work)}`,
     note: `${cause.text[0]!.toUpperCase()}${cause.text.slice(1)}.`,
-    ...ofRoute(waits),
+    ...fields,
   } as const;
   if (drained !== undefined) return { ...need, command: `muster agent drain ${shellQuote(drained.agent_id)} --undo` };
-  if (agent === undefined || online.some((record) => isProcessOf(record, agent)))
-    return { ...need, command: `muster agent list --capability ${capability}` };
+  if (!isAbsent) return { ...need, command: `muster agent list --capability ${capability}` };
   return {
     ...need,
     note: `${need.note} Start that agent, or cancel the tasks. 'muster task move' with the same filter and '--to ${capability}' gives them to any agent.`,
-    command: `muster task cancel --capability ${capability} --assigned-to ${shellQuote(agent)} --dry-run`,
+    command: cancelCommand(need.filter),
   };
 }
 
@@ -166,17 +218,17 @@ function hungNeed({ capability, attempts, heldUp }: Hung, work: Work): Need {
   const urgent = tasksIn(heldUp.filter(({ priority }) => priority === 0));
   const behind = heldUp.length === 0 ? '' : `, and ${waitText(tasksIn(heldUp), work)}`;
   const { id: task, since } = attempts[0]!;
-  // Leaves out the tasks that have arrived since.
-  const until = isoTime(attempts.at(-1)!.since);
+  const filter = { capability: [capability], state: ['running'], id: attempts.slice(0, MAX_IDS).map(({ id }) => id) };
+  const rest = attempts.length > MAX_IDS ? ` The command selects the ${MAX_IDS} that have been quiet longest.` : '';
   return {
     kind: 'hung',
     title: `${count(attempts.length, 'task')} of ${capability} ${attempts.length === 1 ? 'runs' : 'run'} without progress${behind}${urgent === 0 ? '' : ` (${urgent} at P0)`}`,
-    note: `If the handlers are hung, restart ${list(agents)} to run the tasks again, or cancel them. A handler with a timeout, or one that reports progress, is not listed.`,
+    note: `If the handlers are hung, restart ${list(agents)} to run the tasks again, or cancel them. A handler with a timeout, or one that reports progress, is not listed.${rest}`,
     since: isoTime(since),
     count: attempts.length,
     capability,
     task,
-    filter: { capability: [capability], state: ['running'], until: [until] },
-    command: `muster task cancel --capability ${capability} --state running --until ${until} --dry-run`,
+    filter,
+    command: cancelCommand(filter),
   };
 }

@@ -244,11 +244,11 @@ export function pageTasks(model: TaskModel, filter: PageFilter, from?: TaskCurso
       const record = model.tasks.get(ids[offset]!)!;
       const task = viewTask(model, record);
       if (!isWantedTask(task, filter, task.error?.message)) continue;
-      if (filter.outline !== true)
-        held += Buffer.byteLength(record.task.body) + Buffer.byteLength(record.outcome ?? '');
+      const bytes = Buffer.byteLength(record.task.body) + Buffer.byteLength(record.outcome ?? '');
+      if (filter.outline !== true) held += bytes;
       if (held > PAGE_BYTES && tasks.length > 0) return { tasks, next: { at: atOf(run), run, offset } };
       const shown = filter.outline === true ? outlineOf(task) : task;
-      tasks.push(filter.withArrival === true ? { ...shown, arrival: record.arrival } : shown);
+      tasks.push(filter.forRepair === true ? { ...shown, arrival: record.arrival, bytes } : shown);
       if (tasks.length === filter.limit) return { tasks, next: { at: atOf(run), run, offset: offset + 1 } };
     }
   }

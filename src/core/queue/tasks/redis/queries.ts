@@ -71,6 +71,8 @@ const runTenants = taskScript('run-tenants');
 const PAGE = 100;
 /** The number of tasks read per call for a short page. */
 const MIN_PAGE = 20;
+/** The same for a long page. That takes Redis about 3 ms. */
+const MAX_PAGE = 250;
 /** The maximum number of effect keys that answerKeys() reads. */
 const MAX_EFFECT_KEYS = 5000;
 
@@ -173,7 +175,8 @@ export function taskQueries(connection: TaskConnection) {
   async function prefilter(ids: readonly string[], filter: PageFilter): Promise<readonly string[]> {
     const { states, capability, parent, roots, tenant, exceptTenant, text } = filter;
     const isNarrowed = (states ?? capability ?? parent ?? roots ?? tenant ?? exceptTenant) !== undefined;
-    const some = isNarrowed ? await inState(ids, filter) : ids;
+    const named = ids.filter((id) => filter.ids?.includes(id) ?? true);
+    const some = isNarrowed ? await inState(named, filter) : named;
     return text === undefined || some.length === 0 ? some : withText(some, text);
   }
 
@@ -428,17 +431,17 @@ export function taskQueries(connection: TaskConnection) {
         const which = { run, since, until: latest, root, labels, tenant, from };
         for await (const places of taskPages(redis, keys, which)) {
           const before = wanted.length;
-          const placeOf = new Map(places.map(({ id, ...place }) => [id, place]));
+          const placeOf = new Map(places.map((place) => [place.id, place]));
           const found = await prefilter([...placeOf.keys()], filter);
-          for (const some of pages(found, Math.min(PAGE, Math.max(MIN_PAGE, filter.limit)))) {
+          for (const some of pages(found, Math.min(MAX_PAGE, Math.max(MIN_PAGE, filter.limit)))) {
             const outlines = await reader.outline(some);
             for (const { task, bytes, arrival } of outlines) {
               if (!isWantedTask(task, rest)) continue;
-              const { offset, ...at } = placeOf.get(task.id)!;
+              const { at, run, offset } = placeOf.get(task.id)!;
               if (filter.outline !== true) held += bytes;
-              if (held > PAGE_BYTES && wanted.length > 0) return until({ ...at, offset });
-              wanted.push(filter.withArrival === true ? { ...task, arrival } : task);
-              if (wanted.length === filter.limit) return until({ ...at, offset: offset + 1 });
+              if (held > PAGE_BYTES && wanted.length > 0) return until({ at, run, offset });
+              wanted.push(filter.forRepair === true ? Object.assign(task, { arrival, bytes }) : task);
+              if (wanted.length === filter.limit) return until({ at, run, offset: offset + 1 });
             }
           }
           seen += found.length - (wanted.length - before) + (places.length - found.length) * PREFILTER_COST;

@@ -8,6 +8,7 @@ const withFilters = (command: Command): Command =>
     .option('-s, --state <state>', 'only in this state; may be repeated or comma-separated', collect)
     .option('--status <state>', 'the same as --state', collect)
     .option('-c, --capability <name>', 'only this capability')
+    .option('--id <id>', 'only this task; may be repeated', collect)
     .option('--root <id>', 'only this tree: the id of its root or of any member')
     .option('--parent <id>', 'only tasks that this task submitted')
     .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
@@ -16,6 +17,7 @@ const withFilters = (command: Command): Command =>
     .option('--until <age>', 'only submitted up to this time')
     .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')
     .option('--assigned-to <agent>', 'only tasks that are addressed to this agent')
+    .option('--pinned-to <release>', 'only tasks that are pinned to this release')
     .option('--requires <tag>', 'only tasks that require this tag; may be repeated', collect)
     .option('--search <text>', 'only with this text in the id, the capability or the error');
 

@@ -20,6 +20,7 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
   const selection = {
     state: states.length === 0 ? undefined : states,
     capability: read('capability', readName),
+    id: (options.id as string[] | undefined)?.map((id) => readTaskId(id)),
     run,
     root,
     parent,
@@ -27,6 +28,7 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
     tenant: readTenant(text(options, 'tenant')),
     agent: text(options, 'agent'),
     assigned_to: text(options, 'assignedTo'),
+    pinned_to: text(options, 'pinnedTo'),
     requires: options.requires as string[] | undefined,
     text: text(options, 'search'),
   };

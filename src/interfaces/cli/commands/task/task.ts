@@ -68,7 +68,8 @@ export async function taskList(output: Output, _words: Args, options: Options): 
   return withStores(async ({ tasks, now }) => {
     const nowMs = await now();
     const filter = filterOf(selectionAt(nowMs));
-    const found = await findTasks(tasks, { ...filter, limit });
+    const matching = await findTasks(tasks, { ...filter, limit: limit + 1 });
+    const found = matching.slice(0, limit);
     output.redactedResult(await tasksWithPaths(tasks, found, filter.tenant), (shown) =>
       found.length === 0
         ? 'No tasks found.'
@@ -78,6 +79,7 @@ export async function taskList(output: Output, _words: Args, options: Options): 
             shown.map(({ path }) => path),
           ),
     );
+    if (matching.length > limit) output.note('More tasks match. Raise --limit, or add a filter.');
     return EXITS.ok.code;
   });
 }

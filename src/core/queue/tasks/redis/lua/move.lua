@@ -48,8 +48,11 @@ local function move(given)
   if has_releases() then pins().inherit(id, task) end
 
   local ready = {}
-  if state == 'ready' or state == 'limited' then make_ready(id, ready, task) end
-  backlog().update(id)
+  if state == 'ready' or state == 'limited' then
+    make_ready(id, ready, task)
+  else
+    backlog().update(id)
+  end
   budget = admit_freed(budget, ready)
   return { 'done', ready }
 end

@@ -11,9 +11,13 @@ local function spare_entry(id, attempt, deaths)
   return id .. ' ' .. attempt .. (is_moved and ' ' .. deaths or '')
 end
 
+local is_spare_trimmed = false
+
 -- The record of the task may be deleted before its message arrives, which would then store and run the task again.
 local function mark_spare(id, task)
   redis.call('ZADD', SPARE, NOW, spare_entry(id, (tonumber(task.attempt) or 0) + 1, task.deaths))
+  if is_spare_trimmed then return end
+  is_spare_trimmed = true
   redis.call('ZREMRANGEBYSCORE', SPARE, '-inf', digits(now - SPARE_MS))
   redis.call('PEXPIRE', SPARE, digits(SPARE_MS))
 end
