@@ -10,7 +10,13 @@ import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
-import type { AsSelected, PagedTask, PageFilter, ReadyTask } from '../../core/queue/tasks/store-types.js';
+import {
+  type AsSelected,
+  PAGE_BYTES,
+  type PagedTask,
+  type PageFilter,
+  type ReadyTask,
+} from '../../core/queue/tasks/store-types.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
 import type { RepairReport } from './contract.js';
 import { Tally, type TallyOptions, type Verdict } from './tally.js';
@@ -31,7 +37,7 @@ export interface TaskChange {
   /** The states to which the change can apply. */
   readonly states: readonly TaskState[];
   /** Reorders the tasks, which are given oldest first. */
-  readonly order?: (tasks: Task[]) => Promise<Task[]>;
+  readonly order?: (tasks: PagedTask[]) => Promise<PagedTask[]>;
   /** Changes nothing. The task may be an outline, and out of date. */
   readonly plan: (task: Task) => Promise<Plan>;
   /** For a dry run: how many other tasks would end together with these. */
@@ -46,8 +52,8 @@ export interface RepairOptions extends TallyOptions {
 /** A task could start between being stored and being changed, so these batches are short. */
 const WAITLIST_BATCH = 100;
 /** The number of concurrent changes. The store divides them into short calls, between which it serves other clients. */
-const BATCH = 200;
-const PAGE = 500;
+const BATCH = 250;
+const PAGE = 1000;
 
 export async function repair(
   instance: CoreInstance,
@@ -85,6 +91,16 @@ export async function repair(
   }
 }
 
+/** Ends a batch of large tasks early, since their bodies are in memory together. */
+function withinBytes(tasks: readonly PagedTask[]): readonly Task[] {
+  let bytes = 0;
+  for (const [i, task] of tasks.entries()) {
+    bytes += task.bytes ?? 0;
+    if (bytes >= PAGE_BYTES) return tasks.slice(0, i + 1);
+  }
+  return tasks;
+}
+
 interface Job {
   readonly instance: CoreInstance;
   readonly filter: RepairFilter & { readonly states: readonly string[] };
@@ -98,7 +114,7 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
   const ordered = (await change.order?.(found)) ?? found;
   tally.select(ordered);
   for (let from = 0; from < ordered.length && tally.room > 0; ) {
-    const batch = ordered.slice(from, from + Math.min(BATCH, tally.room));
+    const batch = withinBytes(ordered.slice(from, from + Math.min(BATCH, tally.room)));
     await instance.dispatcher.waitForCapacity();
     tally.add(batch, await changeBatch(job, batch));
     tally.advance(batch.length);
@@ -144,7 +160,7 @@ async function changeBatch(job: Job, batch: readonly Task[]): Promise<Verdict[]>
   );
 }
 
-/** Each stage ends for all tasks before the next begins, so that the store and RabbitMQ receive them in order. */
+/** All plans come first, so that the changes reach the store in order. */
 async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonly Task[]): Promise<Verdict[]> {
   const plans = await waitForAll(tasks.map(change.plan));
   const backlogStates = filter.states.map((state) => (state === 'dispatched' ? 'ready' : state));
@@ -154,9 +170,12 @@ async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonl
     const holder = filter.agent === undefined ? undefined : agent;
     return plan({ backlogStates, seen: { capability, assignedTo: assigned_to, holder } });
   };
-  const outcomes = await waitForAll(plans.map((plan, i) => carryOut(plan, tasks[i]!)));
-  instance.taskCommands.release(outcomes.flatMap(({ ready = [] }) => ready));
-  return outcomes.map(({ verdict }) => verdict);
+  const outcomes = plans.map((plan, i) => carryOut(plan, tasks[i]!));
+  const dispatchInOrder = async (): Promise<void> => {
+    for (const outcome of outcomes) instance.taskCommands.release((await outcome).ready ?? []);
+  };
+  await waitForAll([...outcomes, dispatchInOrder()]);
+  return (await Promise.all(outcomes)).map(({ verdict }) => verdict);
 }
 
 function statesOf({ states }: RepairFilter, change: TaskChange): readonly string[] {
@@ -170,7 +189,7 @@ function statesOf({ states }: RepairFilter, change: TaskChange): readonly string
 async function select({ ports }: CoreInstance, filter: RepairFilter, signal: AbortSignal | undefined) {
   const found: PagedTask[] = [];
   const sources = new Set<string | undefined>();
-  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, withArrival: true, limit: PAGE })) {
+  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, forRepair: true, limit: PAGE })) {
     found.push(task);
     sources.add(scheduleOfTask(rootOfTask(task)));
     if (signal?.aborted) break;
