@@ -1,7 +1,6 @@
 // The SDK client, created by connect(). It submits tasks, waits for results, sends requests, and publishes and
 // subscribes to events. Handlers get one as `context.client`, which propagates the trace and root of their task.
 
-import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { excusingCaller } from '../../base/async/running-handlers.js';
 import { exchangeName } from '../../base/bus/topology.js';
 import { type Calls, directCalls } from '../../base/calls.js';
@@ -69,6 +68,7 @@ import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
 import { forOperators, requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
 import { chainText } from '../../core/queue/tasks/untrusted/rules.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../../core/queue/tasks/views/list.js';
+import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
 import type { Stored } from '../../core/runtime/agent/durable/values.js';
 import type { Artifacts } from '../../core/runtime/artifacts/client.js';

@@ -35,7 +35,9 @@ const cap = gives(
 
 export async function readCaps(tasks: Pick<BacklogStore, 'capStates' | 'waitlists'>): Promise<z.output<typeof cap>[]> {
   const [states, waitlisted] = await Promise.all([tasks.capStates(), tasks.waitlists().then(tasksByCap)]);
-  return states.map((state) => (waitlisted.has(state.name) ? { ...state, waitlisted: waitlisted.get(state.name) } : state));
+  return states.map((state) =>
+    waitlisted.has(state.name) ? { ...state, waitlisted: waitlisted.get(state.name) } : state,
+  );
 }
 
 const changed = (action: string, object: string): Change => ({
@@ -54,8 +56,7 @@ export const listCaps = sdkOperation({
   output: page('BacklogCapPage', cap),
   answer: 'A page of caps, sorted by name.',
   errors: [],
-  run: async ({ client }, at) =>
-    pageByKey('caps', await readCaps(client.instance.ports.tasks), (one) => one.name, at),
+  run: async ({ client }, at) => pageByKey('caps', await readCaps(client.instance.ports.tasks), (one) => one.name, at),
 });
 
 export const setCap = sdkOperation({

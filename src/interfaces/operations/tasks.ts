@@ -1,6 +1,5 @@
 // Operations on tasks: submit, list, show, explain, cancel, reprioritize and approve them.
 
-import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
 import { reportFailure } from '../../base/async/service.js';
@@ -28,6 +27,7 @@ import { MAX_QUESTION } from '../../core/queue/tasks/rules/approvals.js';
 import type { TaskStore } from '../../core/queue/tasks/store.js';
 import type { PageFilter } from '../../core/queue/tasks/store-types.js';
 import { withRoot } from '../../core/queue/tasks/views/list.js';
+import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { readyForWork } from '../../core/queue/tasks/views/ready.js';
 import { VALUE_ERRORS } from '../../core/queue/values/errors.js';
 import { listApprovals } from '../../modules/views/tasks/approvals.js';

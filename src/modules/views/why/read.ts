@@ -1,6 +1,5 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
-import { withMaxAttempts } from '../../../core/queue/tasks/views/max-attempts.js';
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/queue/breakers/rules.js';
@@ -20,6 +19,7 @@ import { findSupersededTask } from '../../../core/queue/tasks/replay/superseded.
 import { quotedFailure } from '../../../core/queue/tasks/rules/error-line.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { withMaxAttempts } from '../../../core/queue/tasks/views/max-attempts.js';
 import { withAlarm } from '../../../core/runtime/outages/alarms.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { pendingTasksOf } from '../../database/outbox/state.js';

@@ -201,7 +201,12 @@ describe.each(Object.entries(STORES))('in %s', (_, open) => {
     const stores = await open();
     const { tasks, agents, close } = stores;
     for (const agent of ['ann', 'bob', 'cid', 'dan'])
-      await agents.join(aCard(agent, { capabilities: [aCapability('build')], capacity: 2 }), `${agent}-aaaaaa`, 'full', LEASE_MS);
+      await agents.join(
+        aCard(agent, { capabilities: [aCapability('build')], capacity: 2 }),
+        `${agent}-aaaaaa`,
+        'full',
+        LEASE_MS,
+      );
     await start(stores, 'dan-aaaaaa', aTask('long'));
     await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
     const chosen = [];

@@ -25,7 +25,8 @@ export async function purge(output: Output, _: readonly unknown[], options: Opti
   const given = { before: text(options, 'before')!, dry_run: options.dryRun === true };
   return withClient(async (client) => {
     const report = await purgeAs(cliCaller(client), given, {
-      onWait: (ms) => output.note(`Waiting ${Math.ceil(ms / 1000)} s, until the latest work is old enough to be deleted.`),
+      onWait: (ms) =>
+        output.note(`Waiting ${Math.ceil(ms / 1000)} s, until the latest work is old enough to be deleted.`),
       onProgress: ({ deleted }) =>
         output.progress(`purge: ${digits(deleted.tasks)} tasks and ${digits(deleted.events)} events so far`),
     });
