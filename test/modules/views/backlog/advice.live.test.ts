@@ -41,7 +41,7 @@ async function itemOf(kind: NeedKind, about: Partial<Need>, aheadMs = 0): Promis
 }
 
 async function follow(command: string): Promise<void> {
-  const words = command.replace('--dry-run', '--yes').replaceAll("'", '').split(' ').slice(1);
+  const words = command.replace('--dry-run', '--yes').replace(/['"]/g, '').split(' ').slice(1);
   const { code, err } = await muster(words, w.logins.as('operator') as Environment);
   expect(code === 0 || err).toBe(true);
 }
