@@ -22,6 +22,7 @@ async function installPrograms(projects) {
   await installPackages(needsAll ? ALL_PACKAGES : SMOKE_PACKAGES);
   // If this fails, so does every test that starts Python.
   if (needsAll) run(process.execPath, ['scripts/python-tools.cjs']);
+  if (needsAll) run(process.execPath, ['test/support/tracing-hosts/install.cjs']);
   if (projects.includes('extended')) run(process.execPath, ['scripts/deploy-tools.cjs']);
   return (await findServers()) ? [] : ['Servers'];
 }

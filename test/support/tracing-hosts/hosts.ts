@@ -1,0 +1,30 @@
+// Starts a process as an application that already traces, or one that does not.
+import { join } from 'node:path';
+
+const { installHosts } = require('./install.cjs') as { installHosts(): void };
+
+export const HOSTS = ['none', 'automatic', 'sentry'] as const;
+export type Host = (typeof HOSTS)[number];
+
+export interface HostOptions {
+  /** Arguments of node, which must precede other preloads. */
+  readonly execArgv: string[];
+  readonly env: Record<string, string>;
+}
+
+/** `collector`: the loopback URL of a JaegerCollector. It receives OTLP as JSON, and Sentry's envelopes. */
+export function hostOptions(host: Host, collector: string): HostOptions {
+  if (host !== 'none') installHosts();
+  return {
+    execArgv: ['--require', join(__dirname, `${host}.cjs`)],
+    env: {
+      OTEL_EXPORTER_OTLP_ENDPOINT: collector,
+      OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json',
+      OTEL_BSP_SCHEDULE_DELAY: '50',
+      OTEL_METRICS_EXPORTER: 'none',
+      OTEL_LOGS_EXPORTER: 'none',
+      OTEL_NODE_RESOURCE_DETECTORS: 'none',
+      SENTRY_DSN: `${collector.replace('//', '//key@')}/1`,
+    },
+  };
+}

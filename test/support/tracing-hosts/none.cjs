@@ -1,0 +1,1 @@
+// The preload of an application that does not trace.
