@@ -10,6 +10,7 @@ import { amqpCode, isRefusal, reason, translate } from './amqp-errors.js';
 import { dial } from './dial.js';
 import type { BusState } from './port.js';
 import { channelMax, coalesceWrites, destroySocket, hasEnded, usedChannels, writeDirectly } from './socket.js';
+import { hideChannel } from './untraced-channel.js';
 import { within } from './within.js';
 
 const RPC_TIMEOUT_MS = 10_000;
@@ -143,6 +144,7 @@ export class Connection {
     channel.on('error', noop);
     channel.on('handler-error', (error) => this.#options.onProblem('channel', error));
     writeDirectly(model, channel);
+    hideChannel(channel);
     owners.set(channel, this);
     return channel;
   }

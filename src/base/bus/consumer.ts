@@ -11,6 +11,7 @@ import type { ChannelPool, DeliveryChannel } from './delivery-channel.js';
 import { originalOf } from './original.js';
 import type { ConsumeOptions, Delivery, Subscription } from './port.js';
 import type { QueueSuspensions } from './suspensions.js';
+import { consumeUntraced } from './untraced-channel.js';
 
 // Resubscribe backoff: random between 0 and 100, 200, 400, ... 10,000 ms.
 const RETRY_BASE_MS = 100;
@@ -206,7 +207,7 @@ export class Consumer implements Subscription {
       else await limited;
     }
     const receive = (raw: ConsumeMessage | null) => this.#receive(channel, consumer, raw);
-    const consuming = channel.amqp.consume(this.queue, receive, { noAck: this.#noAck });
+    const consuming = consumeUntraced(channel.amqp, this.queue, this.#noAck, receive);
     this.#tags.push(consumer);
     try {
       consumer.tag = (

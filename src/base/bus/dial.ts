@@ -2,6 +2,7 @@
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { type ChannelModel, connect, credentials } from 'amqplib';
+import { emitTraceable, untraced } from '../telemetry/untraced.js';
 
 /** The TLS options ca, cert, key, passphrase and servername, and amqplib's own. */
 export type DialSettings = Readonly<Record<string, unknown>> & { readonly timeout: number };
@@ -11,12 +12,14 @@ export async function dial(url: URL, settings: DialSettings): Promise<ChannelMod
   const { user, password } = loginOf(url);
   try {
     const options = { ...settings, credentials: credentials.plain(user, password) };
-    return await withTlsErrorListener(() => connect(url.href, options));
+    const model = await untraced(() => withTlsErrorListener(() => connect(url.href, options)));
+    emitTraceable(model);
+    return model;
   } catch (error) {
     // Any other error already has the broker's reason. In this case amqplib drops it and names only the AMQP method.
     if (!(error instanceof Error && error.message.startsWith('Expected ConnectionOpenOk; got <ConnectionClose')))
       throw error;
-    const closeText = await readCloseReason(url, settings, user, password).catch(() => undefined);
+    const closeText = await untraced(() => readCloseReason(url, settings, user, password)).catch(() => undefined);
     throw closeText === undefined ? error : new Error(closeText, { cause: error });
   }
 }

@@ -3,6 +3,7 @@
 
 import { InvalidInput } from '../errors/errors.js';
 import { propertyOf } from '../errors/record.js';
+import { untraced } from '../telemetry/untraced.js';
 
 interface PgClient {
   /** Runs a statement with the parameters $1, $2 and so on. */
@@ -89,6 +90,12 @@ export const isAdapter = (transaction: Transaction): boolean =>
 
 /** Throws INVALID_INPUT, also for a pool or database: it would commit the statement whatever the caller does next. */
 export function statementsIn(transaction: Transaction): Statement {
+  const run = statementsOfLibrary(transaction);
+  return (text, values) => untraced(() => run(text, values));
+}
+
+/** Each function awaits its statement, because Drizzle and Prisma send it only then. */
+function statementsOfLibrary(transaction: Transaction): Statement {
   if (isPrisma(transaction))
     return async (text, values) => rowsOf(await (transaction as PrismaTransaction).$queryRawUnsafe(text, ...values));
   if (isDrizzle(transaction))

@@ -9,6 +9,7 @@ import { type ClientTls, clientTls, isMissingRoot, withRootCertificate } from '.
 import { isCertificateRefused } from '../net/unreachable.js';
 import { type Config, fromEnvironment } from '../process/config.js';
 import { loadError } from '../process/packages.js';
+import { untraced } from '../telemetry/untraced.js';
 import { type Cancel, systemClock } from '../time/clock.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
 import { connectError, isConflict, isDenied, isReadOnly, queryError, stateOf } from './errors.js';
@@ -97,29 +98,29 @@ export class Postgres {
    * Rejects with PACKAGE_MISSING, STORE_UNAVAILABLE or STORE_REFUSED, and with the error of PostgreSQL if it refuses
    * the statement itself.
    */
-  query: Query = (text, values) => this.#withRetries((client) => queryOn(client)(text, values));
+  query: Query = (text, values) => this.#withRetries((query) => query(text, values));
 
   /**
    * Runs `work` in a transaction. It is retried after a conflict with another transaction, so it must have no other
    * side effects.
    */
   transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
-    return this.#withRetries(async (client) => {
-      await client.query(BEGIN);
+    return this.#withRetries(async (query) => {
+      await query(BEGIN);
       try {
-        const result = await work(queryOn(client));
-        await client.query('COMMIT');
+        const result = await work(query);
+        await query('COMMIT');
         return result;
       } catch (error) {
         // If the rollback fails, the connection is closed, which also aborts the transaction.
-        await client.query('ROLLBACK');
+        await query('ROLLBACK');
         throw error;
       }
     });
   }
 
   /** Single statements are retried too: they run at the server's default isolation level, which may be stricter. */
-  async #withRetries<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
+  async #withRetries<T>(work: (query: Query) => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries++) {
       try {
         const result = await this.#connected(work);
@@ -166,10 +167,11 @@ export class Postgres {
     await this.#pool?.end();
   }
 
-  async #connected<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
+  async #connected<T>(work: (query: Query) => Promise<T>): Promise<T> {
     if (this.#closed) throw Closed('The connection to PostgreSQL');
     this.#pool ??= this.#open();
-    const client = await this.#pool.connect().catch((error: unknown) => {
+    const pool = this.#pool;
+    const client = await untraced(() => pool.connect()).catch((error: unknown) => {
       const { rootCertificate: file } = this.#address;
       if (!isCertificateRefused(error) || !isMissingRoot(file)) throw connectError(this.where, error);
       const why = `${errorMessage(error)}: the sslrootcert file ${file} does not exist`;
@@ -177,15 +179,17 @@ export class Postgres {
     });
     let isBroken = false;
     try {
-      await this.#guard?.(queryOn(client), client);
-      return await work(client);
+      const query = queryOn(client);
+      await this.#guard?.(query, client);
+      return await work(query);
     } catch (error) {
       // An error response leaves the connection usable, unless it is to a replica: after a failover, a new one leads to
       // the primary.
       isBroken = stateOf(error) === undefined || isReadOnly(error);
       throw queryError(this.where, error);
     } finally {
-      client.release(isBroken);
+      // The pool may open a connection for the next caller.
+      untraced(() => client.release(isBroken));
     }
   }
 
@@ -228,7 +232,7 @@ export function openPostgres(config: Config, name: string, { onlyReads = false }
 const queryOn =
   (client: PoolClient): Query =>
   async <Row extends object>(text: string, values?: readonly unknown[]) =>
-    (await client.query<Row>(text, values === undefined ? undefined : [...values])).rows;
+    (await untraced(() => client.query<Row>(text, values === undefined ? undefined : [...values]))).rows;
 
 function load(): typeof import('pg') {
   try {

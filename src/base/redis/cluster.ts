@@ -1,10 +1,11 @@
 // Finds the Redis Cluster node that owns a partition's keys. They all hash to one slot (slot.ts), so a process needs
 // only ordinary connections to that node. The owner is looked up on every connect.
 import { isIP } from 'node:net';
-import { Redis, type RedisOptions } from 'ioredis';
+import type { Redis, RedisOptions } from 'ioredis';
 import { sleep, systemClock, systemRandom } from '../time/clock.js';
 import type { HostPort } from './address.js';
 import { DirectConnector } from './connectors.js';
+import { UntracedRedis } from './untraced-redis.js';
 
 /** A range of slots and the nodes that serve it: first the primary, then its replicas. */
 export interface SlotRange {
@@ -107,7 +108,7 @@ export class ClusterConnector extends DirectConnector {
 
   async #querySlots(node: HostPort): Promise<readonly SlotRange[]> {
     const { username, password, connectionName } = this.#options;
-    const redis = new Redis({
+    const redis = new UntracedRedis({
       username,
       password,
       connectionName,

@@ -1,6 +1,7 @@
 // An ioredis connection whose timeouts tolerate a stalled process: pending responses are read before a timeout fires.
 import type { Socket } from 'node:net';
-import { Command, Redis } from 'ioredis';
+import { Command, type Redis } from 'ioredis';
+import { UntracedRedis } from './untraced-redis.js';
 
 /**
  * After a handler blocks the event loop, or the process is starved of CPU, timers run before responses that arrived
@@ -58,7 +59,7 @@ function setSocketTimer(redis: Redis): void {
   });
 }
 
-export class StallTolerantRedis extends Redis {
+export class StallTolerantRedis extends UntracedRedis {
   override sendCommand(...[command, stream]: Parameters<Redis['sendCommand']>): unknown {
     command.setTimeout = setCommandTimer;
     return super.sendCommand(command, stream);

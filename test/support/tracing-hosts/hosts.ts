@@ -1,7 +1,10 @@
 // Starts a process as an application that already traces, or one that does not.
 import { join } from 'node:path';
 
-const { installHosts } = require('./install.cjs') as { installHosts(): void };
+export const { installHosts, requireHost } = require('./install.cjs') as {
+  installHosts(): void;
+  requireHost: NodeJS.Require;
+};
 
 export const HOSTS = ['none', 'automatic', 'sentry'] as const;
 export type Host = (typeof HOSTS)[number];

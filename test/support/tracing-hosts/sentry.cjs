@@ -1,4 +1,6 @@
 // The preload of an application with Sentry. It reports only errors, unless SENTRY_TRACES_SAMPLE_RATE is set.
 const { requireHost } = require('./install.cjs');
 
-requireHost('@sentry/node').init({ dsn: process.env.SENTRY_DSN });
+const { SENTRY_DSN: dsn, SENTRY_TRACES_SAMPLE_RATE: rate } = process.env;
+// Sentry instruments libraries only if the rate is among the options.
+requireHost('@sentry/node').init({ dsn, tracesSampleRate: rate === undefined ? undefined : Number(rate) });

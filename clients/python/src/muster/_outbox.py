@@ -15,6 +15,7 @@ from ._attempt import current_attempt
 from ._database import RECIPES, DatabaseAdapter, Transaction, outside_transaction, setup_error, state_of, table
 from ._json import dumps, present
 from ._tracing import current_traceparent
+from ._untraced import untraced
 from ._untrusted import MarkedTransport, keeps_order
 from .errors import InvalidInput
 
@@ -99,7 +100,7 @@ def _id_of_key(key: str, tenant: str | None) -> str:
 
 
 async def insert(transaction: Transaction, row: Row) -> None:
-    with _explaining():
+    with _explaining(), untraced():
         for text, values in _statements(transaction, row):
             if inspect.isawaitable(result := transaction.execute(text, values)):
                 await result
@@ -107,7 +108,7 @@ async def insert(transaction: Transaction, row: Row) -> None:
 
 def insert_blocking(transaction: Transaction, row: Row) -> None:
     """Runs in the calling thread, to which a connection may be bound."""
-    with _explaining():
+    with _explaining(), untraced():
         for text, values in _statements(transaction, row):
             if inspect.iscoroutine(result := transaction.execute(text, values)):
                 result.close()

@@ -24,6 +24,7 @@ from ._handle import lent
 from ._key_row import KeyRow
 from ._outage import OutageReport
 from ._step_code import Code, idempotency_key, not_supported
+from ._untraced import untraced
 from ._untrusted import MarkedTransport
 from .errors import InvalidInput, MusterError, UnrecordableResult
 
@@ -163,11 +164,12 @@ class KeyedTransaction:
         return await value if self._is_async and inspect.isawaitable(value) else value
 
     async def _rows(self, opened: Any, text: str, values: Sequence[str | None]) -> Any:
-        if isinstance(opened, DatabaseAdapter):
-            return await self._result_of(opened.execute(text, values))
-        # Tuples, whatever the connection's row factory is.
-        cursor = opened.cursor(row_factory=lambda _: tuple)
-        await self._result_of(cursor.execute(text, values))
+        with untraced():
+            if isinstance(opened, DatabaseAdapter):
+                return await self._result_of(opened.execute(text, values))
+            # Tuples, whatever the connection's row factory is.
+            cursor = opened.cursor(row_factory=lambda _: tuple)
+            await self._result_of(cursor.execute(text, values))
         rows = await self._result_of(cursor.fetchall())
         await self._result_of(cursor.close())
         return rows

@@ -19,6 +19,7 @@ from ._network import RelayedStream, needs_name, on_network_loop
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from ._unawaited import missing_await
+from ._untraced import untraced
 from .errors import ApiUnavailable, InvalidInput, MusterError, Suspended, error_of
 
 T = TypeVar("T")
@@ -167,7 +168,7 @@ class Transport:
     async def _exchange(self, request: httpx.Request, stream: bool) -> httpx.Response:
         token = _is_own_request.set(True)
         try:
-            with unobserved():
+            with unobserved(), untraced():
                 response = await self._http.send(request, stream=stream)
                 if not response.is_success:
                     await response.aread()

@@ -1,6 +1,5 @@
 // Finds servers that respond but may lose data or not survive another failure. Used by the overview, `muster doctor`
 // and the manager's log.
-import { Redis } from 'ioredis';
 import { z } from 'zod';
 import { dial } from '../../../base/bus/dial.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -8,6 +7,7 @@ import { clientTls } from '../../../base/net/tls.js';
 import type { Config } from '../../../base/process/config.js';
 import { type HostPort, parseRedisUrl, placeText, type RedisAddress } from '../../../base/redis/address.js';
 import { DirectConnector } from '../../../base/redis/connectors.js';
+import { UntracedRedis } from '../../../base/redis/untraced-redis.js';
 import { openManagement } from '../../tenancy/server-users/management.js';
 import {
   type BrokerNode,
@@ -49,7 +49,7 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
 
 async function askSentinel(place: HostPort, address: SentinelAddress, config: Config): Promise<SentinelView> {
   const { name, sentinelPassword: password, tls } = address;
-  const sentinel = new Redis({
+  const sentinel = new UntracedRedis({
     ...place,
     ...(password === undefined ? {} : { password }),
     ...(tls ? { tls: { ...clientTls(config, 'redis') } } : {}),
