@@ -29,6 +29,9 @@ function toNumber(value: unknown): unknown {
   return Number.isNaN(number) ? value : number;
 }
 
+/** A variable of OpenTelemetry. Any value is accepted, since it may be meant for the application's own SDK. */
+const standard = (description: string) => z.string().optional().meta({ description });
+
 /** Rejects a malformed network, which would otherwise be treated as a host name that never matches. */
 const areHosts = (text: string): boolean =>
   text.split(',').every((one) => !one.includes('/') || z.union([z.cidrv4(), z.cidrv6()]).safeParse(one.trim()).success);
@@ -295,7 +298,13 @@ export const settings = z.object({
         .max(1),
     )
     .default(1)
-    .meta({ description: 'Fraction of traces to record.' }),
+    .meta({ description: 'Fraction of traces to record. If set, it overrides OTEL_TRACES_SAMPLER.' }),
+  MUSTER_TRACE_PROMPTS: z
+    .enum(['off', 'on'])
+    .default('off')
+    .meta({
+      description: 'on: the spans of model requests contain their prompts and answers, redacted and truncated.',
+    }),
   MUSTER_TRACE_URL: z
     .string()
     .regex(/^https?:\/\/\S*\{trace_id\}\S*$/, 'it must be an http or https URL that contains {trace_id}')
@@ -306,6 +315,17 @@ export const settings = z.object({
     .string()
     .optional()
     .meta({ description: 'OpenTelemetry collector, traces only.' }),
+  OTEL_EXPORTER_OTLP_PROTOCOL: standard('`http/json` (default), `http/protobuf` or `grpc`.'),
+  OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: standard('The protocol for traces only.'),
+  OTEL_EXPORTER_OTLP_HEADERS: standard('Headers for the collector: `name=value,name=value`.'),
+  OTEL_EXPORTER_OTLP_TRACES_HEADERS: standard('Headers for traces only.'),
+  OTEL_TRACES_EXPORTER: standard('A list without `otlp`, such as `none`, turns the default exporter off.'),
+  OTEL_TRACES_SAMPLER: standard(
+    '`always_on`, `always_off` or `traceidratio`, each also with the prefix `parentbased_`.',
+  ),
+  OTEL_TRACES_SAMPLER_ARG: standard('The fraction for `traceidratio`.'),
+  OTEL_SERVICE_NAME: standard('The service name in traces.'),
+  OTEL_SDK_DISABLED: standard('`true`: start no span exporter.'),
   MUSTER_JAEGER_ENDPOINT: z
     .url()
     .default('http://localhost:14268/api/traces')
@@ -631,6 +651,7 @@ export function loadConfig(
   /** 'MUSTER_DEFAULTS', or the path of a package.json. Undefined if the level is 0.2 by omission. */
   readonly defaultsFrom?: string;
   readonly keepsAnswers: boolean;
+  readonly hasTraceSample: boolean;
 } {
   const given: Record<string, string> = {};
   for (const name of Object.keys(settings.shape)) {
@@ -689,7 +710,8 @@ export function loadConfig(
   }
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   const keepsAnswers = merged.MUSTER_STREAM_RETENTION_MS === undefined;
-  return Object.freeze({ ...config, source, file, defaultsFrom: chosen?.from, keepsAnswers });
+  const hasTraceSample = merged.MUSTER_TRACE_SAMPLE !== undefined;
+  return Object.freeze({ ...config, source, file, defaultsFrom: chosen?.from, keepsAnswers, hasTraceSample });
 }
 
 /** The level that the environment sets, or else the project. The schema of the settings validates it. */

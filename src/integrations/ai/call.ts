@@ -23,7 +23,7 @@ import { type CallOptions, type Candidate, candidatesOf, type Models } from './c
 import { type Choice, choose, type Miss } from './choice.js';
 import { nameOf } from './endpoint.js';
 import { describeFailure } from './failure-text.js';
-import { inModelSpan, tagUsage } from './model-span.js';
+import { inModelSpan, tagMessages, tagUsage } from './model-span.js';
 import type { CallOutcome, ChoiceReason } from './models/contract.js';
 import { ModelCallFailed } from './models/errors.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
@@ -282,8 +282,10 @@ class Call {
         const isSilent = meaningOf(error) === 'timeout';
         if (received !== undefined) measure(received, undefined, { cap, isSilent });
         if (receipt !== undefined && isSilent) receipt = { ...receipt, timedOut: true };
+        tagMessages(this.#services.config, model, request, received);
         throw error;
       });
+      tagMessages(this.#services.config, model, request, answer);
       return { answer, ...measure(answer, answer) };
     };
     try {

@@ -1,11 +1,14 @@
-// The span of one request to a model, by OpenTelemetry's conventions for generative AI. It holds no messages.
+// The span of one request to a model, by OpenTelemetry's conventions for generative AI. It holds messages only with
+// MUSTER_TRACE_PROMPTS.
 import type { Attributes } from '@opentelemetry/api';
 import { propertyOf } from '../../base/errors/record.js';
-import { tagSpan, withSpan } from '../../base/telemetry/tracing.js';
+import type { Config } from '../../base/process/config.js';
+import { isRecording, tagSpan, withSpan } from '../../base/telemetry/tracing.js';
 import { providerOf } from './candidates.js';
 import type { ChoiceReason } from './models/contract.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import type { Measured } from './quote.js';
+import { inputMessages, outputMessages } from './span-messages.js';
 
 /** OpenTelemetry's names, where they differ from those of the provider packages. The first match applies. */
 const PROVIDER_NAMES: readonly (readonly [RegExp, string])[] = [
@@ -19,8 +22,10 @@ const PROVIDER_NAMES: readonly (readonly [RegExp, string])[] = [
   [/^watsonx\b/, 'ibm.watsonx.ai'],
 ];
 
+const operationOf = (model: Model): string => (propertyOf(model, 'operation') === 'embeddings' ? 'embeddings' : 'chat');
+
 export function inModelSpan<T>(model: Model, request: ModelRequest, reason: ChoiceReason, run: () => T): T {
-  const operation = propertyOf(model, 'operation') === 'embeddings' ? 'embeddings' : 'chat';
+  const operation = operationOf(model);
   const attributes = (): Attributes => ({
     'gen_ai.operation.name': operation,
     'gen_ai.provider.name': PROVIDER_NAMES.find(([names]) => names.test(model.provider))?.[1] ?? providerOf(model),
@@ -47,5 +52,19 @@ export function tagUsage({ response, finishReason }: Partial<Answer>, { tokens, 
     'gen_ai.usage.reasoning.output_tokens': tokens.reasoning,
     'muster.usage.estimated': tokens.estimated,
     'muster.cost.usd': cost.usd,
+  });
+}
+
+/** Call within inModelSpan(). `answer` is undefined if the request failed before any of it arrived. */
+export function tagMessages(
+  config: Config,
+  model: Model,
+  request: ModelRequest,
+  answer: Partial<Answer> | undefined,
+): void {
+  if (config.MUSTER_TRACE_PROMPTS === 'off' || operationOf(model) !== 'chat' || !isRecording()) return;
+  tagSpan({
+    'gen_ai.input.messages': inputMessages(request.prompt, config),
+    'gen_ai.output.messages': answer && outputMessages(answer, config),
   });
 }

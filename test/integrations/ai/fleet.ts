@@ -23,7 +23,7 @@ export const PRICES = {
   large: { input: 10, output: 20 },
 };
 
-export function useFleet() {
+export function useFleet(settings: Record<string, string> = {}) {
   const codes: Code[] = [];
   const input = z.object({ code: z.int() });
   const job = workflow(capability('job', { input, retry: { base_ms: 1 }, breaker: false }), ({ code }, flow) =>
@@ -56,7 +56,7 @@ export function useFleet() {
   };
   beforeEach(async () => {
     fleet.server = await modelServer();
-    fleet.client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+    fleet.client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', ...settings } });
     fleet.agent = await agent('worker', job, { concurrency: 8 }).start(fleet.client);
   });
   afterEach(async () => {
