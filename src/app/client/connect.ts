@@ -30,6 +30,7 @@ import type { Manager } from '../manager/manager.js';
 import { redisStores } from '../stores.js';
 import { sinkOf } from '../telemetry/app-logger.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
+import { chosenSample, OTLP_SETTINGS, traceExport } from '../telemetry/trace-settings.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { countUnscraped, RedisUnscrapedStore } from '../telemetry/unscraped.js';
 import { Client } from './client.js';
@@ -138,7 +139,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
-  const derived = { source: true, file: true, defaultsFrom: true, keepsAnswers: true };
+  const derived = { source: true, file: true, defaultsFrom: true, keepsAnswers: true, hasTraceSample: true };
   checkOptions<object>('connect: settings', own, {
     ...settings.shape,
     ...derived,
@@ -150,6 +151,9 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);
   // An address among the options overrides both of its variables.
   const overridden = SHARED_NAMES.filter((name) => given[name] !== undefined).map((name) => [`MUSTER_${name}`, '']);
+  // Likewise, an option for all signals overrides the environment's variable for traces.
+  for (const name of OTLP_SETTINGS)
+    if (own[`OTEL_EXPORTER_OTLP_${name}`] !== undefined) overridden.push([`OTEL_EXPORTER_OTLP_TRACES_${name}`, '']);
   return loadConfig({
     ...process.env,
     ...Object.fromEntries(overridden),
@@ -177,7 +181,8 @@ export async function openPorts(
       `${memory ? 'Memory was requested' : 'AMQP_URL and REDIS_URL are not set'}, but a slim bundle cannot run in memory: set both URLs, or ${ADD_PARTS}`,
     );
   const metrics = registry && (await import('../telemetry/app-registry.js')).registerMetrics(registry, systemClock);
-  const mode = traceMode(config);
+  const { mode, reason, isMistake } = traceExport(config);
+  if (isMistake) warnOnce(`Muster exports no spans with OTLP, because ${reason}`);
   const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
   const level = logLevelOf(config);
   const loki = level === 'silent' ? undefined : await openSink(config, component);
@@ -186,7 +191,7 @@ export async function openPorts(
   const wanted = logged(level);
   const observe = (emitter: Emitter): void => {
     if (level !== 'silent') emitter.on(log, wanted);
-    if (mode !== 'none') emitter.on(traceEvents, tracedEvents);
+    if (mode !== 'none' || isTracing()) emitter.on(traceEvents, tracedEvents);
     if (metrics !== undefined) emitter.on(metrics.listener);
   };
   const closeTelemetry = async (): Promise<void> => {
@@ -232,7 +237,8 @@ async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: 
     mode,
     serviceName: `muster-${name}`,
     jaegerEndpoint: config.MUSTER_JAEGER_ENDPOINT,
-    sampleRatio: config.MUSTER_TRACE_SAMPLE,
+    sampleRatio: chosenSample(config),
+    settings: config,
   });
 }
 
@@ -249,12 +255,6 @@ async function openSink(config: Config, component: string): Promise<LogSink | un
     env: config.MUSTER_ENV,
     component,
   });
-}
-
-/** The default mode, otlp, applies only if a collector is configured. There is no fallback to localhost. */
-function traceMode(config: Config): Config['MUSTER_TRACES'] {
-  const collector = config.OTEL_EXPORTER_OTLP_ENDPOINT ?? config.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT;
-  return config.MUSTER_TRACES === 'otlp' && collector === undefined ? 'none' : config.MUSTER_TRACES;
 }
 
 /** In-memory mode also runs a manager, without which nothing would be retried, scheduled or rescued. */

@@ -1,12 +1,17 @@
-// Exports spans by registering the OpenTelemetry SDK with OTLP, Jaeger or both. The SDK takes 0.3 s to load, so it is
+// Exports spans with the OpenTelemetry SDK, by OTLP, to Jaeger or both. The SDK takes 0.3 s to load, so it is
 // loaded only when tracing is on. A collector outage causes no error, log line or delay: lost spans are only counted.
 import http from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { isDeepStrictEqual } from 'node:util';
+import type { Resource } from '@opentelemetry/resources';
+import type { Sampler, SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { Closed } from '../../base/errors/errors.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
+import { wholeEnvironment } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
-import { isTracing, sampledByIdAlone } from '../../base/telemetry/tracing.js';
+import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetry/tracing.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
+import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
 const SHUTDOWN_MS = 3000;
@@ -25,17 +30,19 @@ export interface TracingOptions {
   /** Default JAEGER_ENDPOINT. */
   readonly jaegerEndpoint?: string;
   /**
-   * Share of traces to record, 0 to 1, default 1. Decided by the trace id, so processes with the same ratio record the
-   * same traces.
+   * Share of traces to record, 0 to 1. Decided by the trace id, so processes with the same ratio record the same
+   * traces. Default: as OTEL_TRACES_SAMPLER says, or 1.
    */
-  readonly sampleRatio?: number;
+  readonly sampleRatio?: number | undefined;
+  /** Default: the environment. */
+  readonly settings?: OtelSettings;
   /** Resource attributes, added to every span of this process. */
   readonly attributes?: Readonly<Record<string, string>>;
   readonly clock?: Clock;
 }
 
 export interface Tracing {
-  /** Flushes for at most 3 s, and unregisters the SDK. Never rejects, and may be called twice. */
+  /** Flushes for at most 3 s. The last user also unregisters the SDK. Never rejects, and may be called twice. */
   shutdown(): Promise<void>;
   /** How many spans exporters could not deliver. In mode both, a span that neither delivered counts twice. */
   lost(): number;
@@ -43,66 +50,149 @@ export interface Tracing {
 
 const NO_TRACING: Tracing = { shutdown: async () => {}, lost: () => 0 };
 
+interface Collector {
+  readonly kind: 'otlp' | 'jaeger';
+  /** Undefined: the default of the exporter. */
+  readonly url: string | undefined;
+}
+
+interface Exporting {
+  /** The collectors and the sampling, to compare with those of a later user. */
+  readonly signature: string;
+  users: number;
+  flush(): Promise<void>;
+  stop(): Promise<void>;
+  lost(): number;
+}
+
+/** All clients, agents and managers of a process share the exporters of the first. */
+let exporting: Exporting | undefined;
+
 /**
- * Registers the SDK for this process. If the host program has registered its own, spans go there and nothing is
- * started.
+ * Exports the spans of this process. If the host program has registered its own SDK, that one receives them too, and
+ * no second exporter is started for a collector to which it already exports.
  */
 export async function startTracing(options: TracingOptions): Promise<Tracing> {
-  if (options.mode === 'none' || isTracing()) return NO_TRACING;
-  const { core, node, resources, trace } = load();
+  if (options.mode === 'none') return NO_TRACING;
+  const settings: OtelSettings = options.settings ?? wholeEnvironment();
+  const collectors: Collector[] = [];
+  if (options.mode !== 'jaeger') collectors.push({ kind: 'otlp', url: otlpUrl(settings) });
+  if (options.mode !== 'otlp') collectors.push({ kind: 'jaeger', url: options.jaegerEndpoint ?? JAEGER_ENDPOINT });
+  const sampling = samplingOf(settings, options.sampleRatio);
+  const signature = JSON.stringify([collectors, sampling.ratio]);
+  if (exporting === undefined) {
+    const started = startExporting(options, settings, collectors, sampling);
+    if (started === undefined) return NO_TRACING;
+    exporting = { ...started, signature, users: 0 };
+  } else if (exporting.signature !== signature)
+    warnOnce('This process already exports spans with another collector or sample ratio, which stay in effect');
+  return use(exporting);
+}
+
+function use(shared: Exporting): Tracing {
+  // Lost spans are reported once per process.
+  const isFirst = shared.users++ === 0;
+  let leaving: Promise<void> | undefined;
+  const leave = (): Promise<void> => {
+    if (--shared.users > 0) return shared.flush();
+    exporting = undefined;
+    return shared.stop();
+  };
+  return { shutdown: () => (leaving ??= leave()), lost: () => (isFirst ? shared.lost() : 0) };
+}
+
+/** Undefined if the host's SDK already does what the settings ask for. */
+function startExporting(
+  options: TracingOptions,
+  settings: OtelSettings,
+  collectors: readonly Collector[],
+  sampling: Sampling,
+): Pick<Exporting, 'flush' | 'stop' | 'lost'> | undefined {
+  const host = activeTracer();
+  const missing = collectors.filter(({ url }) => !host || url === undefined || !loadBeside().hostExportsTo(url));
+  const isSameCollector = missing.length === 0;
+  if (isSameCollector && !overrulesHost(options, settings)) return undefined;
+  if (sampling.problem !== undefined) warnOnce(`${sampling.problem}, so all traces are recorded`);
+
   const agents: http.Agent[] = [];
   const losses: Losses = { failed: 0, pending: 0 };
-  const exporters: CountedExporter[] = [];
-  const otlpSetting: OtlpSetting = (name) =>
-    core.getStringFromEnv(`OTEL_EXPORTER_OTLP_TRACES_${name}`) ?? core.getStringFromEnv(`OTEL_EXPORTER_OTLP_${name}`);
-  if (options.mode !== 'jaeger') exporters.push(counted(otlpExporter(otlpSetting, agents), losses));
-  if (options.mode !== 'otlp') exporters.push(counted(jaegerExporter(options.jaegerEndpoint), losses));
-  const processors = exporters.map((exporter): SpanProcessor => new trace.BatchSpanProcessor(exporter));
-  const own = resources.resourceFromAttributes({ 'service.name': options.serviceName, ...options.attributes });
-  // A parent that is "not sampled" is respected. For one that is "sampled" the ratio still applies, since senders
-  // without an SDK always set that flag.
-  const byRatio = new trace.TraceIdRatioBasedSampler(options.sampleRatio ?? 1);
-  const sdk = new node.NodeSDK({
-    resource: resources.defaultResource().merge(own),
-    // Not the process detector: it would send the command line, which may contain secrets.
-    resourceDetectors: [resources.envDetector],
-    sampler: new trace.ParentBasedSampler({ root: byRatio, remoteParentSampled: byRatio }),
-    spanProcessors: processors,
+  const exporters = (isSameCollector ? collectors : missing).map(({ kind, url }) =>
+    counted(kind === 'otlp' ? otlpExporter(settings, agents) : jaegerExporter(url), losses),
+  );
+  const { BatchSpanProcessor } = load().trace;
+  const spanProcessors = exporters.map((exporter): SpanProcessor => new BatchSpanProcessor(exporter));
+  const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanProcessors };
+  if (host === undefined) register(config, sampling);
+  else shareTracer(loadBeside().besideHost(host, config, isSameCollector));
+
+  // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.
+  const withEach = (call: 'forceFlush' | 'shutdown'): Promise<void> =>
+    within(SHUTDOWN_MS, options.clock ?? systemClock, Promise.allSettled(spanProcessors.map((one) => one[call]())));
+  let isStopped = false;
+  return {
+    flush: () => withEach('forceFlush'),
+    async stop() {
+      isStopped = true;
+      // First, so that a connect() during the flush starts its own exporters.
+      if (host === undefined) unregister();
+      else shareTracer(undefined);
+      await withEach('shutdown');
+      // Aborts open requests, whose sockets would keep the process alive. The exporters close in the background.
+      for (const agent of agents) agent.destroy();
+      for (const exporter of exporters) void exporter.close();
+    },
+    lost: () => losses.failed + (isStopped ? losses.pending : 0),
+  };
+}
+
+/** Whether the sampling was chosen in a way that the host's SDK, which reads only the environment, cannot know. */
+function overrulesHost({ sampleRatio }: TracingOptions, settings: OtelSettings): boolean {
+  return (
+    sampleRatio !== undefined ||
+    !isDeepStrictEqual(samplingOf(settings, undefined), samplingOf(wholeEnvironment(), undefined))
+  );
+}
+
+function register(
+  config: { resource: Resource; sampler: Sampler; spanProcessors: SpanProcessor[] },
+  sampling: Sampling,
+): void {
+  new (loadBundled().NodeSDK)({
+    ...config,
+    autoDetectResources: false,
     // Empty, or the SDK would export metrics and logs too.
     metricReaders: [],
     logRecordProcessors: [],
     instrumentations: [],
-  });
-  sdk.start();
-  // The sampler is set in the code above, so OTEL_TRACES_SAMPLER cannot replace it.
-  sampledByIdAlone(true);
-  let stopping: Promise<void> | undefined;
-  const clock = options.clock ?? systemClock;
-  return {
-    shutdown: () => {
-      stopping ??= stop(processors, exporters, agents, clock);
-      return stopping;
-    },
-    lost: () => losses.failed + (stopping === undefined ? 0 : losses.pending),
-  };
+  }).start();
+  sampledByIdAlone(sampling.parent !== 'nothing');
 }
 
-async function stop(
-  processors: readonly SpanProcessor[],
-  exporters: readonly CountedExporter[],
-  agents: readonly http.Agent[],
-  clock: Clock,
-): Promise<void> {
-  // One by one: the SDK's own shutdown stops at the first failure, and the last spans of the others would be lost.
-  await within(SHUTDOWN_MS, clock, Promise.allSettled(processors.map((processor) => processor.shutdown())));
-  // Aborts open requests, whose sockets would keep the process alive. The exporters close in the background.
-  for (const agent of agents) agent.destroy();
-  for (const exporter of exporters) void exporter.close();
+function unregister(): void {
   const { context, propagation, trace } = require('@opentelemetry/api') as typeof import('@opentelemetry/api');
   sampledByIdAlone(false);
   trace.disable();
   context.disable();
   propagation.disable();
+}
+
+function resourceOf({ serviceName, attributes }: TracingOptions, settings: OtelSettings): Resource {
+  const { defaultResource, detectResources, envDetector, resourceFromAttributes } = load().resources;
+  return (
+    defaultResource()
+      .merge(resourceFromAttributes({ 'service.name': serviceName, ...attributes }))
+      // Not the process detector: it would send the command line, which may contain secrets.
+      .merge(detectResources({ detectors: [envDetector] }))
+      .merge(resourceFromAttributes({ 'service.name': settings.OTEL_SERVICE_NAME }))
+  );
+}
+
+function samplerOf({ ratio, parent }: Sampling): Sampler {
+  const { ParentBasedSampler, TraceIdRatioBasedSampler } = load().trace;
+  const root = new TraceIdRatioBasedSampler(ratio);
+  if (parent === 'nothing') return root;
+  if (parent === 'everything') return new ParentBasedSampler({ root });
+  return new ParentBasedSampler({ root, remoteParentSampled: root, localParentSampled: root });
 }
 
 function within(ms: number, clock: Clock, work: Promise<unknown>): Promise<void> {
@@ -116,19 +206,23 @@ function within(ms: number, clock: Clock, work: Promise<unknown>): Promise<void>
   });
 }
 
-/** Loads the packages that every mode needs. */
-function load() {
+function loading<T>(load: () => T): T {
   try {
-    return {
-      core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
-      node: require('./opentelemetry.js') as typeof import('./opentelemetry.js'),
-      resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
-      trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
-    };
+    return load();
   } catch (error) {
     throw loadError(error);
   }
 }
+
+/** Loads the packages that every mode needs. */
+const load = () =>
+  loading(() => ({
+    core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
+    resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
+    trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
+  }));
+const loadBundled = () => loading(() => require('./opentelemetry.js') as typeof import('./opentelemetry.js'));
+const loadBeside = () => require('./host-provider.js') as typeof import('./host-provider.js');
 
 /**
  * A collector may close an idle connection just as the next batch is sent on it. The OTLP exporters then send the batch
@@ -150,30 +244,30 @@ function jaegerExporter(endpoint: string = JAEGER_ENDPOINT): SpanExporter {
   }
 }
 
-type OtlpSetting = (name: 'PROTOCOL' | 'ENDPOINT') => string | undefined;
-
-function otlpExporter(setting: OtlpSetting, agents: http.Agent[]): SpanExporter {
-  // For https the exporter's own agent is needed, which reads the OTEL_*_CERTIFICATE variables.
-  const options = setting('ENDPOINT')?.startsWith('https:')
-    ? {}
-    : {
-        httpAgentOptions: (): http.Agent => {
-          const agent = new NoRetryAgent({ keepAlive: true });
-          agents.push(agent);
-          return agent;
-        },
-      };
-  const protocol = setting('PROTOCOL');
-  try {
-    if (protocol === 'grpc') return new (load().node.GrpcExporter)({});
-    const http =
-      protocol === 'http/protobuf'
-        ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))
-        : (require('@opentelemetry/exporter-trace-otlp-http') as typeof import('@opentelemetry/exporter-trace-otlp-http'));
-    return new http.OTLPTraceExporter(options);
-  } catch (error) {
-    throw loadError(error);
+function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporter {
+  const url = otlpUrl(settings);
+  const protocol = otlpSetting(settings, 'PROTOCOL');
+  const { parseKeyPairsIntoRecord } = load().core;
+  const headers = {
+    ...parseKeyPairsIntoRecord(settings.OTEL_EXPORTER_OTLP_HEADERS),
+    ...parseKeyPairsIntoRecord(settings.OTEL_EXPORTER_OTLP_TRACES_HEADERS),
+  };
+  if (protocol === 'grpc') {
+    const { GrpcExporter, GrpcMetadata } = loadBundled();
+    return new GrpcExporter({ url, metadata: GrpcMetadata.fromHttp2Headers(headers) });
   }
+  const newAgent = (): http.Agent => {
+    const agent = new NoRetryAgent({ keepAlive: true });
+    agents.push(agent);
+    return agent;
+  };
+  const { OTLPTraceExporter } = loading(() =>
+    protocol === 'http/protobuf'
+      ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))
+      : (require('@opentelemetry/exporter-trace-otlp-http') as typeof import('@opentelemetry/exporter-trace-otlp-http')),
+  );
+  // For https the exporter's own agent is needed, which reads the OTEL_*_CERTIFICATE variables.
+  return new OTLPTraceExporter({ url, headers, httpAgentOptions: url?.startsWith('https:') ? undefined : newAgent });
 }
 
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT']);

@@ -1,16 +1,24 @@
 // Creates spans with the OpenTelemetry API alone. They go to the SDK that is registered, by tracing-sdk.ts or by the
 // host program. Without an SDK each function only does a check and a call: it allocates nothing, and passes
 // traceparents through unchanged.
-import type { Attributes, Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api';
+import type {
+  Attributes,
+  Context,
+  Link,
+  Span,
+  SpanContext,
+  SpanOptions as StartOptions,
+  Tracer,
+  TracerProvider,
+} from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
 import type { Random } from '../time/clock.js';
 import { redactError } from './redact.js';
+import { REGISTERED } from './untraced.js';
 
 type Api = typeof import('@opentelemetry/api');
 /** Set once a tracer is active. */
 let api: Api;
-/** Where all copies of the OpenTelemetry API in a process keep their registrations. */
-const REGISTERED = Symbol.for('opentelemetry.js.api.1');
 
 const KINDS = {
   internal: 'INTERNAL',
@@ -29,11 +37,28 @@ const attributesNow = (attributes: SpanAttributes): Attributes =>
 let knownProvider: TracerProvider | undefined;
 let knownTracer: Tracer | undefined;
 /** Set while the registered SDK is ours; see sampledByIdAlone(). */
-let ownTracer: Tracer | undefined;
+let ownTracer: SpanStarter | undefined;
+let sharedTracer: SharedTracer | undefined;
+
+export interface SpanStarter {
+  startSpan(name: string, options: StartOptions, parent: Context): Span;
+}
+
+/** Starts each span in the host's provider and in a private one. */
+export interface SharedTracer extends SpanStarter {
+  /** True for a span of the host that it has not sampled. That decision does not bind Muster's collector. */
+  isDeclinedByHost(span: Span): boolean;
+}
+
+/** Replaces the tracer of the registered SDK, until it is called with undefined. */
+export function shareTracer(tracer: SharedTracer | undefined): void {
+  sharedTracer = tracer;
+}
 
 /** The tracer of the registered SDK; undefined if there is none. */
-function activeTracer(): Tracer | undefined {
+export function activeTracer(): SpanStarter | undefined {
   if (ownTracer !== undefined) return ownTracer;
+  if (sharedTracer !== undefined) return sharedTracer;
   // Without an SDK the API is not even loaded, so agents start sooner.
   if (!(REGISTERED in globalThis)) return undefined;
   api ??= require('@opentelemetry/api') as Api;
@@ -70,7 +95,7 @@ export function sampledByIdAlone(known: boolean): void {
 export function currentTraceparent(): string | undefined {
   if (activeTracer() === undefined) return undefined;
   const span = api.trace.getActiveSpan();
-  return span === undefined ? undefined : formatTraceparent(span.spanContext());
+  return span === undefined || sharedTracer?.isDeclinedByHost(span) ? undefined : formatTraceparent(span.spanContext());
 }
 
 /**

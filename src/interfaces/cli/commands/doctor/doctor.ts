@@ -56,6 +56,7 @@ import { postgresLoginFindings } from './postgres-login.js';
 import { exitCodeOf, notChecked, Report, reportText, unlessDenied } from './report.js';
 import { retentionFindings } from './retention.js';
 import { hiddenFindings, storeTrial } from './store-trial.js';
+import { traceFindings } from './traces.js';
 
 const TIMEOUT_MS = 4000;
 const MAX_LOCKS = 1000;
@@ -93,6 +94,7 @@ export async function doctor(output: Output, _words: readonly unknown[], options
       await Promise.all([broker?.bus.close(), postgres?.close()]);
     }
   }
+  report.add(...traceFindings(config));
   const result = report.result();
   const { status, findings, unchecked } = result;
   const document = {
