@@ -42,6 +42,7 @@ import { Unpacker } from './queue/tasks/dispatch/packs/unpacker.js';
 import type { OfferWatch } from './queue/tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './queue/tasks/outcomes.js';
 import { PendingTasks } from './queue/tasks/pending.js';
+import { traceTaskEvents } from './queue/tasks/trace-events.js';
 import { Watermark } from './queue/tasks/watermark.js';
 import { Values } from './queue/values/values.js';
 import { recordAlarms } from './runtime/outages/alarms.js';
@@ -158,6 +159,7 @@ export abstract class CoreInstance {
     this.config = config;
     this.emitter = createEmitter(id, clock);
     ports.observe(this.emitter);
+    traceTaskEvents(this);
     const { emitter } = this;
     this.assigned = new AssignedSender({
       bus,

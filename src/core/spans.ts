@@ -1,18 +1,24 @@
 // The names and attributes of spans, following OpenTelemetry's conventions for messaging and agents.
 // submit -> send (dispatch) and process (attempt), both children of the submit; request -> serve; publish -> delivery.
 // No object here starts with a spread: adding fields to such a copy takes V8 ten times as long.
+
 import type { Attributes } from '@opentelemetry/api';
 import type { IncomingMessage } from '../base/bus/port.js';
-import { PRIORITIES, type Priority, type PriorityClass } from '../base/priority.js';
+import { exchangeName, taskKey, taskQueue } from '../base/bus/topology.js';
+import { type ErrorRecord, errorRecord } from '../base/errors/record.js';
+import { salvageFields } from '../base/json/parse.js';
+import { PRIORITIES, type Priority, type PriorityClass, toClass } from '../base/priority.js';
 import { redactText } from '../base/telemetry/redact.js';
+import { extrasIn, type TraceExtras } from '../base/telemetry/trace-extras.js';
 import {
   addPastSpan,
   addSpanEvent,
+  currentExtras,
   currentTraceparent,
-  failSpan,
-  isRecording,
   isTracing,
+  linkSpan,
   newTraceparent,
+  type PastSpan,
   type RootSpan,
   startRootSpan,
   tagSpan,
@@ -20,7 +26,9 @@ import {
   withSpan,
 } from '../base/telemetry/tracing.js';
 import type { Random } from '../base/time/clock.js';
-import type { EmittedName, EmittedRecord } from './catalog.js';
+import type { EmittedRecord } from './catalog.js';
+import type { TaskMessage } from './queue/tasks/contract.js';
+import type { AttemptTrace } from './queue/tasks/store-types.js';
 
 /** The data of a task that spans need; a ReadyTask of the store has it. */
 export interface TracedTask {
@@ -29,6 +37,7 @@ export interface TracedTask {
   readonly priority: Priority | PriorityClass;
   readonly attempt: number;
   readonly traceparent?: string | undefined;
+  readonly extras?: TraceExtras | undefined;
   /** The run's label `workflow_type`. */
   readonly workflowType?: string | undefined;
 }
@@ -44,17 +53,23 @@ export interface TracedSubmit {
   readonly workflowType?: string | undefined;
   /** The parent if no span is active: the task being handled, or what the caller passed. */
   readonly parent?: string | undefined;
+  readonly extras?: TraceExtras | undefined;
   /** `parent` also replaces an active span of another trace. */
   readonly joinsParent?: boolean;
 }
 
 /**
  * Submits inside the span `submit <exchange>`: a child of the active span or of `parent`, or the root of a new trace.
- * `run` receives the traceparent to store with the tasks. It exists even without an SDK, so that later spans can join
- * the trace.
+ * `run` receives the trace context to store with the tasks. The traceparent exists even without an SDK, so that later
+ * spans can join the trace.
  */
-export function submitSpan<T>(about: TracedSubmit, random: Random, run: (traceparent: string) => T): T {
-  if (!isTracing()) return run(about.parent ?? newTraceparent(random, true));
+export function submitSpan<T>(
+  about: TracedSubmit,
+  random: Random,
+  run: (traceparent: string, extras: TraceExtras | undefined) => T,
+): T {
+  const { extras } = about;
+  if (!isTracing()) return run(about.parent ?? newTraceparent(random, true), extras);
   const active = currentTraceparent();
   const isElsewhere = about.joinsParent === true && traceIdOf(active) !== traceIdOf(about.parent);
   const parent = active === undefined || isElsewhere ? about.parent : undefined;
@@ -63,7 +78,8 @@ export function submitSpan<T>(about: TracedSubmit, random: Random, run: (tracepa
     `submit ${about.exchange}`,
     parent,
     () => ofSubmit(about),
-    (traceparent) => run(traceparent ?? newTraceparent(random, true)),
+    (traceparent) => run(traceparent ?? newTraceparent(random, true), currentExtras(extras)),
+    { extras },
   );
 }
 
@@ -100,54 +116,86 @@ export function dispatchSpan<T>(
   const attributes = (): Attributes => ({
     'messaging.rabbitmq.destination.routing_key': routingKey,
     ...messaging('send', 'send', `${exchange}:${routingKey}`),
-    ...ofTask(task, workflowTypeIn(task.body)),
+    ...ofTask(task, fieldIn(task.body, 'workflow_type')),
   });
-  return withSpan('producer', `send ${exchange}`, task.traceparent, attributes, run, { detached: true, leaf: true });
+  const options = { detached: true, leaf: true, extras: fieldIn(task.body, 'trace_extras') };
+  return withSpan('producer', `send ${exchange}`, task.traceparent, attributes, run, options);
 }
 
-/**
- * The dispatcher has the message only as a string, which is parsed only if it contains the field and the span is
- * recorded.
- */
-function workflowTypeIn(body: string): string | undefined {
-  return body.includes('"workflow_type":') ? (JSON.parse(body) as { workflow_type?: string }).workflow_type : undefined;
+/** The dispatcher has the message only as a string, which is parsed only if it contains the field. */
+function fieldIn<Name extends 'workflow_type' | 'trace_extras'>(
+  body: string,
+  name: Name,
+): TaskMessage[Name] | undefined {
+  return body.includes(`"${name}":`) ? (JSON.parse(body) as TaskMessage)[name] : undefined;
 }
 
-export interface ProcessPlace {
-  readonly exchange: string;
-  readonly routingKey: string;
-  readonly queue: string;
-  /** The queue's name without the agent's id, if `queue` is an inbox: keeps the number of span names low. */
-  readonly template?: string;
-}
 export interface TracedAgent {
   readonly id: string;
   readonly name: string;
 }
 
-/**
- * Runs an attempt inside the span `process <queue>`, a child of the submit. Spans that the handler creates are its
- * descendants.
- */
-export function processSpan<T>(task: TracedTask, place: ProcessPlace, agent: TracedAgent, run: () => T): T {
-  if (!isTracing()) return run();
-  const attributes = (): Attributes => ({
-    'messaging.rabbitmq.destination.routing_key': place.routingKey,
-    ...messaging('process', 'process', `${place.exchange}:${place.routingKey}:${place.queue}`),
+/** Spans name the queue of the task's capability and class, even if the task bypassed it. */
+const queueOf = (prefix: string, task: TracedTask): string => taskQueue(prefix, task.capability, classOf(task));
+const classOf = ({ priority }: TracedTask): PriorityClass =>
+  typeof priority === 'number' ? priority : toClass(priority);
+
+/** Describes an attempt by its task alone, so that a trace does not depend on how the task reached its agent. */
+function ofAttempt(prefix: string, task: TracedTask, agent: TracedAgent): Attributes {
+  const key = taskKey(task.capability, classOf(task));
+  return {
+    'messaging.rabbitmq.destination.routing_key': key,
+    ...messaging('process', 'process', `${exchangeName(prefix, 'task')}:${key}:${queueOf(prefix, task)}`),
     ...ofTask(task),
     ...ofAgent(agent),
-    ...(place.template === undefined ? {} : { 'messaging.destination.template': place.template }),
-  });
-  return withSpan('consumer', `process ${place.template ?? place.queue}`, task.traceparent, attributes, run, {
-    detached: true,
-  });
+  };
 }
 
-/** Adds the span `process <capability>` for a finished attempt of a bus-only agent, which exports no spans itself. */
-export function addProcessSpan(task: TracedTask, agent: TracedAgent, how: Parameters<typeof addPastSpan>[3]): void {
+/**
+ * Runs an attempt inside the span `process <queue>`, a child of the submit. `run` gets the span's traceparent, and spans
+ * that the handler creates are its descendants.
+ */
+export function processSpan<T>(
+  prefix: string,
+  task: TracedTask,
+  agent: TracedAgent,
+  run: (traceparent: string | undefined) => T,
+): T {
+  if (!isTracing()) return run(task.traceparent);
+  const attributes = (): Attributes => ofAttempt(prefix, task, agent);
+  const options = { detached: true, extras: task.extras };
+  return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
+}
+
+/** Adds to the active attempt what only the store knows. */
+export function describeAttempt({ isReplay, dependencies }: AttemptTrace): void {
+  if (isReplay) tagSpan({ 'muster.task.replay': true });
+  linkSpan(dependencies);
+}
+
+/** Adds the span of a finished attempt of a bus-only agent, which exports no spans itself. */
+export function addProcessSpan(prefix: string, task: TracedTask, agent: TracedAgent, how: PastSpan): void {
   if (!isTracing()) return;
-  const attributes = Object.assign(messaging('process', 'process', task.capability), ofTask(task), ofAgent(agent));
-  addPastSpan(`process ${task.capability}`, task.traceparent ?? '', attributes, how, 'consumer');
+  const past = { ...how, extras: task.extras };
+  addPastSpan(
+    `process ${queueOf(prefix, task)}`,
+    task.traceparent ?? '',
+    ofAttempt(prefix, task, agent),
+    past,
+    'consumer',
+  );
+}
+
+/** Adds the span `fail <queue>` or `replay <queue>`, a child of the submit, for a change outside an attempt. */
+export function addTaskSpan(
+  name: 'fail' | 'replay',
+  prefix: string,
+  task: TracedTask,
+  at: number,
+  error?: ErrorRecord,
+): void {
+  const how = { from: at, to: at, error, extras: task.extras };
+  addPastSpan(`${name} ${queueOf(prefix, task)}`, task.traceparent ?? '', ofTask(task), how);
 }
 
 /** Approves inside the span `approve`, a child of the task's submit. It is linked to the active span, or to `by`. */
@@ -184,13 +232,14 @@ export function requestSpan<T>(
 /** Serves a request inside the span `process <exchange>`, a child of the caller's span. */
 export function serveSpan<T>(
   request: TracedRequest,
-  traceparent: string | undefined,
+  headers: IncomingMessage['headers'],
   agent: TracedAgent,
   run: () => T,
 ): T {
   if (!isTracing()) return run();
   const attributes = (): Attributes => Object.assign(ofRequest(request, 'process'), ofAgent(agent));
-  return withSpan('server', `process ${request.exchange}`, traceparent, attributes, run, { detached: true });
+  const options = { detached: true, extras: extrasIn(headers) };
+  return withSpan('server', `process ${request.exchange}`, traceparentIn(headers), attributes, run, options);
 }
 
 /** Publishes an event inside the span `send <exchange>`. `run` gets the traceparent for its headers, like requestSpan(). */
@@ -212,7 +261,6 @@ export function publishSpan<T>(
 /** Calls a subscription's handler inside the span `process <subscription>`, a child of the publisher's span. */
 export function deliverySpan<T>(subscription: string, message: IncomingMessage, attempt: number, run: () => T): T {
   if (!isTracing()) return run();
-  const { traceparent } = message.headers;
   const attributes = (): Attributes => ({
     'messaging.message.id': message.messageId,
     'messaging.destination.subscription.name': subscription,
@@ -220,30 +268,44 @@ export function deliverySpan<T>(subscription: string, message: IncomingMessage, 
     'muster.event.attempt': attempt,
     ...messaging('process', 'process', message.queue),
   });
-  const parent = typeof traceparent === 'string' ? traceparent : undefined;
-  return withSpan('consumer', `process ${subscription}`, parent, attributes, run, { detached: true });
+  const options = { detached: true, extras: extrasIn(message.headers) };
+  return withSpan('consumer', `process ${subscription}`, traceparentIn(message.headers), attributes, run, options);
+}
+
+const traceparentIn = ({ traceparent }: Readonly<Record<string, unknown>>): string | undefined =>
+  typeof traceparent === 'string' ? traceparent : undefined;
+
+/** How much of a refused body is searched for the field `traceparent`. */
+const MAX_SEARCHED_BYTES = 65_536;
+
+/** Adds the failed span `refuse <source>` to the trace of a message that could not be accepted. */
+export function addRefusalSpan(
+  source: string,
+  message: Pick<IncomingMessage, 'exchange' | 'messageId' | 'headers' | 'body'>,
+  at: number,
+  error: unknown,
+): void {
+  if (!isTracing()) return;
+  const fields = Object.fromEntries(salvageFields(message.body.toString('utf8', 0, MAX_SEARCHED_BYTES)));
+  const traceparent = traceparentIn(message.headers) ?? traceparentIn(fields) ?? '';
+  const attributes = messaging('refuse', 'process', message.exchange);
+  attributes['messaging.message.id'] = message.messageId;
+  const how = { from: at, to: at, error: errorRecord(error), extras: extrasIn(message.headers) };
+  addPastSpan(`refuse ${source}`, traceparent, attributes, how, 'consumer');
 }
 
 /** The span `submit <exchange>` for a task that another program has published without a trace context. */
 export const publishedTaskSpan = (task: TracedTask, exchange: string): RootSpan | undefined =>
   startRootSpan('producer', `submit ${exchange}`, Object.assign(messaging('submit', 'create', exchange), ofTask(task)));
 
-/** The events that traceEvents() currently needs. */
-export const tracedEvents = (event: EmittedName): boolean => event.startsWith('task.') && isRecording();
-
-/**
- * A listener for `Emitter.on`: adds the state changes of tasks as events to the active span. A failed attempt marks its
- * span as failed; tasks that die because of another's failure do not.
- */
-export function traceEvents(record: EmittedRecord): void {
+/** Adds a state change of a task as an event to the active span. */
+export function addTaskEvent(record: EmittedRecord): void {
   const attributes: Attributes = {};
   for (const [name, value] of Object.entries(record)) {
     if (name === 'event' || name === 'at' || name === 'source') continue;
     attributes[`muster.${name}`] = typeof value === 'string' ? redactText(value) : value;
   }
   addSpanEvent(record.event, attributes);
-  if (record.event === 'task.retrying') failSpan(record.error, 'attempt_failed');
-  if (record.event === 'task.dead' && !record.reason.startsWith('dependency_')) failSpan(record.error, record.reason);
 }
 
 // Sets both attributes for the messaging system: version 1.45 of the conventions renames the first to the second, and

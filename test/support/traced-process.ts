@@ -39,11 +39,10 @@ async function client(): Promise<object> {
 
 async function handle(traceparent: string | undefined): Promise<object> {
   const task = { id: 'run1', capability: 'summarise', priority: 1, traceparent } as const;
-  const place = { exchange: 'muster.task', routingKey: 'summarise.p1', queue: 'muster.task.summarise.p1' };
-  await processSpan({ ...task, attempt: 1 }, place, agent, async () => {
+  await processSpan('muster', { ...task, attempt: 1 }, agent, async () => {
     throw Throttled('amqp://scribe:hunter2@broker:5672 is full');
   }).catch(() => {});
-  return processSpan({ ...task, attempt: 2 }, place, agent, async () => {
+  return processSpan('muster', { ...task, attempt: 2 }, agent, async () => {
     addSpanEvent('task.progressed', { 'muster.progress': 0.5 });
     await tick();
     const nested = await withSpan('internal', 'think', undefined, {}, async () => {
@@ -51,7 +50,9 @@ async function handle(traceparent: string | undefined): Promise<object> {
       return submitSpan({ ...about, run: 'run2' }, systemRandom, (own) => own);
     });
     const request = { id: 'req1', action: 'review', target: 'critic', exchange: 'muster.request' };
-    await requestSpan(request, undefined, async (own) => serveSpan(request, own, agent, () => tick()));
+    await requestSpan(request, undefined, async (own) =>
+      serveSpan(request, { traceparent: own ?? '' }, agent, () => tick()),
+    );
     return { nested };
   });
 }

@@ -61,6 +61,17 @@ def delegate(context: SyncContext) -> list[str]:
 
 
 @agent.capability
+def trace_of(context: SyncContext) -> dict[str, str]:
+    return context.trace_headers
+
+
+@agent.capability
+def relay_trace(context: SyncContext) -> list[object]:
+    with context.client as client:
+        return [context.trace_headers, client.submit("trace_of")]
+
+
+@agent.capability
 def store(path: str, context: SyncContext) -> None:
     context.artifact("copy.txt", Path(path))
 
@@ -156,6 +167,18 @@ def test_a_handler_submits_within_its_tree_and_trace(client: Client) -> None:
     child, traceparent = client.result(task)
     assert client.task(child)["parent"] == task
     assert trace_id in traceparent and trace_id in client.task(child)["traceparent"]
+
+
+def test_tracestate_and_baggage_reach_a_handler_and_its_child(client: Client) -> None:
+    propagate = pytest.importorskip("opentelemetry.propagate")
+    context = pytest.importorskip("opentelemetry.context")
+    extras = {"tracestate": "shop=eu1", "baggage": "plan=gold%20plus"}
+    token = context.attach(propagate.extract({"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", **extras}))
+    task = client.submit("relay_trace")
+    context.detach(token)
+    headers, child = client.result(task)
+    assert extras.items() <= headers.items()
+    assert extras.items() <= client.result(child).items()
 
 
 def test_artifacts_and_large_values(client: Client, tmp_path: Path) -> None:

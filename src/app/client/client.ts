@@ -11,7 +11,7 @@ import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
 import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
-import { currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
+import { currentExtras, currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Await, WaitOptions } from '../../base/waiting.js';
@@ -543,11 +543,12 @@ export class Client {
       tasks: checked.tasks.length,
       exchange: exchangeName(config.MUSTER_PREFIX, 'task'),
       parent,
+      extras: origin?.traceExtras,
       joinsParent: checked.parent !== undefined,
       workflowType: checked.labels?.workflow_type,
     };
-    return submitSpan(about, ports.random, async (traceparent) => {
-      const from = { ...origin, traceparent, ...carriedBy(origin, carried) };
+    return submitSpan(about, ports.random, async (traceparent, traceExtras) => {
+      const from = { ...origin, traceparent, traceExtras, ...carriedBy(origin, carried) };
       const { run, tasks } = await this.#sent(taskCommands.submissions.submitRun(checked, from));
       onStored?.([run, ...tasks]);
       this.callerContext.recordStarted(tasks);
@@ -907,6 +908,7 @@ export class Client {
       wait,
       retry,
       traceparent,
+      traceExtras: currentExtras(this.#origin?.traceExtras),
       hops,
       asked: asked + 1,
       source,
@@ -985,9 +987,9 @@ export class Client {
     const { mark: untrusted, tenant = stated } = this.callerContext;
     if (stated !== undefined && stated !== tenant)
       throw InvalidInput('The tenant', `work of '${tenant}' cannot publish for '${stated}'`);
-    const { root, traceparent } = this.#origin ?? {};
+    const { root, traceparent, traceExtras } = this.#origin ?? {};
     const name = typeof topic === 'object' ? topic.name : topic;
-    const from = { root, tenant, untrusted, traceparent };
+    const from = { root, tenant, untrusted, traceparent, traceExtras };
     if (options?.transaction === undefined) await this.#instance.topics.publish(name, data, from);
     else await outbox().publishInTransaction(this.#instance, options.transaction, name, data, from);
   }

@@ -22,7 +22,6 @@ import { outsideWork } from '../../core/context/running-work.js';
 import type { Emitter } from '../../core/emitter.js';
 import { RedisFeedStore } from '../../core/queue/events/redis-store.js';
 import { OfferWatch } from '../../core/queue/tasks/dispatch/unoffered-warnings.js';
-import { tracedEvents, traceEvents } from '../../core/spans.js';
 import { policyOf } from '../../modules/storage/retention/rules.js';
 import { keysFor } from '../catalog.js';
 import { Instance, type Ports } from '../instance.js';
@@ -186,7 +185,6 @@ export async function openPorts(
   const wanted = logged(level);
   const observe = (emitter: Emitter): void => {
     if (level !== 'silent') emitter.on(log, wanted);
-    if (mode !== 'none') emitter.on(traceEvents, tracedEvents);
     if (metrics !== undefined) emitter.on(metrics.listener);
   };
   const closeTelemetry = async (): Promise<void> => {

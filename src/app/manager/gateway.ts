@@ -13,6 +13,7 @@ import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } fr
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
 import { publishedIn } from '../../core/queue/dead-letters/letter.js';
@@ -166,6 +167,7 @@ class Gateway implements Service {
       const submit = (traceparent: string) =>
         taskCommands.submissions.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
           traceparent,
+          traceExtras: extrasIn(message.headers),
         });
       const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
       const accepted = await (given === undefined ? submitSpan(about, random, submit) : submit(given));

@@ -1,10 +1,12 @@
 // Creates spans with the OpenTelemetry API alone. They go to the SDK that is registered, by tracing-sdk.ts or by the
 // host program. Without an SDK each function only does a check and a call: it allocates nothing, and passes
 // traceparents through unchanged.
+import { unescape as percentDecode } from 'node:querystring';
 import type { Attributes, Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
 import type { Random } from '../time/clock.js';
 import { redactError } from './redact.js';
+import { extrasIn, type TraceExtras } from './trace-extras.js';
 
 type Api = typeof import('@opentelemetry/api');
 /** Set once a tracer is active. */
@@ -73,6 +75,21 @@ export function currentTraceparent(): string | undefined {
   return span === undefined ? undefined : formatTraceparent(span.spanContext());
 }
 
+/** The tracestate and baggage to pass on: each from the active context if that has it, and otherwise from `given`. */
+export function currentExtras(given: TraceExtras | undefined): TraceExtras | undefined {
+  if (activeTracer() === undefined) return given;
+  const tracestate = api.trace.getActiveSpan()?.spanContext().traceState?.serialize();
+  const members = api.propagation
+    .getActiveBaggage()
+    ?.getAllEntries()
+    .map(([key, { value, metadata }]) => `${key}=${percentEncode(value)}${metadata ? `;${metadata}` : ''}`);
+  const active = extrasIn({ tracestate, baggage: members?.join(',') });
+  return active === undefined ? given : { ...given, ...active };
+}
+
+/** The round trip through UTF-8 replaces lone surrogates, which encodeURIComponent() rejects. */
+const percentEncode = (value: string): string => encodeURIComponent(Buffer.from(String(value)).toString());
+
 /**
  * The traceparent of a new trace. `sampled` allows later processes to record it; each applies its own sample ratio too.
  */
@@ -122,6 +139,8 @@ export function sampledTraceId(): string | undefined {
 }
 
 export interface SpanOptions {
+  /** The tracestate and baggage that came with the parent's traceparent. */
+  readonly extras?: TraceExtras | undefined;
   /** The traceparent of a related span that is not the parent: that of the caller who approves a task. */
   readonly link?: string | undefined;
   /** true: without a traceparent begin a new trace, even if a span is active (in a consumer's callback). */
@@ -149,7 +168,7 @@ export function withSpan<T>(
   const remote = parseTraceparent(traceparent);
   const isSkipped = isOwn && remote !== undefined && !isSampled(remote);
   if (isSkipped && options.leaf === true) return run(traceparent);
-  const parent = parentContext(remote, options.detached === true);
+  const parent = parentContext(remote, options.detached === true, options.extras);
   // The parent stays active, or spans that `run` creates would begin new traces.
   if (isSkipped) return api.context.with(parent, run, undefined, traceparent);
   const about = {
@@ -199,18 +218,25 @@ export function startRootSpan(kind: Kind, name: string, attributes: Attributes):
   return span && { traceparent: formatTraceparent(span.spanContext()), end: () => span.end() };
 }
 
-/** Adds a span for something that has already ended, as a child of `traceparent`. `from` and `to`: ms since 1970. */
+export interface PastSpan extends Pick<SpanOptions, 'extras'> {
+  /** In ms since 1970. */
+  readonly from: number;
+  readonly to: number;
+  readonly error?: ErrorRecord | undefined;
+}
+
+/** Adds a span for something that has already ended, as a child of `traceparent`. */
 export function addPastSpan(
   name: string,
   traceparent: string,
   attributes: Attributes,
-  { from, to, error }: { readonly from: number; readonly to: number; readonly error?: ErrorRecord | undefined },
+  { from, to, error, extras }: PastSpan,
   kind: Kind = 'internal',
 ): void {
   const span = activeTracer()?.startSpan(
     name,
     { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from), attributes },
-    parentContext(parseTraceparent(traceparent), true),
+    parentContext(parseTraceparent(traceparent), true, extras),
   );
   if (span === undefined) return;
   if (error !== undefined) {
@@ -222,9 +248,25 @@ export function addPastSpan(
 
 const isSampled = ({ traceFlags }: SpanContext): boolean => (traceFlags & api.TraceFlags.SAMPLED) !== 0;
 
-function parentContext(remote: SpanContext | undefined, detached: boolean): Context {
-  const base = detached ? api.ROOT_CONTEXT : api.context.active();
-  return remote === undefined ? base : api.trace.setSpanContext(base, remote);
+function parentContext(remote: SpanContext | undefined, detached: boolean, extras?: TraceExtras): Context {
+  const { tracestate, baggage } = extrasIn(extras) ?? {};
+  let parent = detached ? api.ROOT_CONTEXT : api.context.active();
+  if (baggage !== undefined) parent = withBaggage(parent, baggage);
+  if (remote === undefined) return parent;
+  const traceState = tracestate === undefined ? undefined : api.createTraceState(tracestate);
+  return api.trace.setSpanContext(parent, traceState === undefined ? remote : { ...remote, traceState });
+}
+
+/** An entry that the context already has keeps its value. */
+function withBaggage(context: Context, header: string): Context {
+  let baggage = api.propagation.getBaggage(context) ?? api.propagation.createBaggage();
+  for (const member of header.split(',')) {
+    const [, key = '', value = '', properties] = /^([^ =]+) *=([^;]*)(?:;(.+))?/.exec(member) ?? [];
+    if (baggage.getEntry(key) !== undefined) continue;
+    const metadata = properties === undefined ? undefined : api.baggageEntryMetadataFromString(properties);
+    baggage = baggage.setEntry(key, { value: percentDecode(value.trim()), ...(metadata && { metadata }) });
+  }
+  return api.propagation.setBaggage(context, baggage);
 }
 
 function toLinks(link: string | undefined): Link[] {
@@ -246,6 +288,13 @@ export function failSpan(error: unknown, type?: string): void {
 export function tagSpan(attributes: Attributes): void {
   if (activeTracer() === undefined) return;
   api.trace.getActiveSpan()?.setAttributes(attributes);
+}
+
+/** Links the active span to the spans that these traceparents name. */
+export function linkSpan(traceparents: readonly string[]): void {
+  if (activeTracer() === undefined) return;
+  // The spans of SDKs before 1.25 cannot add links.
+  api.trace.getActiveSpan()?.addLinks?.(traceparents.flatMap(toLinks));
 }
 
 /** Adds an event to the active span. */

@@ -5,6 +5,7 @@ import { defaultsLevel } from '../../base/defaults.js';
 import { agentName, limitKey, taskId } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import type { Config } from '../../base/process/config.js';
+import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/queue/access/contract.js';
 import { authorOf, isOnly, missingPermission, tenantWithin } from '../../core/queue/access/rules.js';
@@ -42,6 +43,7 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   const link = chain === undefined ? undefined : readChain(String(chain));
   const place = {
     traceparent,
+    traceExtras: extrasIn(headers),
     ...link,
     ...workOf(principal, headers),
     ...(link?.untrusted !== undefined && { forTask: link.untrusted.via?.at(-1) }),

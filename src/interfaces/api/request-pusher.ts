@@ -211,7 +211,7 @@ export class RequestPusher {
   async #post(
     record: AgentRecord,
     url: URL,
-    { request, traceparent, chain, tenant, payer }: RelayedRequest,
+    { request, traceparent, trace_extras, chain, tenant, payer }: RelayedRequest,
   ): Promise<Outcome> {
     const { ports, config } = this.#instance;
     const agent = record.agent_id;
@@ -220,6 +220,7 @@ export class RequestPusher {
     const headers = {
       ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, ports.clock, event.event_id, body),
       traceparent,
+      ...trace_extras,
       'muster-chain': chain,
       ...(tenant && { 'muster-tenant': tenant }),
       ...(payer && { 'muster-payer': payer }),

@@ -10,6 +10,7 @@ import { MethodNotAllowed, RateLimited, RouteNotFound } from '../../base/errors/
 import { errorRecord } from '../../base/errors/record.js';
 import { serverTls } from '../../base/net/tls.js';
 import { loadError } from '../../base/process/packages.js';
+import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { failSpan, newTraceparent, parseTraceparent, withSpan } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/queue/access/contract.js';
@@ -241,7 +242,7 @@ class Server {
       if (this.#deps.stopping.aborted) this.#app.server.closeIdleConnections();
     });
     const attributes = { 'http.request.method': route.method, 'http.route': route.path, 'muster.operation': route.id };
-    return withSpan('server', `${route.method} ${route.path}`, state.traceparent, attributes, async (own) => {
+    const serve = async (own: string | undefined): Promise<FastifyReply> => {
       // A handler keeps its body after the client has disconnected.
       const release = state.account?.hold();
       try {
@@ -270,7 +271,9 @@ class Server {
       } finally {
         release?.();
       }
-    });
+    };
+    const extras = extrasIn(request.headers);
+    return withSpan('server', `${route.method} ${route.path}`, state.traceparent, attributes, serve, { extras });
   }
 
   /** Checks the input. Throws FORBIDDEN, INVALID_INPUT or UNSUPPORTED_MEDIA_TYPE. */

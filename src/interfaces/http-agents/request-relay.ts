@@ -14,6 +14,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
 import { redactText } from '../../base/telemetry/redact.js';
+import { extrasIn, type TraceExtras } from '../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../base/telemetry/tracing.js';
 import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
@@ -44,6 +45,7 @@ export interface RelayedRequest extends Sponsor {
   /** An encoded `returnAddress`. The agent carries it, since any API process may get the response. */
   readonly reply_to: string;
   readonly traceparent: string;
+  readonly trace_extras?: TraceExtras | undefined;
   readonly chain: string;
   /** See Terms. */
   readonly hold_seconds?: number | undefined;
@@ -110,6 +112,7 @@ export function readRequest(
       request: { ...request, timeout_seconds },
       reply_to: Buffer.from(JSON.stringify(address)).toString('base64url'),
       traceparent: isTraced ? traceparent : newTraceparent(ports.random, true),
+      trace_extras: extrasIn(message.headers),
       chain: chainOf(message.headers, untrusted),
       ...sponsorIn(message.headers),
       hold_seconds: terms.holdMs && terms.holdMs / 1000,

@@ -8,6 +8,7 @@ import { Cache } from '../../base/cache.js';
 import { Malformed, TopologyMissing } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { readMessageBody } from '../../base/json/body.js';
+import { extrasIn, type TraceExtras } from '../../base/telemetry/trace-extras.js';
 import { parseTraceparent } from '../../base/telemetry/tracing.js';
 import { sleep } from '../../base/time/clock.js';
 import { SubscriptionNotFound } from '../../core/queue/subscriptions/errors.js';
@@ -37,6 +38,7 @@ export interface EventContext {
   readonly id: string;
   readonly attempt: number;
   readonly traceparent?: string | undefined;
+  readonly trace_extras?: TraceExtras | undefined;
   readonly key?: string | undefined;
   readonly may_repeat: boolean;
 }
@@ -195,6 +197,7 @@ function contextOf({ message }: Delivery, attempt: number): EventContext {
     id: idOf(message),
     attempt,
     traceparent: typeof traceparent === 'string' && parseTraceparent(traceparent) ? traceparent : undefined,
+    trace_extras: extrasIn(message.headers),
     key: keyOf(message),
     may_repeat: mayRepeat(message),
   };

@@ -16,6 +16,7 @@ import { ACK_OUTCOMES } from '../../core/queue/requests/mailbox.js';
 import { eventRetryPolicy } from '../../core/queue/subscriptions/contract.js';
 import { judgeEvent } from '../../core/queue/subscriptions/rules.js';
 import { failedWith } from '../../core/queue/tasks/attempts/settle.js';
+import { traceExtras } from '../../core/queue/tasks/contract.js';
 import { originOfParent, ownersOfParent } from '../../core/queue/tasks/parent.js';
 import { message } from '../../modules/collaboration/threads/contract.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
@@ -108,6 +109,7 @@ const publishEvent = operation({
       by,
       untrusted: from?.untrusted,
       traceparent: from?.traceparent,
+      traceExtras: from?.traceExtras,
     });
   },
 });
@@ -149,6 +151,7 @@ const eventContext = z.strictObject({
   id: z.string().meta({ description: 'The same in every attempt and replay of the event.' }),
   attempt: z.int(),
   traceparent: z.string().optional().meta({ description: "The publisher's trace context." }),
+  trace_extras: traceExtras.optional(),
   key: z.string().optional().meta({ description: 'The same in the repeats that a lost connection causes.' }),
   may_repeat: z
     .boolean()

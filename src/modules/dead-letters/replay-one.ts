@@ -12,6 +12,7 @@ import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import { compressionOf, parseMessageBody, withPlainBody } from '../../base/json/body.js';
 import { splitTaskId, taskId } from '../../base/names.js';
+import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import { GRACE_MS } from '../../core/queue/admission/grace.js';
@@ -327,6 +328,7 @@ async function resend(
         key === undefined ? spec : { ...spec, idempotency_key: key },
         {
           traceparent,
+          traceExtras: extrasIn(message.headers),
           isAccepted: true,
         },
       );
@@ -343,7 +345,8 @@ async function resend(
       return { outcome: 'done' };
     default: {
       const decoded = decodeAgain(deps, letter, message, to);
-      return storeAgain(deps, decoded.id, decoded.task, letter, original);
+      const task = { trace_extras: extrasIn(message.headers), ...decoded.task };
+      return storeAgain(deps, decoded.id, task, letter, original);
     }
   }
 }

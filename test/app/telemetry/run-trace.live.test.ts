@@ -87,6 +87,7 @@ it('is one trace, with retry, death and replay under the original submission', a
     '  anyone: send muster.task test#1',
     '  anyone: send muster.task test#3',
     '  client: approve deploy#0 [task.approved]',
+    '  client: replay muster.task.work.p2 test#3',
   ];
   // On a slow broker a manager sends more: it republishes a message that is unconfirmed after 2 s, and sends a retry
   // directly if it is 2 s late.
@@ -103,6 +104,16 @@ it('is one trace, with retry, death and replay under the original submission', a
   );
   const spans = collector.jaegerSpans();
   expect(withoutCopies(linesOf(spans))).toEqual(expected);
+  const attempt = (key: string, number: number): Span =>
+    spans.find(
+      ({ name, tags }) =>
+        name.startsWith('process') &&
+        tags['muster.task.id'] === `${run.id}.${key}` &&
+        tags['muster.task.attempt'] === number,
+    )!;
+  expect(attempt('test', 1).links).toEqual([attempt('build', 1).id]);
+  expect(attempt('deploy', 1).links).toEqual([attempt('test', 3).id]);
+  expect(spans.filter(({ tags }) => tags['muster.task.replay'] === true)).toEqual([attempt('test', 3)]);
   // Every span belongs to one trace, the trace recorded in the stored tasks.
   const stored = traceIdOf((await w.client.task(`${run.id}.test`))?.traceparent);
   expect([...new Set(spans.map((span) => span.trace))]).toEqual([stored]);

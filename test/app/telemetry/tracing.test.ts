@@ -16,14 +16,13 @@ import {
   withSpan,
 } from '../../../src/base/telemetry/tracing.js';
 import {
+  addTaskEvent,
   approveSpan,
   dispatchSpan,
   processSpan,
   requestSpan,
   serveSpan,
   submitSpan,
-  tracedEvents,
-  traceEvents,
 } from '../../../src/core/spans.js';
 
 const parent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
@@ -31,7 +30,6 @@ const traceId = '0af7651916cd43dd8448eb211c80319c';
 const random = () => 0.5;
 const about = { run: 'r1', tasks: 2, exchange: 'muster.task' };
 const task = { id: 'r1.a', capability: 'summarise', priority: 0, attempt: 1, traceparent: parent, body: '{}' } as const;
-const place = { exchange: 'muster.task', routingKey: 'summarise.p0', queue: 'muster.task.summarise.p0' };
 const agent = { id: 'a1', name: 'scribe' };
 const request = { id: 'q1', action: 'review', target: 'critic', exchange: 'muster.request' };
 
@@ -69,16 +67,15 @@ describe('without an SDK', () => {
     expect(requestSpan(request, parent, (own) => own)).toBe(parent);
     expect(requestSpan(request, undefined, (own) => own)).toBeUndefined();
     expect(dispatchSpan(task, 'muster.task', 'k', () => 'sent')).toBe('sent');
-    expect(await processSpan(task, place, agent, async () => 'done')).toBe('done');
-    expect(serveSpan(request, parent, agent, () => 'served')).toBe('served');
+    expect(await processSpan('muster', task, agent, async () => 'done')).toBe('done');
+    expect(serveSpan(request, { traceparent: parent }, agent, () => 'served')).toBe('served');
     expect(() =>
-      processSpan(task, place, agent, () => {
+      processSpan('muster', task, agent, () => {
         throw new Error('x');
       }),
     ).toThrow('x');
     failSpan(new Error('x'));
     addSpanEvent('x', {});
-    expect(tracedEvents('task.ready')).toBe(false);
   });
 
   it('starts a trace at each submission, for downstream processes that trace', () => {
@@ -138,7 +135,7 @@ describe("with the host program's SDK", () => {
   it('isolates the traces of concurrent tasks across awaits', async () => {
     const other = newTraceparent(random, true);
     const handle = (traceparent: string) =>
-      processSpan({ ...task, traceparent }, place, agent, async () => {
+      processSpan('muster', { ...task, traceparent }, agent, async () => {
         await new Promise(setImmediate);
         return submitSpan(about, random, (own) => own);
       });
@@ -148,8 +145,8 @@ describe("with the host program's SDK", () => {
 
   it("uses the message's context, not the span that was active when the consumer started", () => {
     withSpan('internal', 'connect', undefined, {}, () => {
-      processSpan(task, place, agent, () => {});
-      processSpan({ ...task, traceparent: undefined }, place, agent, () => {});
+      processSpan('muster', task, agent, () => {});
+      processSpan('muster', { ...task, traceparent: undefined }, agent, () => {});
     });
     const [followed, detached, connect] = spans();
     expect(followed!.spanContext().traceId).toBe(traceId);
@@ -177,19 +174,13 @@ describe("with the host program's SDK", () => {
     expect([linked(outside), linked(alone)]).toEqual([[traceIdOf(other)], []]);
   });
 
-  it('names an inbox by its template, to keep span name cardinality low', () => {
-    processSpan(task, { ...place, queue: 'muster.agent.a1-x7', template: 'muster.agent.{agent}' }, agent, () => {});
-    expect(only().name).toBe('process muster.agent.{agent}');
-    expect(only().attributes).toMatchObject({ 'messaging.destination.template': 'muster.agent.{agent}' });
-  });
-
   it('records synchronous and asynchronous errors without their secrets', async () => {
     const error = Object.assign(new Error('amqp://u:hunter2@h refused'), { code: 'BROKER_REFUSED' });
     const boom = () => {
       throw error;
     };
     expect(() => dispatchSpan(task, 'muster.task', 'k', boom)).toThrow(error);
-    await expect(processSpan(task, place, agent, async () => boom())).rejects.toBe(error);
+    await expect(processSpan('muster', task, agent, async () => boom())).rejects.toBe(error);
     for (const span of spans()) {
       expect(span.attributes['error.type']).toBe('BROKER_REFUSED');
       expect(span.status).toEqual({ code: 2, message: 'amqp://[redacted]@h refused' });
@@ -221,32 +212,17 @@ describe("with the host program's SDK", () => {
   });
 
   it('marks a failure that was handled', () => {
-    processSpan(task, place, agent, () => failSpan('not even an error'));
+    processSpan('muster', task, agent, () => failSpan('not even an error'));
     expect(only().status).toEqual({ code: 2, message: 'not even an error' });
   });
 
   it('records task transitions on the span in which they happen', () => {
     const retrying = { event: 'task.retrying', at: '', source: 'a1', task: 'r1.a', capability: 'c', attempt: 1 };
-    processSpan(task, place, agent, () => {
-      traceEvents({ ...retrying, after_ms: 5, error: 'token=hunter2' } as EventRecord);
-      expect(tracedEvents('task.retrying')).toBe(true);
-      expect(tracedEvents('queue.paused')).toBe(false);
-    });
-    expect(tracedEvents('task.retrying')).toBe(false);
+    processSpan('muster', task, agent, () =>
+      addTaskEvent({ ...retrying, after_ms: 5, error: 'token=hunter2' } as EventRecord),
+    );
     expect(only().events).toMatchObject([
       { name: 'task.retrying', attributes: { 'muster.attempt': 1, 'muster.error': 'token=[redacted]' } },
-      { name: 'exception' },
     ]);
-    expect(only().status).toEqual({ code: 2, message: 'token=[redacted]' });
-    expect(only().attributes['error.type']).toBe('attempt_failed');
-  });
-
-  it('does not mark a span as failed for tasks that die because of another task', () => {
-    const dead = { event: 'task.dead', at: '', source: 'a1', task: 'r1.b', capability: 'c', attempt: 0, error: 'x' };
-    processSpan(task, place, agent, () => traceEvents({ ...dead, reason: 'dependency_failed' } as EventRecord));
-    expect(only().status.code).toBe(0);
-    exporter.reset();
-    processSpan(task, place, agent, () => traceEvents({ ...dead, reason: 'deadline' } as EventRecord));
-    expect(only().attributes['error.type']).toBe('deadline');
   });
 });

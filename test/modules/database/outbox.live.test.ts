@@ -129,6 +129,22 @@ describeWithPostgres('the outbox', () => {
     expect(heard).toMatchObject([{ ...passedOn, data: 'of a handler' }]);
   });
 
+  test('a row passes on tracestate and baggage, whether the SDK or a program wrote it', async () => {
+    const { client } = app.w;
+    const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+    const traceExtras = { tracestate: 'shop=eu1', baggage: 'plan=gold' };
+    const traced = client.onBehalfOf({ traceparent, traceExtras });
+    const written = await app.inTransaction((transaction) => traced.submit('note', 'sdk', { transaction }));
+    const origin = JSON.stringify({ traceparent, ...traceExtras });
+    await app.sql(`INSERT INTO muster.outbox (id, capability, origin) VALUES ('by-hand', 'note', '${origin}')`);
+    for (const id of [written.id, 'by-hand']) {
+      await app.drained();
+      await client.result(id);
+      const body = await client.instance.ports.tasks.body(id);
+      expect(JSON.parse(body!)).toMatchObject({ traceparent, trace_extras: traceExtras });
+    }
+  });
+
   test('a relay that cannot delete its rows repeats no task and no trigger, and repeats an event with its id', async () => {
     const { client } = app.w;
     await client.triggers.set({

@@ -20,7 +20,7 @@ from ._signature import Signature
 from ._step_code import running_step
 from ._steps import Steps, current_steps
 from ._time import Duration, seconds
-from ._tracing import current_traceparent
+from ._tracing import headers_of, trace_headers
 from ._transport import Content, segment
 from ._turns import unknown_fields
 from .errors import InvalidInput, Suspended
@@ -59,7 +59,12 @@ class TaskInfo:
     @property
     def traceparent(self) -> str:
         """The W3C trace context. Send it as the `traceparent` header to include a service in the trace."""
-        return current_traceparent() or str(self._attempt.task["traceparent"])
+        return self.trace_headers["traceparent"]
+
+    @property
+    def trace_headers(self) -> dict[str, str]:
+        """`traceparent` and, if the work has them, `tracestate` and `baggage`, for a service that you call."""
+        return {**headers_of(self._attempt.task), **trace_headers()}
 
     @property
     def untrusted(self) -> Mapping[str, Any] | None:

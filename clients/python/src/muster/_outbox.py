@@ -14,7 +14,7 @@ from typing import Any
 from ._attempt import current_attempt
 from ._database import RECIPES, DatabaseAdapter, Transaction, outside_transaction, setup_error, state_of, table
 from ._json import dumps, present
-from ._tracing import current_traceparent
+from ._tracing import trace_headers
 from ._untrusted import MarkedTransport, keeps_order
 from .errors import InvalidInput
 
@@ -83,8 +83,10 @@ def event_row(transport: MarkedTransport, root: str | None, topic: str, data: ob
 def _origin(transport: MarkedTransport, path: str, stated: Mapping[str, Any]) -> dict[str, Any]:
     transport.check(path, stated)
     headers = transport.work_headers
+    trace = trace_headers()
     return present(
-        traceparent=current_traceparent(),
+        # An earlier manager refuses a row with an unknown field, but ignores a traceparent that is no string.
+        traceparent=trace if trace.keys() - {"traceparent"} else trace.get("traceparent"),
         tenant=headers.get("muster-tenant"),
         defaults=headers.get("muster-defaults"),
         payer=headers.get("muster-payer"),

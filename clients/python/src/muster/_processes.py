@@ -23,7 +23,7 @@ from ._attempt import Attempt
 from ._blocking import in_thread
 from ._responder import RequestAttempt
 from ._settings import Endpoint
-from ._tracing import current_traceparent
+from ._tracing import trace_fields
 from ._worker import FailedElsewhere
 from .errors import InvalidConfig, MusterError, Suspended
 
@@ -74,7 +74,7 @@ class Processes:
         attempt.output.close()
         with attempt.limit_paused():
             child = await self._take()
-        task = {**attempt.task, "traceparent": current_traceparent()}
+        task = {**attempt.task, **trace_fields()}
         job: dict[str, Any] = {"instance": attempt.instance, "task": task}
         if isinstance(attempt, RequestAttempt):
             job["request"] = [attempt.claimed, attempt.is_guarded]

@@ -42,6 +42,7 @@ class RequestAttempt(Attempt):
             "priority": _PRIORITIES.get(request["priority"], request["priority"]),
             "parameters": request["parameters"],
             "traceparent": claimed["traceparent"],
+            "trace_extras": claimed.get("trace_extras"),
             "untrusted": request.get("untrusted"),
             "tenant": claimed.get("tenant"),
         }
@@ -166,7 +167,7 @@ class Responder:
         request_chain.set(claimed["chain"])
         attempt.enter()
         try:
-            with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
+            with span(f"serve {action}", attempt.task, {"muster.request.id": attempt.id}):
                 return {"status": "success", "result": await self._offers[action].call(attempt)}
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt | GeneratorExit):

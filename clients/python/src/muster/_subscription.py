@@ -193,7 +193,7 @@ class Subscription:
                 "muster.topic": topic,
                 "muster.event.attempt": attempt,
             }
-            with span(f"process {self.name}", delivery.get("traceparent"), attributes):
+            with span(f"process {self.name}", delivery, attributes):
                 data = self._data.parse(fields.get("data") if is_published else fields, f"The event '{topic}'")
                 by = event.get("by") if is_published else None
                 value = Event(topic, data, parse_instant(event["at"]), by, delivery["id"], attempt)

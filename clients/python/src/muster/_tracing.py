@@ -1,38 +1,62 @@
-"""W3C trace context. Uses OpenTelemetry if it is installed."""
+"""W3C trace context and baggage. Uses OpenTelemetry if it is installed."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from typing import Any
 
 try:
-    from opentelemetry import trace
+    from opentelemetry import context, trace
+    from opentelemetry.baggage.propagation import W3CBaggagePropagator
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
     _HAS_OPENTELEMETRY = True
 except ImportError:
     _HAS_OPENTELEMETRY = False
 
-_inherited: ContextVar[str | None] = ContextVar("muster.traceparent", default=None)
+_inherited: ContextVar[Mapping[str, str]] = ContextVar("muster.trace_headers")
 
 
-def current_traceparent() -> str | None:
-    """The active span, or else the trace context of the running task."""
-    carrier: dict[str, str] = {}
+def headers_of(work: Mapping[str, Any]) -> dict[str, str]:
+    """The trace headers of a claimed task, request or event."""
+    headers = {"traceparent": work.get("traceparent"), **(work.get("trace_extras") or {})}
+    return {name: value for name, value in headers.items() if value}
+
+
+def trace_headers() -> dict[str, str]:
+    """`traceparent`, `tracestate` and `baggage`: each from the active context, or else from the running work."""
+    headers = dict(_inherited.get({}))
     if _HAS_OPENTELEMETRY:
-        TraceContextTextMapPropagator().inject(carrier)
-    return carrier.get("traceparent") or _inherited.get()
+        TraceContextTextMapPropagator().inject(headers)
+        baggage: dict[str, str] = {}
+        W3CBaggagePropagator().inject(baggage)
+        # Python's propagator writes a space as '+', which other languages do not decode.
+        headers.update({name: value.replace("+", "%20") for name, value in baggage.items()})
+    return headers
+
+
+def trace_fields() -> dict[str, Any]:
+    """The inverse of headers_of(), for the active context."""
+    extras = trace_headers()
+    return {"traceparent": extras.pop("traceparent", None), "trace_extras": extras}
 
 
 @contextmanager
-def span(name: str, traceparent: str | None, attributes: Mapping[str, str | int]) -> Iterator[None]:
-    """Continues the trace of a task, request or event. Without a `traceparent`, begins a new one."""
-    token = _inherited.set(traceparent)
+def span(name: str, work: Mapping[str, Any], attributes: Mapping[str, str | int]) -> Iterator[None]:
+    """Continues the trace of a task, request or event. If it has no `traceparent`, begins a new one."""
+    headers = headers_of(work)
+    token = _inherited.set(headers)
     try:
         if not _HAS_OPENTELEMETRY:
             yield
             return
-        parent = TraceContextTextMapPropagator().extract({"traceparent": traceparent or ""})
-        with trace.get_tracer("muster").start_as_current_span(name, parent, trace.SpanKind.CONSUMER, attributes):
-            yield
+        parent = W3CBaggagePropagator().extract(headers, TraceContextTextMapPropagator().extract(headers))
+        # A span takes only its parent from a context that is not the current one, and not the baggage.
+        attached = context.attach(parent)
+        try:
+            with trace.get_tracer("muster").start_as_current_span(name, parent, trace.SpanKind.CONSUMER, attributes):
+                yield
+        finally:
+            context.detach(attached)
     finally:
         _inherited.reset(token)

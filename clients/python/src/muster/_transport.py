@@ -17,7 +17,7 @@ from ._json import dumps, present
 from ._loop import pause, unobserved
 from ._network import RelayedStream, needs_name, on_network_loop
 from ._settings import Endpoint
-from ._tracing import current_traceparent
+from ._tracing import trace_headers
 from ._unawaited import missing_await
 from .errors import ApiUnavailable, InvalidInput, MusterError, Suspended, error_of
 
@@ -128,8 +128,7 @@ class Transport:
     ) -> httpx.Response:
         """Returns a successful response. The request must be safe to repeat. With `stream`, the caller closes it."""
         sent = {} if content is None else {"content-type": "application/json"}
-        if traceparent := current_traceparent():
-            sent["traceparent"] = traceparent
+        sent.update(trace_headers())
         sent.update(present(**{"muster-agent": self._agent, "muster-chain": request_chain.get()}))
         sent.update(headers or {})
         give_up_at: float | None = None

@@ -295,7 +295,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
             attempt.timeout = timeout
             attempt.limit(timeout)
         attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
-        with span(f"process {name}", task["traceparent"], attributes):
+        with span(f"process {name}", task, attributes):
             output = await offer.call(attempt)
         await report_unawaited(attempt.operations, attempt.call)
         return {"end": "complete", "output": output}

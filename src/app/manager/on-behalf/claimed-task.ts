@@ -4,6 +4,7 @@ import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { type Priority, toPriority } from '../../../base/priority.js';
+import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { admitAttempt, markOfClaimed } from '../../../core/queue/admission/before-handler.js';
 import { graceMsOf } from '../../../core/queue/admission/grace.js';
 import { discardUnfinished } from '../../../core/queue/output/discard.js';
@@ -41,6 +42,7 @@ export interface HttpTask {
   readonly timeout_seconds?: number;
   readonly deadline_at?: string;
   readonly traceparent: string;
+  readonly trace_extras?: TraceExtras | undefined;
   readonly root?: string;
   readonly parent?: string;
   readonly grace_seconds?: number | undefined;
@@ -137,6 +139,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     grace_seconds: graceMs && graceMs / 1000,
     ...(deadlineAt === undefined ? {} : { deadline_at: new Date(deadlineAt).toISOString() }),
     traceparent,
+    trace_extras: message.trace_extras,
     root,
     parent,
     step,

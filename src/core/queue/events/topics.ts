@@ -9,6 +9,8 @@ import { InvalidInput, PayloadTooLarge, Throttled } from '../../../base/errors/e
 import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { isTopic, limitKey } from '../../../base/names.js';
+import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
+import { currentExtras } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../instance.js';
 import { publishSpan } from '../../spans.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
@@ -86,6 +88,7 @@ interface Publication {
 
 export type EventOrigin = Pick<TopicEvent, 'id' | 'root' | 'tenant' | 'by' | 'untrusted'> & {
   readonly traceparent?: string;
+  readonly traceExtras?: TraceExtras | undefined;
 };
 
 export class TopicPublisher {
@@ -101,7 +104,11 @@ export class TopicPublisher {
   }
 
   /** Rejects with INVALID_INPUT, PAYLOAD_TOO_LARGE, or an error of Bus.publish. Having no subscriber is not an error. */
-  async publish(topic: string, data: unknown, { traceparent: parent, ...about }: EventOrigin = {}): Promise<void> {
+  async publish(
+    topic: string,
+    data: unknown,
+    { traceparent: parent, traceExtras, ...about }: EventOrigin = {},
+  ): Promise<void> {
     const { ports, config, id, modules } = this.#instance;
     checkOwnTopic(topic, modules.eventNames);
     const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
@@ -116,7 +123,7 @@ export class TopicPublisher {
         exchange,
         routingKey: eventKey(topic),
         body,
-        headers: traceparent === undefined ? { [EVENT_NUMBER]: number } : { [EVENT_NUMBER]: number, traceparent },
+        headers: { [EVENT_NUMBER]: number, ...(traceparent && { traceparent }), ...currentExtras(traceExtras) },
         type: topic,
         messageId,
         appId: 'muster',

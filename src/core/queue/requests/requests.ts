@@ -11,6 +11,7 @@ import { MusterError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { type PriorityInput, toPriority, toWord } from '../../../base/priority.js';
+import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { type Cancel, type Clock, isoTime, type Names, type Random } from '../../../base/time/clock.js';
 import type { NamesOf } from '../../../base/validation/options.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
@@ -72,6 +73,7 @@ const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: RequestOptions): 
 
 /** `hops`: the hop count of the calling task. `asked`: the depth of nested requests, including this one. */
 export interface SentOptions extends RequestOptions, Sponsor {
+  readonly traceExtras?: TraceExtras | undefined;
   readonly hops?: number;
   readonly asked?: number;
   /** The `source_agent`. Default: this process. */
@@ -79,9 +81,17 @@ export interface SentOptions extends RequestOptions, Sponsor {
   readonly untrusted?: Untrusted | undefined;
 }
 
-function headersOf({ traceparent, hops = 0, asked = 1, tenant, payer }: SentOptions): Record<string, HeaderValue> {
+function headersOf({
+  traceparent,
+  traceExtras,
+  hops = 0,
+  asked = 1,
+  tenant,
+  payer,
+}: SentOptions): Record<string, HeaderValue> {
   const headers: Record<string, HeaderValue> = {};
   if (traceparent !== undefined) headers.traceparent = traceparent;
+  Object.assign(headers, traceExtras);
   if (hops !== 0) headers['x-muster-hops'] = hops;
   if (asked !== 1) headers['x-muster-asked'] = asked;
   if (tenant !== undefined) headers['x-muster-tenant'] = tenant;

@@ -240,11 +240,13 @@ export async function submitTask(
     exchange: exchangeName(config.MUSTER_PREFIX, 'task'),
     capability: spec.capability,
     parent: origin?.traceparent,
+    extras: origin?.traceExtras,
     joinsParent: how.parent !== undefined,
   };
-  return submitSpan(about, ports.random, async (traceparent) => {
+  return submitSpan(about, ports.random, async (traceparent, traceExtras) => {
     const from = extended(origin, {
       traceparent,
+      traceExtras,
       ...carriedBy(origin, how),
       ...(how.isAccepted && { isAccepted: true }),
     });

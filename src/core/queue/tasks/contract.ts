@@ -8,6 +8,7 @@ import { errorRecord } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '../../../base/names.js';
 import { PRIORITIES, priorityInput } from '../../../base/priority.js';
+import { MAX_BAGGAGE_BYTES, MAX_TRACESTATE_BYTES } from '../../../base/telemetry/trace-extras.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { RUN_TASK_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
@@ -66,6 +67,17 @@ export const constraints = z.strictObject({
       'With requires_approval: the risk of the task. An autonomy rule for its capability may approve it automatically (docs/guides/autonomy.md).',
   }),
 });
+
+const headerOf = (maxBytes: number) =>
+  z
+    .string()
+    .max(maxBytes)
+    .regex(/^[ -~]+$/, 'not printable ASCII')
+    .optional();
+
+export const traceExtras = z
+  .object({ tracestate: headerOf(MAX_TRACESTATE_BYTES), baggage: headerOf(MAX_BAGGAGE_BYTES) })
+  .meta({ description: 'The W3C headers to send with `traceparent`. Absent if the work has neither.' });
 
 const traceparent = z
   .string()
@@ -300,6 +312,7 @@ export const taskMessage = z.looseObject({
       description: 'Completed tasks outside its run whose results the task receives as its dependencies.',
     }),
   untrusted: untrusted.optional(),
+  trace_extras: traceExtras.optional(),
   traceparent: traceparent.optional(),
 });
 export type TaskMessage = z.infer<typeof taskMessage>;

@@ -203,6 +203,7 @@ export const TASK = defineHash('TASK', {
   max_attempts: number('m', 'failed attempts after which it is dead'),
   owner: text('o', 'instance that submitted it and is notified when it ends'),
   traceparent: text('tp', 'W3C trace context it was submitted with'),
+  span: text('tx', 'for a task of a run: W3C trace context of the attempt that completed it, if that was recorded'),
   submitted_at: time('t0', 'ms when it was stored'),
   timeout: number('n', 'timeout per attempt, in ms'),
   not_before: time('nb', 'ms before which it must not start'),

@@ -19,6 +19,7 @@ export const INHERITED = [
   'labels',
   'budgeted',
   'untrusted',
+  'trace_extras',
 ] as const;
 export type Inherited = Pick<TaskMessage, (typeof INHERITED)[number]>;
 export type Lineage = Inherited & Pick<TaskMessage, 'step' | 'detached'>;
@@ -82,6 +83,7 @@ export function originBelow(
 ): Origin {
   return {
     traceparent,
+    traceExtras: message.trace_extras,
     root,
     hops: hops + 1,
     parent: id,
@@ -120,6 +122,7 @@ export function inherit(origin: Origin, own: Labels | undefined): Inherited {
     labels: labels === undefined || Object.keys(labels).length === 0 ? undefined : labels,
     budgeted,
     untrusted,
+    trace_extras: origin.traceExtras,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { PriorityInput } from '../../../base/priority.js';
+import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
 import type { Untrusted } from './untrusted/contract.js';
@@ -11,6 +12,7 @@ export interface Origin {
   /** The level of defaults of the submitter. Only a compensation task inherits it. */
   readonly defaults?: DefaultsLevel | undefined;
   readonly traceparent: string;
+  readonly traceExtras?: TraceExtras | undefined;
   readonly root?: string;
   readonly hops?: number;
   /** The length of the chain of nested requests that led to this one. */

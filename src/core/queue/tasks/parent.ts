@@ -39,6 +39,8 @@ export async function originOfParent(tasks: TaskLookup, parent: string, caller: 
   return {
     ...caller,
     ...below,
+    traceExtras:
+      caller?.traceExtras === undefined ? below.traceExtras : { ...below.traceExtras, ...caller.traceExtras },
     defaults: levelOfTask(task.defaults, message),
     untrusted: markOfResult(task) ?? caller?.untrusted,
   };

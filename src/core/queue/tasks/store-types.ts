@@ -147,6 +147,17 @@ export interface ReadyTask {
   readonly assigned?: Assignment;
 }
 
+/** OpenTelemetry's SDKs drop further links by default. */
+export const MAX_LINKS = 128;
+
+/** What the span of an attempt shows besides the task's message. */
+export interface AttemptTrace {
+  /** The task has been dead before. */
+  readonly isReplay: boolean;
+  /** The recorded spans in which its first MAX_LINKS dependencies completed, as traceparents. */
+  readonly dependencies: readonly string[];
+}
+
 /** An attempt granted to an agent with a free slot, without a claim. */
 export interface Assignment {
   /** The agent's instance. */
@@ -449,6 +460,8 @@ export interface Settlement {
   readonly token: number;
   readonly holder: string;
   readonly verdict: Verdict;
+  /** With `complete`: the traceparent of the attempt's span, to which the spans of dependents link. */
+  readonly span?: string | undefined;
   /** The holder's level of defaults, for a task that it takes next. */
   readonly defaults?: DefaultsLevel | undefined;
   /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */

@@ -13,6 +13,7 @@ import type { PickCounts } from './rules/pick-lists.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
+  AttemptTrace,
   BacklogAnswer,
   CachedAnswer,
   CachedTask,
@@ -371,6 +372,7 @@ export interface TaskLookup {
   history(id: string): Promise<readonly PastAttempt[]>;
   /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
   dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
+  attemptTrace(id: string): Promise<AttemptTrace>;
   /** Returns undefined if the task is not an unfinished task of this order key. */
   placeInOrder(id: string, orderKey: string): Promise<OrderPlace | undefined>;
 }

@@ -5,7 +5,8 @@ import type { IncomingMessage } from '../../../base/bus/port.js';
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { type Priority, toClass, toPriority } from '../../../base/priority.js';
-import { currentTraceparent, newTraceparent } from '../../../base/telemetry/tracing.js';
+import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
+import { currentExtras, currentTraceparent, newTraceparent } from '../../../base/telemetry/tracing.js';
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import { type RunningWork, runAs } from '../../context/running-work.js';
 import type { Emitter } from '../../emitter.js';
@@ -97,6 +98,7 @@ export class RequestContext implements Context {
   readonly #deadline: number;
   readonly #offer: Offer;
   #traceparent: string | undefined;
+  readonly #traceExtras: TraceExtras | undefined;
   #workspace: Directory | undefined;
   #endListeners: (() => void)[] | undefined;
   readonly work: RequestWork = new RequestWork(this);
@@ -122,7 +124,8 @@ export class RequestContext implements Context {
     this.#sponsor = sponsorIn(message.headers);
     this.tenant = this.#sponsor.tenant;
     this.#deadline = deps.clock.now() + timeoutMs;
-    this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
+    this.#traceparent = currentTraceparent() ?? (typeof given === 'string' ? given : undefined);
+    this.#traceExtras = extrasIn(message.headers);
   }
 
   /** A request is not stored, so it has the level of its agent. */
@@ -130,10 +133,14 @@ export class RequestContext implements Context {
     return this.#deps.defaults;
   }
 
-  /** The caller's trace context if it sent one. Otherwise a new trace for the handler's calls. */
+  /** The span that serves the request. Without an SDK: the caller's span, or else a new trace for the handler's calls. */
   get traceparent(): string {
     this.#traceparent ??= newTraceparent(this.#deps.random, true);
     return this.#traceparent;
+  }
+
+  get traceHeaders(): Record<string, string> {
+    return { traceparent: this.traceparent, ...currentExtras(this.#traceExtras) };
   }
 
   /** Created on first access, since most handlers do not use it. */
@@ -176,6 +183,7 @@ export class RequestContext implements Context {
     const context = this;
     return {
       traceparent: this.traceparent,
+      traceExtras: this.#traceExtras,
       ...this.#chain,
       ...this.#sponsor,
       isResponder: true,

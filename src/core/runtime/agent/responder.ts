@@ -140,7 +140,6 @@ export class Responder {
   #serveInSpan(request: Request, offer: Offer, release: () => void): Promise<void> {
     const { agentId, prefix } = this.#deps;
     const { event, message } = request;
-    const { traceparent } = message.headers;
     const about = {
       id: event.event_id,
       action: event.action,
@@ -148,8 +147,9 @@ export class Responder {
       exchange: exchangeName(prefix, 'request'),
       correlationId: event.correlation_id ?? undefined,
     };
-    const parent = typeof traceparent === 'string' ? traceparent : undefined;
-    return serveSpan(about, parent, { id: agentId, name: agentId }, () => this.#serve(request, offer, release));
+    return serveSpan(about, message.headers, { id: agentId, name: agentId }, () =>
+      this.#serve(request, offer, release),
+    );
   }
 
   /** How long its caller still waits. Nobody waits for a broadcast without a reply address, so it never expires. */

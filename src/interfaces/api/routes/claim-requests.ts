@@ -5,6 +5,7 @@ import { agentName } from '../../../base/names.js';
 import { gives, takes } from '../../../base/validation/named-schemas.js';
 import { allowedCapabilities } from '../../../core/queue/access/rules.js';
 import { requestEvent } from '../../../core/queue/requests/contract.js';
+import { traceExtras } from '../../../core/queue/tasks/contract.js';
 import { httpAgentsOf } from '../../http-agents/agents.js';
 import { instance } from '../../operations/http-agents.js';
 import { pollFields } from '../../operations/http-messages.js';
@@ -34,6 +35,7 @@ const claimed = gives(
         request: requestEvent,
         reply_to: z.string().meta({ description: 'Send it with the response.' }),
         traceparent: z.string().meta({ description: 'Send it as this header with calls made for the request.' }),
+        trace_extras: traceExtras.optional(),
         tenant: z
           .string()
           .optional()

@@ -5,7 +5,7 @@ import { json } from '../../../base/json/value.js';
 import { agentName, name, runId, taskId } from '../../../base/names.js';
 import { gives, takes } from '../../../base/validation/named-schemas.js';
 import { allowedCapabilities } from '../../../core/queue/access/rules.js';
-import { task } from '../../../core/queue/tasks/contract.js';
+import { task, traceExtras } from '../../../core/queue/tasks/contract.js';
 import { httpAgentsOf } from '../../http-agents/agents.js';
 import { instance, token } from '../../operations/http-agents.js';
 import { OF_AGENT } from '../../operations/scoping.js';
@@ -84,6 +84,7 @@ const claimed = gives(
         traceparent: z.string().meta({
           description: 'Send this header with requests made for the task, to include them in its trace.',
         }),
+        trace_extras: traceExtras.optional(),
       }),
     ),
   }),

@@ -1,6 +1,8 @@
 // The endpoint of webhook triggers. The signature of a delivery replaces credentials.
+
 import { z } from 'zod';
 import { measureJson } from '../../../base/json/parse.js';
+import { extrasIn } from '../../../base/telemetry/trace-extras.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { triggerDelivery, triggerName } from '../../../modules/automation/triggers/contract.js';
 import { receiveWebhook } from '../../../modules/automation/triggers/webhook.js';
@@ -59,6 +61,7 @@ export const receiveHook = route({
       header: (name) => [headers[name]].flat()[0] || undefined,
       body: chunks,
       traceparent,
+      traceExtras: extrasIn(headers),
       async beforeDecoding(bytes) {
         await account?.identify(`webhook ${params.name}`);
         account?.charge(Math.ceil(bytes * COST_OF_VERIFIED_BYTE));

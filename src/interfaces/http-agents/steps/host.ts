@@ -49,7 +49,7 @@ export class RemoteHost implements Host {
   /** The instance of the agent. */
   readonly holder: string;
   readonly capability: string;
-  readonly traceparent: string;
+  readonly submitTraceparent: string;
   readonly root: string;
   readonly task: Task;
   /** Without the input. */
@@ -105,7 +105,7 @@ export class RemoteHost implements Host {
     this.agent = attempt.agent;
     this.holder = running.holder;
     this.capability = task.capability;
-    this.traceparent = traceparent;
+    this.submitTraceparent = traceparent;
     this.root = root;
     this.task = task;
     this.message = message;

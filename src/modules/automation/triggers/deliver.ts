@@ -10,6 +10,7 @@ import type { IncomingMessage } from '../../../base/bus/port.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
 import { backlogFull } from '../../../core/queue/backlog/caps.js';
 import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
@@ -30,6 +31,7 @@ export interface Incoming extends Arrival {
   readonly receipts: Receipts;
   readonly untrusted: Untrusted | undefined;
   readonly traceparent?: string | undefined;
+  readonly traceExtras?: TraceExtras | undefined;
   /** The work that caused the event: the root of its tree, and the triggers that led to it. */
   readonly cause?: { readonly root: string; readonly triggers: readonly string[] } | undefined;
   /** The delivery is stored, so a full Redis does not refuse its work. */
@@ -62,8 +64,11 @@ export const sourceOf = ({ name, when }: EventTrigger): string => `${'queue' in 
 export const markOfSender = (trigger: EventTrigger): Untrusted | undefined =>
   trigger.trusted === true ? undefined : untrustedFrom(sourceOf(trigger));
 
-export const traceparentIn = ({ headers: { traceparent } }: IncomingMessage): string | undefined =>
-  typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined ? traceparent : undefined;
+export function traceOf({ headers }: IncomingMessage): Pick<Incoming, 'traceparent' | 'traceExtras'> {
+  const { traceparent } = headers;
+  const isValid = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
+  return { traceparent: isValid ? traceparent : undefined, traceExtras: extrasIn(headers) };
+}
 
 /** An error of a server, such as a refused login, says nothing about the delivery. */
 export const isOutage = (error: unknown): boolean =>
@@ -177,6 +182,7 @@ async function start(
     untrusted,
     cause,
     isAccepted,
+    traceExtras,
     traceparent = newTraceparent(instance.ports.random, true),
   } = incoming;
   const refusal = await admit(instance, trigger, incoming);
@@ -187,7 +193,7 @@ async function start(
   }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
-  const origin = { traceparent, untrusted, isAccepted };
+  const origin = { traceparent, traceExtras, untrusted, isAccepted };
   const { id, deduplicated } = await submitOnce(instance, trigger.name, receipts.keys[0], spec, origin);
   if (deduplicated && task.unique?.debounce_ms === undefined)
     return { outcome: 'duplicate', reason: `task ${id} holds its unique key`, task: id };

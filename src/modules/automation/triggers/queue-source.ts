@@ -5,7 +5,7 @@ import type { IncomingMessage } from '../../../base/bus/port.js';
 import { compressionOf } from '../../../base/json/body.js';
 import { type Received, SMALL_PREFETCH, type Source } from './consumer.js';
 import type { EventTrigger, QueueMessage } from './contract.js';
-import { markOfSender, traceparentIn } from './deliver.js';
+import { markOfSender, traceOf } from './deliver.js';
 import { identified, orderKeyOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { readRawBody, receiptsOfMessage } from './queue-message.js';
@@ -56,7 +56,7 @@ function readMessage(trigger: EventTrigger, given: IncomingMessage, token: strin
     body,
     receipts: receiptsOfMessage(trigger, arrival) ?? { keys: [token], keepMs: TOKEN_MS },
     untrusted: markOfSender(trigger),
-    traceparent: traceparentIn(given),
+    ...traceOf(given),
     ...('problem' in read && { problem: `its body cannot be read as JSON: ${read.problem}` }),
   };
 }

@@ -68,7 +68,7 @@ export async function storeDelivery(
 ): Promise<Delivered> {
   const { ports, config, emitter } = instance;
   const { name } = spec;
-  const { receipts, cause, untrusted, traceparent = newTraceparent(ports.random, true) } = incoming;
+  const { receipts, cause, untrusted, traceExtras, traceparent = newTraceparent(ports.random, true) } = incoming;
   const log = async (delivered: Delivered): Promise<Delivered> => {
     const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(spec, incoming) }, delivered);
     await ports.triggers.record(name, entry);
@@ -102,7 +102,7 @@ export async function storeDelivery(
     retry: RETRY,
   };
   await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [DELIVERY_CAPABILITY]);
-  const origin = { traceparent, untrusted, isAgent: true, author: submitterOf(name, incoming) };
+  const origin = { traceparent, traceExtras, untrusted, isAgent: true, author: submitterOf(name, incoming) };
   const stored = await submitOnce(instance, name, key, task, origin);
   if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, task: stored.id, reason: reason! });
   return log({ outcome, reason, task: stored.id });
@@ -152,6 +152,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
           ...withEvent(trigger.spec, stored, read.value),
           untrusted: markOf(trigger.spec, message),
           traceparent,
+          traceExtras: message.trace_extras,
           isAccepted: true,
         });
   if (!('obstacle' in tried)) return { kind: 'returned', output: JSON.stringify(tried) };

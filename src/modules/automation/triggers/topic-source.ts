@@ -8,7 +8,7 @@ import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
 import { rootOfTask } from '../../../core/queue/tasks/records.js';
 import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import type { Received, Source } from './consumer.js';
-import { type Incoming, traceparentIn } from './deliver.js';
+import { type Incoming, traceOf } from './deliver.js';
 import type { TriggerHost } from './ports.js';
 import { causesOf, maxBodyBytes, OF_DELIVERIES } from './rules.js';
 
@@ -38,7 +38,7 @@ async function readEvent(instance: TriggerHost, message: IncomingMessage): Promi
     id,
     type,
     receipts: { keys: [id], keepMs: RECEIPT_MS },
-    traceparent: traceparentIn(message),
+    ...traceOf(message),
   } as const;
   if ('value' in read) return { ...about, event: read.value, ...(await originOf(instance, type, read.value)) };
   const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });

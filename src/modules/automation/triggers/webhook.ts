@@ -6,6 +6,7 @@ import { propertyOf } from '../../../base/errors/record.js';
 import { decompress } from '../../../base/json/body.js';
 import { secretFromEnv } from '../../../base/process/secrets.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
+import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { WebhookCondition } from './contract.js';
 import { type Delivered, entryOf, markOfSender, tryDelivery } from './deliver.js';
 import { DeliveryRefused, DeliveryTooLarge, HookFailed, HookLimited, HookNotFound, HookNotReady } from './errors.js';
@@ -20,6 +21,7 @@ export interface Webhook {
   readonly header: Header;
   readonly body: AsyncIterable<Buffer> | readonly Buffer[];
   readonly traceparent: string;
+  readonly traceExtras?: TraceExtras | undefined;
   /** Called before a verified body is decoded, and before its JSON is parsed. They throw if memory is short. */
   beforeDecoding(bytes: number): Promise<void>;
   beforeParsing(json: string): void;
@@ -38,7 +40,7 @@ export async function receiveWebhook(
   const trigger = await instance.ports.triggers.find(name);
   if (trigger === undefined || !hasEvents(trigger) || !('webhook' in trigger.spec.when)) throw HookNotFound(name);
   const { when } = trigger.spec;
-  const { header, traceparent } = webhook;
+  const { header, traceparent, traceExtras } = webhook;
   const { idOf, typeOf } = SENDERS[when.webhook];
   const read = await readEvent(instance, name, when, webhook);
   if ('error' in read) {
@@ -53,6 +55,7 @@ export async function receiveWebhook(
     receipts: receiptsOf(when, arrival, bodyDigest),
     untrusted: markOfSender(trigger.spec),
     traceparent,
+    traceExtras,
   };
   const tried = await tryDelivery(instance, trigger, incoming);
   if (!('obstacle' in tried)) return { ...tried, challenge: challengeOf(when, arrival) };

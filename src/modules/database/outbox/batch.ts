@@ -16,7 +16,8 @@ import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-messag
 import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { isNotFound } from '../../../core/queue/tasks/pending.js';
-import { isMessage, type Row } from './contract.js';
+import { addRefusalSpan } from '../../../core/spans.js';
+import { isMessage, type Row, traceOfRow } from './contract.js';
 import { deliverRow, readRow } from './deliver.js';
 import { MayHaveRun, RowParked } from './errors.js';
 import { storeRejected, taskOfRow } from './rejected.js';
@@ -131,6 +132,8 @@ export class Batch {
       this.failure ??= errorMessage(refusal);
       return { kind: 'defer', blocks: [], isUnsure: false };
     }
+    const { traceparent = '', traceExtras } = traceOfRow(claimed.task);
+    addRefusalSpan('outbox', { ...message, headers: { traceparent, ...traceExtras } }, ports.clock.now(), error);
     emitter.emit('message.malformed', { queue: 'outbox', problem: errorMessage(error), id: task?.id });
     return fits ? DELETE : { kind: 'park' };
   }

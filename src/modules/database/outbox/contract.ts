@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { defaultsLevel } from '../../../base/defaults.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { limitKey, runId, taskId } from '../../../base/names.js';
+import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
@@ -12,8 +13,10 @@ import { messageKey, stepName } from '../../../core/runtime/workflows/contract.j
 
 /** What the writer passes on to the work. Unknown fields are refused, since one might restrict the work. */
 const origin = z.strictObject({
-  // An invalid trace context must not cost the task.
-  traceparent: taskMessage.shape.traceparent.catch(undefined),
+  // An invalid trace context must not cost the task, so only traceOfRow() checks these.
+  traceparent: z.unknown().optional(),
+  tracestate: z.unknown().optional(),
+  baggage: z.unknown().optional(),
   tenant: limitKey.optional(),
   untrusted: untrusted.optional(),
   parent: taskId.optional(),
@@ -76,6 +79,17 @@ export const isMessage = (row: unknown): row is MessageRow =>
 export function tenantOfRow(row: unknown): string | undefined {
   const [stated, inherited] = ['options', 'origin'].map((column) => propertyOf(propertyOf(row, column), 'tenant'));
   return limitKey.safeParse(stated ?? inherited).data;
+}
+
+/** The trace context of a row, also of an invalid one. The SDKs nest its headers in `traceparent`; see write.ts. */
+export function traceOfRow(row: unknown): { traceparent: string | undefined; traceExtras: TraceExtras | undefined } {
+  const origin = propertyOf(row, 'origin');
+  const given = propertyOf(origin, 'traceparent');
+  const headers: Record<string, unknown> = Object(typeof given === 'object' && given !== null ? given : origin);
+  return {
+    traceparent: taskMessage.shape.traceparent.safeParse(headers.traceparent).data,
+    traceExtras: extrasIn(headers),
+  };
 }
 
 export const outboxState = z.strictObject({

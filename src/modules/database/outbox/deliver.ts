@@ -5,6 +5,7 @@ import { propertyOf } from '../../../base/errors/record.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { submitTask } from '../../../core/queue/tasks/client.js';
@@ -12,7 +13,7 @@ import { singleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
-import { isMessage, type MessageRow, messageRow, outboxRow, type Row } from './contract.js';
+import { isMessage, type MessageRow, messageRow, outboxRow, type Row, traceOfRow } from './contract.js';
 import { replaceRejected } from './rejected.js';
 
 /** Throws MALFORMED or INVALID_INPUT. */
@@ -33,10 +34,11 @@ export function readRow(body: string): Row {
 export async function deliverRow(instance: CoreInstance, row: Row): Promise<string | undefined> {
   if (isMessage(row)) return deliverMessage(instance, row);
   const { id, topic, capability, parameters, order_key, options } = row;
-  const { traceparent, root, parent, tenant, untrusted, defaults, payer } = row.origin ?? {};
+  const { traceparent, traceExtras } = traceOfRow(row);
+  const { root, parent, tenant, untrusted, defaults, payer } = row.origin ?? {};
   if (typeof topic === 'string') {
     // Subscribers drop a repeated id, whatever its topic and tenant.
-    const origin = { id: digestOf([id, topic, tenant]), root, tenant, untrusted, traceparent };
+    const origin = { id: digestOf([id, topic, tenant]), root, tenant, untrusted, traceparent, traceExtras };
     await instance.topics.publish(topic, parameters, origin);
     return undefined;
   }
@@ -46,7 +48,10 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   for (const option of ['key', 'on_failure'] as const)
     if (spec[option] !== undefined)
       warnOnce(`'${option}' has no effect in the outbox; use a workflow for tasks that depend on others`);
-  const caller = traceparent === undefined ? undefined : { traceparent };
+  const isTraced = (traceparent ?? traceExtras) !== undefined;
+  const caller = isTraced
+    ? { traceparent: traceparent ?? newTraceparent(instance.ports.random, true), traceExtras }
+    : undefined;
   const how = { id, parent, tenant, untrusted, defaults, payer, isAccepted: parent !== undefined };
   const submit = async (): Promise<string> => (await submitTask(instance, spec, caller, how)).id;
   return submit().catch((error) => replaceRejected(instance, id, submit, error));

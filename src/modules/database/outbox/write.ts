@@ -12,7 +12,7 @@ import {
   statementsIn,
   type Transaction,
 } from '../../../base/postgres/application.js';
-import { currentTraceparent } from '../../../base/telemetry/tracing.js';
+import { currentExtras, currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { checkOwnTopic, type EventOrigin } from '../../../core/queue/events/topics.js';
@@ -53,7 +53,7 @@ export async function submitInTransaction(
   // The caller can still react to these errors. After the commit, they would make a dead letter.
   checkLabels(caller?.labels, spec.labels);
   withAbsoluteTimes(spec, 0);
-  const origin = { traceparent: currentTraceparent() ?? caller?.traceparent, parent, ...carriedBy(caller, carried) };
+  const origin = { traceparent: traceField(caller), parent, ...carriedBy(caller, carried) };
   const id =
     key === undefined
       ? colocatedId(caller?.root ?? '', instance.ports.names.runId())
@@ -63,6 +63,13 @@ export async function submitInTransaction(
   await insert(instance, transaction, { id, capability, parameters, order_key, options, origin });
   instance.pendingTasks.add(id);
   return new TaskHandle(id);
+}
+
+/** An earlier manager refuses a row with an unknown field, but ignores a `traceparent` that is no string. */
+function traceField(caller: Pick<EventOrigin, 'traceparent' | 'traceExtras'> | undefined): unknown {
+  const traceparent = currentTraceparent() ?? caller?.traceparent;
+  const extras = currentExtras(caller?.traceExtras);
+  return extras === undefined ? traceparent : { traceparent, ...extras };
 }
 
 /** A tenant has its own keys at every level of defaults, since only Redis knows whether another tenant holds a key. */
@@ -79,7 +86,8 @@ export async function publishInTransaction(
   from: EventOrigin,
 ): Promise<void> {
   checkOwnTopic(topic, instance.modules.eventNames);
-  const origin = { ...from, traceparent: currentTraceparent() ?? from.traceparent };
+  const { traceExtras: _, ...about } = from;
+  const origin = { ...about, traceparent: traceField(from) };
   await insert(instance, transaction, { id: instance.ports.names.runId(), topic, parameters: data, origin });
 }
 

@@ -50,6 +50,7 @@ const BY_ID = [
   'once',
   'oweReply',
   'placeInOrder',
+  'attemptTrace',
   'progress',
   'question',
   'readers',

@@ -10,6 +10,7 @@ import { agentOf } from '../../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Config } from '../../../../base/process/config.js';
+import { extrasIn } from '../../../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
@@ -393,6 +394,7 @@ export function toClaim(
   if (unknown.length > 0) warn(emitter, task.capability, unknown);
   const place = placeOf(id, task);
   const traceparent = text(headers.traceparent) ?? task.traceparent;
+  const extras = foreign ? extrasIn(headers) : undefined;
   return {
     id,
     otherId,
@@ -401,7 +403,7 @@ export function toClaim(
     deaths: countOf(headers, 'x-muster-deaths'),
     attempt: numberIn(headers['x-muster-attempt'], 1),
     copy: numberIn(headers[COPY_HEADER], 0),
-    message: task,
+    message: extras === undefined ? task : { ...task, trace_extras: extras },
     traceparent: traceparent ?? newTraceparent(ports.random, true),
     isUntraced: traceparent === undefined,
     fingerprint: foreign ? messageFingerprint(incoming, task) : undefined,

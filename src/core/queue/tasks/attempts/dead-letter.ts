@@ -8,6 +8,7 @@ import { type ErrorRecord, errorRecord, withoutStack } from '../../../../base/er
 import { compressionOf } from '../../../../base/json/body.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import type { Clock, Names } from '../../../../base/time/clock.js';
+import { addRefusalSpan } from '../../../spans.js';
 import { type PastAttempt, pastAttempt, type Task, type TaskReason } from '../contract.js';
 import { forwardedRequest } from '../replies/request.js';
 
@@ -36,6 +37,7 @@ export async function deadLetterMalformed(
   error: unknown,
 ): Promise<void> {
   const { message } = delivery;
+  addRefusalSpan(source, message, deps.clock.now(), error);
   if (message.body.length > deps.maxPayload) {
     delivery.reject();
     return;

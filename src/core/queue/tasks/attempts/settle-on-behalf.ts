@@ -39,6 +39,7 @@ export type OnSettled = (
 ) => void;
 
 export interface SettleForDeps extends SettleDeps {
+  readonly prefix: string;
   readonly offered: RetryPolicyOf;
   readonly counted: OnSettled;
   /** The display name of an agent. */
@@ -108,17 +109,18 @@ export async function settleFor(
 }
 
 function traceAttempt(
-  { clock, nameOf }: SettleForDeps,
+  { clock, nameOf, prefix }: SettleForDeps,
   ended: EndedAttempt,
   message: TaskMessage,
   end: AttemptEnd,
 ): void {
   const { id, capability, attempt, agent } = ended;
   const durationMs = end.kind === 'timed_out' ? (message.constraints?.timeout ?? 0) * 1000 : ended.durationMs;
-  const { priority, traceparent, workflow_type: workflowType } = message;
+  const { priority, traceparent, workflow_type: workflowType, trace_extras: extras } = message;
   const now = clock.now();
   addProcessSpan(
-    { id, capability, attempt, priority: toPriority(priority), traceparent, workflowType },
+    prefix,
+    { id, capability, attempt, priority: toPriority(priority), traceparent, extras, workflowType },
     { id: agent, name: nameOf(agent) },
     { from: now - durationMs, to: now, error: 'error' in end ? end.error : undefined },
   );
@@ -142,6 +144,7 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
     values: instance.values,
     backup: instance.backup,
     offered: (capability, holder) => registry.retryPolicy(capability, holder),
+    prefix: instance.config.MUSTER_PREFIX,
     nameOf: (agent) => registry.get(agent)?.agent_name ?? agent,
     counted: (...attempt) => {
       // The task is already settled, so the caller need not wait.

@@ -60,6 +60,8 @@ export interface EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   readonly isWorkflow?: boolean;
+  /** The traceparent of its span, if that is recorded. */
+  readonly span?: string | undefined;
   /** The input matched its schema. Only agents with the SDK report it. */
   readonly hasCalledHandler?: boolean;
   /** The agent's level of defaults, for a task that it takes next. */
@@ -114,12 +116,15 @@ export async function settleAttempt(
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
+  // Only a task of a run can have dependents.
+  const span = isCompleted && id.includes('.') ? attempt.span : undefined;
   let settlement: Settlement = {
     id,
     token,
     holder,
     verdict,
     isUnstarted,
+    span,
     assigns,
     defaults: attempt.defaults,
     takeNext: isCompleted ? attempt.takeNext?.() : undefined,
@@ -141,7 +146,7 @@ export async function settleAttempt(
       if (!attempt.shouldRetry(tries)) throw error;
       // The lost response may have granted a next task, so do not request another. agent/intake/lost-claims.ts recovers
       // the first.
-      settlement = { id, token, holder, verdict, isUnstarted };
+      settlement = { id, token, holder, verdict, isUnstarted, span };
     }
   }
 }

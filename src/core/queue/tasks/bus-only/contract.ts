@@ -1,4 +1,5 @@
 // Schemas for the reports of bus-only agents, and for the managers' responses to reports and runs.
+
 import { z } from 'zod';
 import { adviceFields } from '../../../../base/errors/reported-advice.js';
 import { errorRecord } from '../../../../base/errors/schema.js';
@@ -6,7 +7,7 @@ import { json } from '../../../../base/json/value.js';
 import { agentName, runId, taskId } from '../../../../base/names.js';
 import { isFields } from '../../../../base/wire/values.js';
 import { agentCard } from '../../registry/contract.js';
-import { taskMessage } from '../contract.js';
+import { taskMessage, traceExtras } from '../contract.js';
 
 const ofTask = {
   task_id: taskId,
@@ -59,6 +60,7 @@ const acceptedTask = z.looseObject({
   timeout_seconds: z.number().optional(),
   deadline_at: z.string().optional(),
   traceparent: z.string(),
+  trace_extras: traceExtras.optional(),
 });
 
 /** A message from a bus-only agent to the exchange `muster.result`. The AMQP `type` property repeats `type`. */

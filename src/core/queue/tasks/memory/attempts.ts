@@ -234,6 +234,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
       keepVersion(model, record);
       if (verdict.do === 'suspend') pinToHolder(model, record);
     }
+    if (verdict.do === 'complete' && settlement.span !== undefined) record.span = settlement.span;
     const delayed = carryOut(model, record, verdict, changes);
     const rest = releaseDependents(model, changes, budget);
     budget = admitFreed(model, changes, rest.budget);

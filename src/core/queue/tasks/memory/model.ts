@@ -117,6 +117,8 @@ export interface TaskRecord {
   /** When an attempt last reported progress, stored chunks or recorded an effect. */
   activeAt?: number;
   toolErrors?: readonly string[];
+  /** See Settlement.span. */
+  span?: string;
   /** An attempt has stored chunks. Set by the output store. */
   emitted?: true;
   /** The error of the last failed attempt. */

@@ -57,6 +57,7 @@ import {
   runsInTree,
   runTasks,
   treeTasks,
+  viewAttemptTrace,
   viewRun,
   viewRunningAttempt,
   viewTask,
@@ -642,6 +643,8 @@ class MemoryTaskStore implements TaskStore {
   readyTasks = async (limit: number): ReturnType<TaskStore['readyTasks']> => readyTasks(this.#model, limit);
 
   dependencies = async (id: string): ReturnType<TaskStore['dependencies']> => dependencyOutcomes(this.#model, id);
+
+  attemptTrace = async (id: string): ReturnType<TaskStore['attemptTrace']> => viewAttemptTrace(this.#model, id);
 
   counts = async (): ReturnType<TaskStore['counts']> => countTasks(this.#model);
 

@@ -11,6 +11,7 @@ import {
   isOfRoot,
   isWantedRun,
   isWantedTask,
+  latestDeath,
   lineageFields,
   runOfOne,
   type StoredTask,
@@ -27,6 +28,8 @@ import { isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
 import {
+  type AttemptTrace,
+  MAX_LINKS,
   PAGE_BYTES,
   type PageFilter,
   type RunCursor,
@@ -66,6 +69,16 @@ export function viewTask(model: TaskModel, record: TaskRecord): Task {
 
 export const viewRunningAttempt = (record: TaskRecord): RunningAttempt | undefined =>
   toRunningAttempt(record.task.id, { ...fieldsOf(record), token: record.token }, record.task.body);
+
+export function viewAttemptTrace(model: TaskModel, id: string): AttemptTrace {
+  const record = model.tasks.get(id);
+  if (record === undefined) return { isReplay: false, dependencies: [] };
+  const linked = record.task.dependencies.slice(0, MAX_LINKS);
+  return {
+    isReplay: latestDeath(fieldsOf(record)) !== undefined,
+    dependencies: linked.flatMap(({ key }) => model.tasks.get(joinTaskId(record.run, key))?.span ?? []),
+  };
+}
 
 /** The fields that the task's hash would have in Redis. */
 function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'] {

@@ -17,9 +17,11 @@ import {
   isAlone,
   isWantedRun,
   isWantedTask,
+  latestDeath,
   runOfOne,
   searchedStrings,
   sharedTenant,
+  toDependency,
   toOverdue,
   toPastAttempt,
   toRun,
@@ -33,6 +35,7 @@ import type { TaskStore } from '../store.js';
 import {
   type Expiring,
   type ListedRun,
+  MAX_LINKS,
   type Overdue,
   PAGE_BYTES,
   type PageFilter,
@@ -518,6 +521,20 @@ export function taskQueries(connection: TaskConnection) {
           });
         }
         return found;
+      });
+    },
+
+    attemptTrace(id: string): ReturnType<TaskStore['attemptTrace']> {
+      return query('attemptTrace', async () => {
+        const { run } = splitTaskId(id);
+        const [[deaths, moves], after] = await Promise.all([
+          redis.hmget(keys.task(id), TASK.deaths.stored, TASK.moved_from.stored),
+          run === id ? [] : redis.lrange(keys.after(id), 0, MAX_LINKS - 1),
+        ]);
+        const linked = after.map((entry) => joinTaskId(run, toDependency(entry).task));
+        const spans = await Promise.all(linked.map((other) => redis.hget(keys.task(other), TASK.span.stored)));
+        const death = latestDeath({ deaths: deaths ? Number(deaths) : undefined, moved_from: moves ?? undefined });
+        return { isReplay: death !== undefined, dependencies: spans.filter((span) => span !== null) };
       });
     },
 

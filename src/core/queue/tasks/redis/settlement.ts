@@ -7,9 +7,9 @@ import type { Settlement, Verdict } from '../store-types.js';
 /** The holder is omitted, because the token identifies the attempt. */
 export function addSettlement(
   args: Argument[],
-  { id, token, verdict, takeNext, isUnstarted, defaults }: Settlement,
+  { id, token, verdict, takeNext, isUnstarted, defaults, span }: Settlement,
 ): void {
-  const details = verdictDetails(verdict);
+  const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
   args.push(
     id,
     token,

@@ -55,7 +55,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     let spec = specs[0]!;
     if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec, origin);
     const submitted_by = submitterOf(origin);
-    const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? labels) === undefined;
+    const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
     const template = isPlain ? spec : extended(extended(spec, inherit(origin, labels)), { submitted_by });
     this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));

@@ -10,6 +10,7 @@ import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { type Priority, toPriority } from '../../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../../base/telemetry/handler-log.js';
+import { currentExtras } from '../../../../base/telemetry/tracing.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { Client } from '../../../ports/client.js';
 import { markOfClaimed } from '../../../queue/admission/before-handler.js';
@@ -91,7 +92,8 @@ export class Attempt implements Context, Host {
   attempt: number;
   readonly token: number;
   readonly agent: string;
-  readonly traceparent: string;
+  /** Names the submission until the attempt's span begins, and without an SDK. */
+  traceparent: string;
   readonly priority: Priority;
   startedAt: number;
   readonly lockHolder: AttemptHolder;
@@ -139,6 +141,14 @@ export class Attempt implements Context, Host {
     this.priority = toPriority(task.message.priority);
     this.startedAt = deps.clock.monotonic();
     this.lockHolder = lifetime.lockHolder;
+  }
+
+  get submitTraceparent(): string {
+    return this.#task.traceparent;
+  }
+
+  get traceHeaders(): Record<string, string> {
+    return { traceparent: this.traceparent, ...currentExtras(this.#task.message.trace_extras) };
   }
 
   get capability(): string {

@@ -67,8 +67,10 @@ export interface Context {
   readonly token: number;
   /** The id of the agent that runs the handler. */
   readonly agent: string;
-  /** The W3C trace context. Send it as the `traceparent` header to include a called service in the trace. */
+  /** The W3C trace context of the attempt. Send it as the `traceparent` header to include a called service in the trace. */
   readonly traceparent: string;
+  /** The headers `traceparent` and, if the work has them, `tracestate` and `baggage`, for a service that you call. */
+  readonly traceHeaders: Record<string, string>;
   /**
    * Aborts when the task is cancelled, times out or loses its lease, or when the agent stops. `signal.reason` is the
    * corresponding error.

@@ -71,6 +71,8 @@ export class Executor {
   onCached: ((end: Suspension) => () => void) | undefined;
   /** Set from the start of a cached suspension until the task resumes here. The attempt is not settled again. */
   isCached = false;
+  /** The traceparent of the attempt's span, if that is recorded. */
+  span: string | undefined;
   readonly #deps: ExecutorDeps;
   readonly #offered: OfferedTask;
   readonly #lifetime: Lifetime;
@@ -350,6 +352,7 @@ class Ended implements EndedAttempt {
   readonly isWorkflow: boolean;
   readonly hasCalledHandler: boolean;
   readonly defaults: DefaultsLevel;
+  readonly span: string | undefined;
   readonly #executor: Executor;
   readonly #slot: Slot;
   readonly #lifetime: Lifetime;
@@ -372,6 +375,7 @@ class Ended implements EndedAttempt {
     this.isWorkflow = executor.isWorkflow;
     this.hasCalledHandler = attempt.hasCalledHandler;
     this.defaults = deps.defaults;
+    this.span = executor.span;
     this.#executor = executor;
     this.#slot = slot;
     this.#lifetime = lifetime;

@@ -68,9 +68,10 @@ export interface Host {
     | 'requires'
     | 'retry'
     | 'tenant'
+    | 'trace_extras'
   >;
   /** The trace context of the task's submission. */
-  readonly traceparent: string;
+  readonly submitTraceparent: string;
   readonly client: EngineClient;
   readonly log: Log;
   /** Aborts when the attempt ends, for whatever reason. */

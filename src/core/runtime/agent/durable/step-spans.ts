@@ -18,7 +18,8 @@ export function traceCode<T>(host: Host, name: string, attempt: number, run: () 
   const label = isTracing() ? labelOf(name) : undefined;
   if (label === undefined) return run();
   const attributes = (): Attributes => ({ ...ofStep(host, 'step', name), 'muster.step.attempt': attempt });
-  return withSpan('internal', `step ${redactText(label)}`, host.traceparent, attributes, () => run());
+  const options = { extras: host.message.trace_extras };
+  return withSpan('internal', `step ${redactText(label)}`, host.submitTraceparent, attributes, () => run(), options);
 }
 
 /**
@@ -40,7 +41,8 @@ export function traceWaits(host: Host, entries: readonly StepEntry[]): void {
       'muster.approval.by': decision?.by,
     };
     const title = label === undefined ? kind : `${kind} ${redactText(label)}`;
-    addPastSpan(title, host.traceparent, attributes, { from: at - ms, to: at, error });
+    const how = { from: at - ms, to: at, error, extras: host.message.trace_extras };
+    addPastSpan(title, host.submitTraceparent, attributes, how);
   }
 }
 

@@ -4,15 +4,14 @@
 
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
-import { assignedTopology, exchangeName, taskKey, taskQueue } from '../../../../base/bus/topology.js';
+import { assignedTopology } from '../../../../base/bus/topology.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../../../base/defaults.js';
-import { type PriorityClass, toClass } from '../../../../base/priority.js';
+import { toClass } from '../../../../base/priority.js';
 import { type Cancel, sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { type AssignedTask, decodeTasks } from '../../../queue/tasks/dispatch/assigned/message.js';
-import type { ProcessPlace } from '../../../spans.js';
 import { decline } from './decline.js';
 import { LocalWork } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
@@ -36,7 +35,6 @@ export interface AssignedSourceDeps {
 
 export class AssignedSource {
   readonly #deps: AssignedSourceDeps;
-  readonly #places = new Map<string, ProcessPlace>();
   readonly #rewrites: Service;
   #subscriptions: Cancel[] = [];
   #state: 'new' | 'open' | 'closed' = 'new';
@@ -97,23 +95,8 @@ export class AssignedSource {
         continue;
       }
       const priority = toClass(task.message.priority);
-      this.#deps.onWork(LocalWork.ofTask(task, priority, this.#placeOf(task.message.capability, priority)));
+      this.#deps.onWork(LocalWork.ofTask(task, priority));
     }
-  }
-
-  /** Traces name the queue in which the task would have waited. */
-  #placeOf(capability: string, priority: PriorityClass): ProcessPlace {
-    const routingKey = taskKey(capability, priority);
-    const known = this.#places.get(routingKey);
-    if (known !== undefined) return known;
-    const prefix = this.#deps.instance.config.MUSTER_PREFIX;
-    const place = {
-      exchange: exchangeName(prefix, 'assigned'),
-      queue: taskQueue(prefix, capability, priority),
-      routingKey,
-    };
-    this.#places.set(routingKey, place);
-    return place;
   }
 
   /** Call it whenever handlers lend or reclaim slots. */

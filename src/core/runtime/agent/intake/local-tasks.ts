@@ -13,7 +13,6 @@ import type { PriorityClass } from '../../../../base/priority.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import type { Turn } from '../../../queue/tasks/rules/turns.js';
-import type { ProcessPlace } from '../../../spans.js';
 import type { Attempt } from '../attempt/attempt.js';
 
 export type WorkState =
@@ -26,16 +25,11 @@ export type WorkState =
   | 'running'
   | 'finished';
 
-/** A pick is replaced by the work of its task before anything is traced. */
-const NO_PLACE: ProcessPlace = { exchange: '', routingKey: '', queue: '' };
-
 /**
  * A message to claim, a claimed task, both, or the turn of a pick list. A class, for the reason given in
  * base/async/in-flight-map.ts.
  */
 export class LocalWork {
-  /** Where it came from, for traces. */
-  readonly place: ProcessPlace;
   readonly priority: PriorityClass;
   /** The capability whose pause holds it back; undefined for the inbox, which is read during a pause too. */
   readonly capability: string | undefined;
@@ -64,32 +58,31 @@ export class LocalWork {
   state: WorkState | undefined;
   id: string | undefined;
 
-  private constructor(place: ProcessPlace, priority: PriorityClass, capability: string | undefined) {
-    this.place = place;
+  private constructor(priority: PriorityClass, capability: string | undefined) {
     this.priority = priority;
     this.capability = capability;
   }
 
   static ofMessage(delivery: Delivery, priority: PriorityClass, capability: string | undefined): LocalWork {
-    const work = new LocalWork(delivery.message, priority, capability);
+    const work = new LocalWork(priority, capability);
     work.delivery = delivery;
     return work;
   }
 
-  static ofTask(task: ClaimedTask, priority: PriorityClass, place: ProcessPlace): LocalWork {
-    const work = new LocalWork(place, priority, task.message.capability);
+  static ofTask(task: ClaimedTask, priority: PriorityClass): LocalWork {
+    const work = new LocalWork(priority, task.message.capability);
     work.task = task;
     return work;
   }
 
   static ofPick(kind: PickKind, priority: PriorityClass): LocalWork {
-    const work = new LocalWork(NO_PLACE, priority, undefined);
+    const work = new LocalWork(priority, undefined);
     work.pick = kind;
     return work;
   }
 
   static ofCached(priority: PriorityClass, resume: () => void): LocalWork {
-    const work = new LocalWork(NO_PLACE, priority, undefined);
+    const work = new LocalWork(priority, undefined);
     work.resume = resume;
     return work;
   }

@@ -3,10 +3,10 @@
 import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../../../base/async/retry-call.js';
 import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
 import type { Delivery } from '../../../../base/bus/port.js';
-import { exchangeName } from '../../../../base/bus/topology.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
+import { isRecording } from '../../../../base/telemetry/tracing.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import { tenantLimitKey } from '../../../ports/tenants/contract.js';
@@ -24,7 +24,7 @@ import { isLeftToOtherRelease } from '../../../queue/tasks/attempts/other-releas
 import { dispatchReleased } from '../../../queue/tasks/attempts/settle.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
-import { type ProcessPlace, processSpan } from '../../../spans.js';
+import { describeAttempt, processSpan } from '../../../spans.js';
 import { WORKFLOW_TAG } from '../../workflows/rules.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { type GatedOffer, OfferedTask } from '../attempt/offered-task.js';
@@ -58,7 +58,6 @@ export interface TaskRunnerDeps {
 export class TaskRunner {
   readonly #deps: TaskRunnerDeps;
   readonly #ackAfterMs: number;
-  readonly #handover: ProcessPlace;
   readonly #services: readonly Service[];
   /** The capabilities, and the limit keys of the tenants, whose latest grant had limits that its message did not name. */
   readonly #limited = new Set<string>();
@@ -70,10 +69,9 @@ export class TaskRunner {
 
   constructor(deps: TaskRunnerDeps) {
     const { instance, tasks, verifier } = deps;
-    const { ports, emitter, config } = instance;
+    const { ports, emitter } = instance;
     this.#deps = deps;
     this.#ackAfterMs = deps.ackAfterMs ?? ACK_AFTER_MS;
-    this.#handover = { exchange: exchangeName(config.MUSTER_PREFIX, 'task'), routingKey: '', queue: 'handover' };
     const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
     this.#services = [
       lostClaims(instance, { isOurs: (id) => tasks.has(id), onHandedBack: (id) => verifier.doubt(id) }),
@@ -111,7 +109,7 @@ export class TaskRunner {
         if (answer !== 'abandoned') {
           if (answer.next !== undefined) {
             const task = nextGrantedTask(answer.next);
-            successor = LocalWork.ofTask(task, toClass(task.message.priority), this.#handover);
+            successor = LocalWork.ofTask(task, toClass(task.message.priority));
             tasks.set(successor, 'granted');
             slot.reassign(successor.priority);
             scheduler.taskEnded(work.priority);
@@ -194,7 +192,7 @@ export class TaskRunner {
     turn.isEmpty = task === undefined;
     if (task === undefined) return undefined;
     scheduler.picked();
-    const work = LocalWork.ofTask(task, priority, this.#handover);
+    const work = LocalWork.ofTask(task, priority);
     tasks.set(work, 'granted');
     return work;
   }
@@ -307,7 +305,7 @@ export class TaskRunner {
   }
 
   async #perform(work: LocalWork, slot: Slot, offer: GatedOffer | undefined): Promise<Executed> {
-    const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
+    const { tasks, scheduler, gates, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
     gates.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
@@ -327,17 +325,8 @@ export class TaskRunner {
     attemptDeps.cache.drop(attempt.id);
     work.attempt = attempt;
     tasks.set(work, 'running');
-    const traced = {
-      id: attempt.id,
-      capability: attempt.capability,
-      priority: attempt.priority,
-      attempt: attempt.attempt,
-      traceparent: task.traceparent,
-      workflowType: task.message.workflow_type,
-    };
     try {
-      const agent = { id: attemptDeps.agentId, name: agentName };
-      const ended = await processSpan(traced, work.place, agent, () => executor.call());
+      const ended = await this.#callInSpan(executor, task);
       const isUnknown = ended.answer === 'abandoned' ? work.isLost : ended.answer.outcome === 'unknown';
       if (isUnknown || (executor.isForgotten && work.delivery === undefined))
         executor.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
@@ -349,6 +338,30 @@ export class TaskRunner {
       if (executor.isForgotten) work.delivery?.requeue();
       else work.acknowledge();
     }
+  }
+
+  #callInSpan(executor: Executor, { message, traceparent }: ClaimedTask): Promise<Executed> {
+    const { instance, agentName: name } = this.#deps;
+    const { attempt } = executor;
+    const traced = {
+      id: attempt.id,
+      capability: attempt.capability,
+      priority: attempt.priority,
+      attempt: attempt.attempt,
+      traceparent,
+      extras: message.trace_extras,
+      workflowType: message.workflow_type,
+    };
+    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, (own) => {
+      attempt.traceparent = own ?? traceparent;
+      if (!isRecording()) return executor.call();
+      executor.span = own;
+      // The handler does not wait for this read, but the span must not end before it.
+      const described = instance.ports.tasks
+        .attemptTrace(attempt.id)
+        .then(describeAttempt, (error) => reportFailure(instance.emitter, 'trace', error));
+      return executor.call().finally(() => described);
+    });
   }
 
   /**

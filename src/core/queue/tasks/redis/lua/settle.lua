@@ -8,7 +8,7 @@
 --   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
---   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts
+--   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
 --   successors: capabilities for which the agent can start another task now: ',review,deploy,'
 --   unstarted: 1 if the attempt ended before its handler. Unless it is suspended, its limits get their tokens back
 --   level: the index of the agent's level of defaults
@@ -88,6 +88,7 @@ local function take_next(ready, settlement, holder)
 end
 
 local function complete(settlement, task, changes)
+  if settlement.span then redis.call('HSET', key_of('task', settlement.id), TASK.span, settlement.span) end
   end_task(
     settlement.id,
     'completed',

@@ -1,0 +1,185 @@
+/**
+ * What a task's trace carries and shows, in memory. span-tree.live.test.ts compares entrances, paths and hosts.
+ *
+ * @isolated It registers a global tracer.
+ */
+import { context, propagation, SpanStatusCode } from '@opentelemetry/api';
+import { NodeSDK } from '@opentelemetry/sdk-node';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
+import { rescueAll } from '../../../src/core/queue/tasks/recovery/rescuer.js';
+import { agent, type Client, capability, workflow } from '../../../src/index.js';
+import { VirtualFleet } from '../../support/virtual-fleet.js';
+
+const TRACE = 'a'.repeat(32);
+const traceparent = `00-${TRACE}-${'b'.repeat(16)}-01`;
+const extras = { tracestate: 'shop=eu1,ot=th:8', baggage: 'plan=gold%20plus;ttl=5,user=7' };
+
+let fleet: VirtualFleet;
+let client: Client;
+
+async function start(): Promise<void> {
+  fleet = new VirtualFleet();
+  client = await fleet.connect();
+  await fleet.manager();
+  const offers = [
+    capability('headers').handle((_, { traceHeaders }) => traceHeaders),
+    capability('asks').handle(async (_, own) => (await own.client.request('ann', 'headers')).result),
+    workflow('flow', async (_, flow) => {
+      await flow.sleep('rest', 5000);
+      return flow.task('child', 'headers', {});
+    }),
+    capability('fails').handle(() => Promise.reject(new Error('token=hunter2'))),
+  ];
+  await fleet.until(agent('ann', offers, { concurrency: 4 }).start(await fleet.connect('ann')));
+}
+
+function publish(exchange: string, routingKey: string, body: object, headers: object = { traceparent, ...extras }) {
+  const message = { exchange, routingKey, body: Buffer.from(JSON.stringify(body)), headers: { ...headers } };
+  return fleet.until(client.instance.ports.bus.publish(message));
+}
+
+const publishTask = (task: { id: string; capability: string; [field: string]: unknown }, headers?: object) =>
+  publish('muster.task', `task.${task.capability}.p2`, task, headers);
+
+async function resultOf(id: string): Promise<unknown> {
+  await fleet.until(() => client.task(id));
+  return fleet.until(client.result(id));
+}
+
+function testPropagation(): void {
+  it.each(['headers', 'asks', 'flow'])("passes tracestate and baggage through '%s'", async (name) => {
+    await publishTask({ id: 't1', capability: name });
+    expect(await resultOf('t1')).toEqual({ traceparent: expect.stringContaining(TRACE), ...extras });
+  });
+
+  it('passes them to every task of a published run', async () => {
+    const tasks = [
+      { key: 'a', capability: 'headers' },
+      { key: 'b', capability: 'headers', after: ['a'] },
+    ];
+    await publish('muster.submit', 'run', { id: 'r', tasks });
+    expect(await resultOf('r.b')).toMatchObject(extras);
+  });
+
+  it('stores nothing for a task without them', async () => {
+    const task = await fleet.until(client.submit('headers'));
+    expect(await resultOf(task.id)).toEqual({ traceparent: expect.any(String) });
+    expect(await client.instance.ports.tasks.body(task.id)).not.toContain('trace_extras');
+  });
+
+  it('recognizes a repeated submission that has other baggage', async () => {
+    const submit = (baggage: string) =>
+      fleet.until(
+        client.onBehalfOf({ traceparent, traceExtras: { baggage } }).submit('headers', {}, { idempotencyKey: 'k' }),
+      );
+    expect((await submit('try=1')).id).toBe((await submit('try=2')).id);
+    for (const baggage of ['try=1', 'try=2']) await publishTask({ id: 't1', capability: 'headers' }, { baggage });
+    await fleet.pass(1000);
+    expect(fleet.seen('message.malformed')).toEqual([]);
+  });
+}
+
+describe('the headers', () => {
+  it('lose whole members that are invalid or do not fit', () => {
+    const tracestate = `a=1, sentry.url=x,b=${'x'.repeat(510)},c=3`;
+    const baggage = `big=${'x'.repeat(2045)},a=1,b=\r\nc,naïve=1,novalue,d=4`;
+    expect(extrasIn({ tracestate, baggage })).toEqual({ tracestate: 'a=1,c=3', baggage: 'a=1,d=4' });
+    expect(extrasIn({ tracestate: 7, baggage: '' })).toBeUndefined();
+  });
+});
+
+describe('without an SDK', () => {
+  beforeEach(start);
+  testPropagation();
+});
+
+describe("with the application's SDK", () => {
+  const exporter = new InMemorySpanExporter();
+  const sdk = new NodeSDK({
+    spanProcessors: [new SimpleSpanProcessor(exporter)],
+    autoDetectResources: false,
+    metricReaders: [],
+    logRecordProcessors: [],
+  });
+  beforeAll(() => sdk.start());
+  afterAll(() => sdk.shutdown());
+  beforeEach(async () => {
+    await start();
+    exporter.reset();
+  });
+
+  const spans = () => exporter.getFinishedSpans().filter((span) => span.spanContext().traceId === TRACE);
+  const failed = () => spans().filter(({ status }) => status.code === SpanStatusCode.ERROR);
+  async function failures(): Promise<string[]> {
+    await fleet.pass(10_000);
+    return failed().map(({ name, attributes }) => `${name}: ${attributes['error.type']}`);
+  }
+
+  testPropagation();
+
+  it('keeps the tracestate on every span', async () => {
+    await publishTask({ id: 't1', capability: 'flow' });
+    await resultOf('t1');
+    const states = spans().map((span) => span.spanContext().traceState?.serialize());
+    expect(new Set(states)).toEqual(new Set([extras.tracestate]));
+  });
+
+  it('lets a handler read baggage, and add to it for its children', async () => {
+    const adds = capability('adds').handle((_, own) => {
+      const baggage = propagation.getActiveBaggage()!;
+      const more = baggage.setEntry('seen', { value: baggage.getEntry('plan')!.value });
+      return context.with(propagation.setBaggage(context.active(), more), () => own.client.call('headers'));
+    });
+    await fleet.until(agent('bob', adds).start(await fleet.connect('bob')));
+    await publishTask({ id: 't1', capability: 'adds' });
+    expect(await resultOf('t1')).toMatchObject({ baggage: `${extras.baggage},seen=gold%20plus` });
+  });
+
+  it('names an attempt that came through an inbox like any other', async () => {
+    await publishTask({ id: 't1', capability: 'headers', assigned_to: 'ann' });
+    await resultOf('t1');
+    await fleet.pass(100);
+    expect(spans().map(({ name }) => name)).toContain('process muster.task.headers.p2');
+  });
+
+  it('marks each failed attempt once, without secrets, and not the tasks that die of it', async () => {
+    const tasks = [
+      { key: 'a', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } },
+      { key: 'b', capability: 'headers', after: ['a'] },
+    ];
+    await publish('muster.submit', 'run', { id: 'r', tasks });
+    expect(await failures()).toEqual([
+      'process muster.task.fails.p2: attempt_failed',
+      'process muster.task.fails.p2: attempts_exhausted',
+    ]);
+    expect(failed()[0]!.status.message).toBe('token=[redacted]');
+  });
+
+  it('shows a task that misses its deadline without an agent', async () => {
+    await fleet.until(client.onBehalfOf({ traceparent }).submit('nobody', {}, { deadlineMs: 1000 }));
+    expect(await failures()).toEqual(['fail muster.task.nobody.p2: deadline']);
+  });
+
+  it('shows an attempt whose agent was lost', async () => {
+    const { id } = await fleet.until(client.onBehalfOf({ traceparent }).submit('nobody'));
+    const { ports, taskCommands, emitter } = client.instance;
+    await ports.tasks.claim({ id, holder: 'gone-1', redelivered: false });
+    await fleet.until(rescueAll({ tasks: ports.tasks, taskCommands, emitter }, 'gone-1', 'lease_expired'));
+    expect(await failures()).toEqual(['fail muster.task.nobody.p2: lease_expired']);
+  });
+
+  it('shows a refused task, and a refused run that names its trace in the body', async () => {
+    await publishTask({ id: 't1', capability: 'headers', priorty: 'P0' });
+    await fleet.until(() => failed().length === 1);
+    await publish('muster.submit', 'run', { traceparent, tasks: [] }, {});
+    expect(await failures()).toEqual(['refuse task: INVALID_INPUT', 'refuse submit: INVALID_INPUT']);
+  });
+
+  it('shows an event from which a trigger cannot make a task', async () => {
+    const task = { capability: 'headers', labels: { text: '${event.data}' } };
+    await fleet.until(client.triggers.set({ name: 'a', when: { topic: 'paid' }, task }));
+    await fleet.until(client.onBehalfOf({ traceparent }).publish('paid', 'x'.repeat(300)));
+    expect(await failures()).toEqual([expect.stringMatching(/^fail muster\.task\.muster-trigger/)]);
+  });
+});
