@@ -31,8 +31,13 @@ describeWithPostgres('an instrumented Python application', () => {
   });
 
   async function run(host: 'automatic' | 'sentry'): Promise<string> {
-    const env = { ...hostOptions('none', collector.url).env, SHOP_URL: app.url, MUSTER_PREFIX: app.w.prefix };
-    const printed = await runPython([join(__dirname, 'agents/instrumented.py'), host, SECRET], {
+    const env = {
+      ...hostOptions('none', collector.url).env,
+      SHOP_URL: app.url,
+      SHOP_INPUT: SECRET,
+      MUSTER_PREFIX: app.w.prefix,
+    };
+    const printed = await runPython([join(__dirname, 'agents/instrumented.py'), host], {
       api: http.api.url,
       env,
     });

@@ -2,42 +2,79 @@
 // provider, and no exporter can be added to it, so Muster keeps a private one.
 //
 // Invariant: a span that both providers record has the same ids in both, and a collector receives it once.
-import { type Context, type Span, type SpanOptions, TraceFlags, trace } from '@opentelemetry/api';
-import type { IdGenerator, TracerConfig } from '@opentelemetry/sdk-trace-base';
+import {
+  type Context,
+  createTraceState,
+  type Span,
+  type SpanContext,
+  type SpanOptions,
+  TraceFlags,
+  trace,
+} from '@opentelemetry/api';
+import type { IdGenerator, Sampler, TracerConfig } from '@opentelemetry/sdk-trace-base';
 import type { SharedTracer, SpanStarter } from '../../base/telemetry/tracing.js';
+
+export type ProviderConfig = Required<Pick<TracerConfig, 'resource' | 'sampler' | 'spanProcessors'>>;
 
 const { version } = require('../../../package.json') as { version: string };
 
+/**
+ * The tracestate of a trace that the host has declined, and the collector records. A traceparent has only one flag, and
+ * a host that followed it would exceed its own sample rate, in this process and in later ones.
+ */
+const COLLECTOR_ONLY = createTraceState('muster=collector');
+
 /** `isSameCollector`: the host exports to the collector of `config`, whose sampler is to overrule the host's. */
-export function besideHost(host: SpanStarter, config: TracerConfig, isSameCollector: boolean): SharedTracer {
-  // Not imported: an application whose SDK exports everything does not need this optional package.
-  const { BasicTracerProvider, RandomIdGenerator } =
-    require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base');
-  const random = new RandomIdGenerator();
-  let next: { readonly traceId?: string | undefined; readonly spanId?: string } = {};
-  const idGenerator: IdGenerator = {
-    generateTraceId: () => next.traceId ?? random.generateTraceId(),
-    generateSpanId: () => next.spanId ?? random.generateSpanId(),
-  };
-  const tracer = new BasicTracerProvider({ ...config, idGenerator }).getTracer('muster', version);
+export function besideHost(host: SpanStarter, config: ProviderConfig, isSameCollector: boolean): SharedTracer {
+  const startOwn = privateTracer(config);
   const started = new WeakSet<Span>();
   const isDeclinedByHost = (span: Span): boolean =>
     !started.has(span) && (span.spanContext().traceFlags & TraceFlags.SAMPLED) === 0;
 
   function startSpan(name: string, options: SpanOptions, context: Context): Span {
-    const hosted = host.startSpan(name, options, context);
     const parent = trace.getSpan(context);
+    const isCollectorOnly = parent?.spanContext().traceState?.get('muster') === COLLECTOR_ONLY.get('muster');
+    const offered = isCollectorOnly ? undefined : host.startSpan(name, options, context);
+    const hosted = offered?.isRecording() ? offered : undefined;
     // Sentry samples no request if it only reports errors. Such a parent is never exported, so a root replaces it.
-    const isRoot = parent !== undefined && parent === trace.getActiveSpan() && isDeclinedByHost(parent);
-    next = hosted.isRecording() ? hosted.spanContext() : {};
-    const own = tracer.startSpan(name, options, isRoot ? trace.deleteSpan(context) : context);
+    const isRoot = parent === undefined || (parent === trace.getActiveSpan() && isDeclinedByHost(parent));
+    const traceState = isRoot && !isSameCollector ? COLLECTOR_ONLY : undefined;
+    const own = startOwn(
+      name,
+      options,
+      isRoot ? trace.deleteSpan(context) : context,
+      hosted?.spanContext() ?? { traceState },
+    );
     started.add(own);
-    // The span that is not returned is never ended, and so never exported.
-    if (!hosted.isRecording()) return own;
+    // A span that is not returned is never ended, and so never exported.
+    if (hosted === undefined) return own;
     if (isSameCollector) return own.isRecording() ? hosted : own;
     return own.isRecording() ? mirrored(hosted, own) : hosted;
   }
   return { startSpan, isDeclinedByHost };
+}
+
+/** Returns a function like Tracer.startSpan(), whose caller may choose the ids and the tracestate of the span. */
+function privateTracer(config: ProviderConfig) {
+  // Not imported: an application whose SDK exports everything does not need this optional package.
+  const sdk = require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base');
+  const random = new sdk.RandomIdGenerator();
+  let next: Partial<SpanContext> = {};
+  const idGenerator: IdGenerator = {
+    generateTraceId: () => next.traceId ?? random.generateTraceId(),
+    generateSpanId: () => next.spanId ?? random.generateSpanId(),
+  };
+  const sampler: Sampler = {
+    shouldSample(...span) {
+      const { decision } = config.sampler.shouldSample(...span);
+      return { decision, traceState: decision === sdk.SamplingDecision.NOT_RECORD ? undefined : next.traceState };
+    },
+  };
+  const tracer = new sdk.BasicTracerProvider({ ...config, idGenerator, sampler }).getTracer('muster', version);
+  return (name: string, options: SpanOptions, context: Context, chosen: Partial<SpanContext>): Span => {
+    next = chosen;
+    return tracer.startSpan(name, options, context);
+  };
 }
 
 const CHANGES: ReadonlySet<unknown> = new Set<keyof Span>([

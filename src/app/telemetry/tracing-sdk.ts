@@ -11,6 +11,7 @@ import { wholeEnvironment } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetry/tracing.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
+import type { ProviderConfig } from './host-provider.js';
 import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
@@ -153,10 +154,7 @@ function overrulesHost({ sampleRatio }: TracingOptions, settings: OtelSettings):
   );
 }
 
-function register(
-  config: { resource: Resource; sampler: Sampler; spanProcessors: SpanProcessor[] },
-  sampling: Sampling,
-): void {
+function register(config: ProviderConfig, sampling: Sampling): void {
   new (loadBundled().NodeSDK)({
     ...config,
     autoDetectResources: false,

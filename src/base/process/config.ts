@@ -299,12 +299,9 @@ export const settings = z.object({
     )
     .default(1)
     .meta({ description: 'Fraction of traces to record. If set, it overrides OTEL_TRACES_SAMPLER.' }),
-  MUSTER_TRACE_PROMPTS: z
-    .enum(['off', 'on'])
-    .default('off')
-    .meta({
-      description: 'on: the spans of model requests contain their prompts and answers, redacted and truncated.',
-    }),
+  MUSTER_TRACE_PROMPTS: z.enum(['off', 'on']).default('off').meta({
+    description: 'on: the spans of model requests contain their prompts and answers, redacted and truncated.',
+  }),
   MUSTER_TRACE_URL: z
     .string()
     .regex(/^https?:\/\/\S*\{trace_id\}\S*$/, 'it must be an http or https URL that contains {trace_id}')

@@ -17,7 +17,8 @@ from psycopg_pool import AsyncConnectionPool, ConnectionPool
 
 from muster import AsyncClient, Client
 
-HOST, SECRET = sys.argv[1:]
+HOST = sys.argv[1]
+SECRET = os.environ["SHOP_INPUT"]
 URL = os.environ["SHOP_URL"]
 ENTER = "INSERT INTO entries (text) VALUES (%s)"
 
