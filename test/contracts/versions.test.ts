@@ -88,6 +88,7 @@ const task = {
   budgeted: true,
   untrusted,
   submitted_by: 'planner',
+  trace_extras: { tracestate: 'shop=eu1', baggage: 'plan=gold' },
   traceparent: `00-${'ab'.repeat(16)}-${'cd'.repeat(8)}-01`,
 };
 const large = {
@@ -222,6 +223,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
         timeout_seconds: 1,
         deadline_at: AT,
         traceparent: '',
+        trace_extras: { tracestate: 'shop=eu1', baggage: 'plan=gold' },
       },
     },
     { status: 'refused', error },

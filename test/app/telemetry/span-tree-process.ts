@@ -13,6 +13,8 @@ export interface Scenario {
   readonly publishers: Readonly<Record<string, string>>;
 }
 
+const SECRET = 'the token of the webhook';
+
 type Headers = { readonly traceparent: string } & Scenario['extras'];
 
 async function main(): Promise<void> {
@@ -49,7 +51,8 @@ async function main(): Promise<void> {
   const task = { capability: 'order' };
   await client.triggers.set({ name: 'topic', when: { topic: 'ordered' }, task });
   await client.triggers.set({ name: 'queue', when: { queue }, task });
-  const hook = await client.triggers.set({ name: 'hook', when: { webhook: 'token' }, task });
+  process.env.MUSTER_SECRET_HOOK = SECRET;
+  await client.triggers.set({ name: 'hook', when: { webhook: 'gitlab', secret_env: 'MUSTER_SECRET_HOOK' }, task });
 
   const publish = (exchange: string, routingKey: string, body: object, headers: Headers) =>
     bus.publish({ exchange, routingKey, body: Buffer.from(JSON.stringify(body)), headers });
@@ -60,7 +63,7 @@ async function main(): Promise<void> {
     topic: (headers) => inContext(headers, () => client.publish('ordered', {})),
     queue: (headers) => publish('', queue, {}, headers),
     http: (headers) => post(`${api.api.url}/api/v1/tasks`, task, headers),
-    webhook: (headers) => post(`${api.api.url}/hooks/hook`, {}, { ...headers, authorization: `Bearer ${hook.secret}` }),
+    webhook: (headers) => post(`${api.api.url}/hooks/hook`, {}, { ...headers, 'x-gitlab-token': SECRET }),
   };
   for (const [name, traceparent] of Object.entries(publishers)) {
     const done = new Promise<void>((resolve) => (onDone = resolve));

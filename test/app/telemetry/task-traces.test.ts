@@ -24,7 +24,7 @@ async function start(): Promise<void> {
   await fleet.manager();
   const offers = [
     capability('headers').handle((_, { traceHeaders }) => traceHeaders),
-    capability('asks').handle(async (_, own) => (await own.client.request('ann', 'headers')).result),
+    capability('asks').handle((_, own) => own.client.request('ann', 'headers')),
     workflow('flow', async (_, flow) => {
       await flow.sleep('rest', 5000);
       return flow.task('child', 'headers', {});
@@ -129,7 +129,9 @@ describe("with the application's SDK", () => {
     const adds = capability('adds').handle((_, own) => {
       const baggage = propagation.getActiveBaggage()!;
       const more = baggage.setEntry('seen', { value: baggage.getEntry('plan')!.value });
-      return context.with(propagation.setBaggage(context.active(), more), () => own.client.call('headers'));
+      return context.with(propagation.setBaggage(context.active(), more), async () =>
+        own.client.result(await own.client.submit('headers')),
+      );
     });
     await fleet.until(agent('bob', adds).start(await fleet.connect('bob')));
     await publishTask({ id: 't1', capability: 'adds' });

@@ -7,6 +7,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { checkAgainst } from '../../../base/json/schema.js';
 import { taskId } from '../../../base/names.js';
 import { storeFull } from '../../../base/redis/memory.js';
+import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { CALLER_LABEL, PROTOCOL_LABEL, type Protocol } from '../../../core/ports/exposure/contract.js';
 import type { Principal, Scope } from '../../../core/queue/access/contract.js';
 import { tenantWithin } from '../../../core/queue/access/rules.js';
@@ -38,17 +39,27 @@ export class Guest {
   readonly #instance: ExposureHost;
   readonly #protocol: Protocol;
   readonly #traceparent: string;
+  readonly #traceExtras: TraceExtras | undefined;
   readonly #scope: Scope | undefined;
 
   /** `call`: the HTTP request. */
   constructor(
     instance: ExposureHost,
     protocol: Protocol,
-    { principal, traceparent }: { readonly principal: Principal; readonly traceparent: string },
+    {
+      principal,
+      traceparent,
+      headers,
+    }: {
+      readonly principal: Principal;
+      readonly traceparent: string;
+      readonly headers?: Readonly<Record<string, unknown>>;
+    },
   ) {
     this.#instance = instance;
     this.#protocol = protocol;
     this.#traceparent = traceparent;
+    this.#traceExtras = extrasIn(headers);
     this.#scope = principal.scope;
     this.name = `${principal.kind}:${principal.id}`;
     this.labels = { [CALLER_LABEL]: this.name, [PROTOCOL_LABEL]: protocol };
@@ -100,7 +111,12 @@ export class Guest {
       if (full !== undefined) throw storeFull(full);
       await admit(instance, limit, id);
     }
-    const origin = { traceparent: this.#traceparent, caller, untrusted: untrustedFrom(caller) };
+    const origin = {
+      traceparent: this.#traceparent,
+      traceExtras: this.#traceExtras,
+      caller,
+      untrusted: untrustedFrom(caller),
+    };
     try {
       return (await submitTask(instance, spec, origin, { id })).id;
     } catch (error) {

@@ -6,13 +6,34 @@ import {
   type RunFilter,
   type TaskCursor,
 } from '../../../../src/core/queue/tasks/store-types.js';
-import { aContext, aRunOf, CANCEL, DIE, ready, retry, type Stage } from '../../../support/task-stage.js';
+import { aContext, aRunOf, CANCEL, COMPLETE, DIE, ready, retry, type Stage } from '../../../support/task-stage.js';
 
 const RECHECK_MS = 600_000;
 
 export function testTaskReading(stage: () => Stage): void {
   testWatching(stage);
   testReading(stage);
+  testAttemptTrace(stage);
+}
+
+function testAttemptTrace(stage: () => Stage): void {
+  describe('the trace of an attempt', () => {
+    it('has the recorded spans of its dependencies', async () => {
+      const { store } = stage();
+      await stage().submitRun(['a', 'b', 'c after a b']);
+      const { token } = await stage().claim('r.a');
+      await store.settle({ id: 'r.a', token, holder: 'ann-1', verdict: COMPLETE, span: 'span of a' });
+      await stage().complete('r.b');
+      expect(await store.attemptTrace('r.c')).toEqual({ isReplay: false, dependencies: ['span of a'] });
+      expect(await store.attemptTrace('unknown')).toEqual({ isReplay: false, dependencies: [] });
+    });
+
+    it('is that of a replay once the task has been dead', async () => {
+      await stage().submit('a');
+      await stage().run('a', DIE);
+      expect(await stage().store.attemptTrace('a')).toMatchObject({ isReplay: true });
+    });
+  });
 }
 
 function testWatching(stage: () => Stage): void {
