@@ -1,5 +1,6 @@
 // The application of span-tree.live.test.ts: a manager, an API and an agent in one process. It starts the same scenario
-// through each entrance, in a trace of its own, and prints what the handlers saw.
+// through each entrance, in a trace of its own, and sends its parent what the handlers saw.
+import { setTimeout } from 'node:timers/promises';
 import { context, createTraceState, propagation, ROOT_CONTEXT, trace } from '@opentelemetry/api';
 import { serve } from '../../../src/app/client/serve.js';
 import { parseTraceparent } from '../../../src/base/telemetry/tracing.js';
@@ -8,6 +9,8 @@ import { serving } from '../../support/http.js';
 
 export interface Scenario {
   readonly settings: Record<string, string | number>;
+  /** How many tasks of other traces compete with the scenario at all times. */
+  readonly backlog: number;
   readonly extras: { readonly tracestate: string; readonly baggage: string };
   /** By entrance: the traceparent of its publisher. */
   readonly publishers: Readonly<Record<string, string>>;
@@ -18,7 +21,7 @@ const SECRET = 'the token of the webhook';
 type Headers = { readonly traceparent: string } & Scenario['extras'];
 
 async function main(): Promise<void> {
-  const { settings, extras, publishers } = JSON.parse(process.argv[2]!) as Scenario;
+  const { settings, backlog, extras, publishers } = JSON.parse(process.argv[2]!) as Scenario;
   const prefix = settings.MUSTER_PREFIX;
   const client = await connect({ settings });
   await serve({ settings });
@@ -38,13 +41,16 @@ async function main(): Promise<void> {
       await own.client.run({ tasks });
     }),
     capability('pack').handle(() => null),
-    capability('charge').handle((_, { attempt }) => (attempt === 1 ? Promise.reject(new Error('declined')) : null)),
+    capability('charge').handle(async (input, { attempt }) => {
+      if (input === 'other') await setTimeout(20);
+      else if (attempt === 1) throw new Error('declined');
+    }),
     capability('ship').handle((_, { traceHeaders }) => {
       seen.push(traceHeaders);
       onDone();
     }),
   ];
-  await agent('shop', offers, { concurrency: 4 }).start({ settings });
+  await agent('shop', offers, { concurrency: 2 }).start({ settings });
 
   const queue = `orders-${prefix}`;
   await bus.declare({ exchanges: [], queues: [{ name: queue, kind: 'quorum', arguments: {} }], bindings: [] }, 'once');
@@ -65,6 +71,10 @@ async function main(): Promise<void> {
     http: (headers) => post(`${api.api.url}/api/v1/tasks`, task, headers),
     webhook: (headers) => post(`${api.api.url}/hooks/hook`, {}, { ...headers, 'x-gitlab-token': SECRET }),
   };
+  const compete = async (): Promise<never> => {
+    for (;;) await client.result(await client.submit('charge', 'other'));
+  };
+  for (let n = 0; n < backlog; n++) compete().catch(fail);
   for (const [name, traceparent] of Object.entries(publishers)) {
     const done = new Promise<void>((resolve) => (onDone = resolve));
     await entrances[name]!({ traceparent, ...extras });
@@ -87,7 +97,9 @@ function inContext<T>({ traceparent, tracestate, baggage }: Headers, run: () => 
 /** The parent sends it, since a host would replace the headers of this process's requests. */
 const post = async (url: string, body: object, headers: object) => process.send!({ url, body, headers });
 
-main().catch((error) => {
+function fail(error: unknown): never {
   console.error(error);
   process.exit(1);
-});
+}
+
+main().catch(fail);

@@ -1,10 +1,12 @@
 // One scenario has one span tree, whatever its entrance, the path of its tasks, and the instrumentation of its host.
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { eventually } from '../../support/eventually.js';
 import { ask } from '../../support/http.js';
 import { JaegerCollector, type Span } from '../../support/jaeger-collector.js';
+import { IS_FULL_RUN } from '../../support/seeds.js';
 import { HOSTS, type Host, hostOptions } from '../../support/tracing-hosts/hosts.js';
 import { type Settings, World } from '../../support/world.js';
 import type { Scenario } from './span-tree-process.js';
@@ -16,8 +18,17 @@ const PUBLISHER_SPAN = 'b'.repeat(16);
 const extras = { tracestate: 'shop=eu1', baggage: 'plan=gold' };
 const traceOf = (entrance: string): string => String(ENTRANCES.indexOf(entrance) + 1).repeat(32);
 
-/** With assignment on, tasks are assigned, picked and handed over. Without it, all are consumed from their queues. */
-const PATHS: Record<string, Settings> = { direct: { MUSTER_ASSIGN: 'on' }, queued: { MUSTER_ASSIGN: 'off' } };
+interface Path {
+  readonly settings: Settings;
+  readonly backlog: number;
+}
+
+const PATHS: Record<string, Path> = {
+  'assigned or handed over': { settings: { MUSTER_ASSIGN: 'on' }, backlog: 0 },
+  // An agent picks a retry whose message is behind a backlog.
+  picked: { settings: { MUSTER_ASSIGN: 'on' }, backlog: 40 },
+  consumed: { settings: { MUSTER_ASSIGN: 'off' }, backlog: 0 },
+};
 
 const EXPECTED = [
   'process muster.task.order.p2 #1',
@@ -47,10 +58,11 @@ function originOf({ parent }: Span, spans: readonly Span[]): string {
   return above === undefined ? parent : originOf(above, spans);
 }
 
-function startScenario(host: Host, w: World, collector: JaegerCollector) {
+function startScenario(host: Host, { backlog }: Path, w: World, collector: JaegerCollector) {
   const { execArgv, env } = hostOptions(host, collector.url);
   const scenario: Scenario = {
     settings: { ...w.settings, MUSTER_TRACES: 'otlp', OTEL_EXPORTER_OTLP_ENDPOINT: collector.url },
+    backlog,
     extras,
     publishers: Object.fromEntries(ENTRANCES.map((name) => [name, `00-${traceOf(name)}-${PUBLISHER_SPAN}-01`])),
   };
@@ -69,13 +81,15 @@ function startScenario(host: Host, w: World, collector: JaegerCollector) {
   return { child, shipped };
 }
 
-const CASES = HOSTS.flatMap((host) => Object.keys(PATHS).map((path) => [host, path] as const));
+const ALL = HOSTS.flatMap((host) => Object.keys(PATHS).map((path) => [host, path] as const));
+// The other hosts need packages from a registry, and a backlog takes time.
+const CASES = IS_FULL_RUN ? ALL : ALL.filter(([host, path]) => host === 'none' && path !== 'picked');
 
 it.each(CASES)('is the same through every entrance: host %s, %s', async (host, path) => {
   const collector = await JaegerCollector.start();
-  const w = await World.open({ settings: PATHS[path]! });
+  const w = await World.open({ settings: PATHS[path]!.settings });
   w.note('shop', ['order', 'pack', 'charge', 'ship']);
-  const { child, shipped } = startScenario(host, w, collector);
+  const { child, shipped } = startScenario(host, PATHS[path]!, w, collector);
   const exited = once(child, 'exit');
   try {
     const headers = await shipped;
