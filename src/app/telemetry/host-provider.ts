@@ -14,6 +14,8 @@ import {
 import type { IdGenerator, Sampler, TracerConfig } from '@opentelemetry/sdk-trace-base';
 import type { SharedTracer, SpanStarter } from '../../base/telemetry/tracing.js';
 
+/** An optional package, which is not needed if the host already exports everything. */
+type Sdk = typeof import('@opentelemetry/sdk-trace-base');
 export type ProviderConfig = Required<Pick<TracerConfig, 'resource' | 'sampler' | 'spanProcessors'>>;
 
 const { version } = require('../../../package.json') as { version: string };
@@ -25,8 +27,13 @@ const { version } = require('../../../package.json') as { version: string };
 const COLLECTOR_ONLY = createTraceState('muster=collector');
 
 /** `isSameCollector`: the host exports to the collector of `config`, whose sampler is to overrule the host's. */
-export function besideHost(host: SpanStarter, config: ProviderConfig, isSameCollector: boolean): SharedTracer {
-  const startOwn = privateTracer(config);
+export function besideHost(
+  host: SpanStarter,
+  sdk: Sdk,
+  config: ProviderConfig,
+  isSameCollector: boolean,
+): SharedTracer {
+  const startOwn = privateTracer(sdk, config);
   const started = new WeakSet<Span>();
   const isDeclinedByHost = (span: Span): boolean =>
     !started.has(span) && (span.spanContext().traceFlags & TraceFlags.SAMPLED) === 0;
@@ -55,9 +62,7 @@ export function besideHost(host: SpanStarter, config: ProviderConfig, isSameColl
 }
 
 /** Returns a function like Tracer.startSpan(), whose caller may choose the ids and the tracestate of the span. */
-function privateTracer(config: ProviderConfig) {
-  // Not imported: an application whose SDK exports everything does not need this optional package.
-  const sdk = require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base');
+function privateTracer(sdk: Sdk, config: ProviderConfig) {
   const random = new sdk.RandomIdGenerator();
   let next: Partial<SpanContext> = {};
   const idGenerator: IdGenerator = {

@@ -3,6 +3,7 @@
 import http from 'node:http';
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
+import { context, propagation, trace } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
 import type { Sampler, SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { Closed } from '../../base/errors/errors.js';
@@ -11,7 +12,7 @@ import { wholeEnvironment } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetry/tracing.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
-import type { ProviderConfig } from './host-provider.js';
+import { besideHost, hostExportsTo, type ProviderConfig } from './host-provider.js';
 import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
@@ -110,7 +111,7 @@ function startExporting(
   sampling: Sampling,
 ): Pick<Exporting, 'flush' | 'stop' | 'lost'> | undefined {
   const host = activeTracer();
-  const missing = collectors.filter(({ url }) => !host || url === undefined || !loadBeside().hostExportsTo(url));
+  const missing = collectors.filter(({ url }) => !host || url === undefined || !hostExportsTo(url));
   const isSameCollector = missing.length === 0;
   if (isSameCollector && !overrulesHost(options, settings)) return undefined;
   if (sampling.problem !== undefined) warnOnce(`${sampling.problem}, so all traces are recorded`);
@@ -124,7 +125,7 @@ function startExporting(
   const spanProcessors = exporters.map((exporter): SpanProcessor => new BatchSpanProcessor(exporter));
   const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanProcessors };
   if (host === undefined) register(config, sampling);
-  else shareTracer(loadBeside().besideHost(host, config, isSameCollector));
+  else shareTracer(besideHost(host, load().trace, config, isSameCollector));
 
   // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.
   const withEach = (call: 'forceFlush' | 'shutdown'): Promise<void> =>
@@ -155,7 +156,7 @@ function overrulesHost({ sampleRatio }: TracingOptions, settings: OtelSettings):
 }
 
 function register(config: ProviderConfig, sampling: Sampling): void {
-  new (loadBundled().NodeSDK)({
+  new (load().node.NodeSDK)({
     ...config,
     autoDetectResources: false,
     // Empty, or the SDK would export metrics and logs too.
@@ -167,7 +168,6 @@ function register(config: ProviderConfig, sampling: Sampling): void {
 }
 
 function unregister(): void {
-  const { context, propagation, trace } = require('@opentelemetry/api') as typeof import('@opentelemetry/api');
   sampledByIdAlone(false);
   trace.disable();
   context.disable();
@@ -204,23 +204,19 @@ function within(ms: number, clock: Clock, work: Promise<unknown>): Promise<void>
   });
 }
 
-function loading<T>(load: () => T): T {
+/** Loads the packages that every mode needs. Bundlers accept a missing package only if it is required within `try`. */
+function load() {
   try {
-    return load();
+    return {
+      core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
+      node: require('./opentelemetry.js') as typeof import('./opentelemetry.js'),
+      resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
+      trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
+    };
   } catch (error) {
     throw loadError(error);
   }
 }
-
-/** Loads the packages that every mode needs. */
-const load = () =>
-  loading(() => ({
-    core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
-    resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
-    trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
-  }));
-const loadBundled = () => loading(() => require('./opentelemetry.js') as typeof import('./opentelemetry.js'));
-const loadBeside = () => require('./host-provider.js') as typeof import('./host-provider.js');
 
 /**
  * A collector may close an idle connection just as the next batch is sent on it. The OTLP exporters then send the batch
@@ -251,7 +247,7 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
     ...parseKeyPairsIntoRecord(settings.OTEL_EXPORTER_OTLP_TRACES_HEADERS),
   };
   if (protocol === 'grpc') {
-    const { GrpcExporter, GrpcMetadata } = loadBundled();
+    const { GrpcExporter, GrpcMetadata } = load().node;
     return new GrpcExporter({ url, metadata: GrpcMetadata.fromHttp2Headers(headers) });
   }
   const newAgent = (): http.Agent => {
@@ -259,13 +255,17 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
     agents.push(agent);
     return agent;
   };
-  const { OTLPTraceExporter } = loading(() =>
-    protocol === 'http/protobuf'
-      ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))
-      : (require('@opentelemetry/exporter-trace-otlp-http') as typeof import('@opentelemetry/exporter-trace-otlp-http')),
-  );
   // For https the exporter's own agent is needed, which reads the OTEL_*_CERTIFICATE variables.
-  return new OTLPTraceExporter({ url, headers, httpAgentOptions: url?.startsWith('https:') ? undefined : newAgent });
+  const httpAgentOptions = url?.startsWith('https:') ? undefined : newAgent;
+  try {
+    const { OTLPTraceExporter } =
+      protocol === 'http/protobuf'
+        ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))
+        : (require('@opentelemetry/exporter-trace-otlp-http') as typeof import('@opentelemetry/exporter-trace-otlp-http'));
+    return new OTLPTraceExporter({ url, headers, httpAgentOptions });
+  } catch (error) {
+    throw loadError(error);
+  }
 }
 
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT']);

@@ -13,7 +13,8 @@ export async function dial(url: URL, settings: DialSettings): Promise<ChannelMod
   try {
     const options = { ...settings, credentials: credentials.plain(user, password) };
     const model = await untraced(() => withTlsErrorListener(() => connect(url.href, options)));
-    emitTraceable(model);
+    // The model only repeats the events of its connection.
+    emitTraceable(model.connection as unknown as NodeJS.EventEmitter);
     return model;
   } catch (error) {
     // Any other error already has the broker's reason. In this case amqplib drops it and names only the AMQP method.
