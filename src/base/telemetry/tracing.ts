@@ -1,16 +1,26 @@
 // Creates spans with the OpenTelemetry API alone. They go to the SDK that is registered, by tracing-sdk.ts or by the
 // host program. Without an SDK each function only does a check and a call: it allocates nothing, and passes
 // traceparents through unchanged.
-import type { Attributes, Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api';
+import { unescape as percentDecode } from 'node:querystring';
+import type {
+  Attributes,
+  Context,
+  Link,
+  Span,
+  SpanContext,
+  SpanOptions as StartOptions,
+  Tracer,
+  TracerProvider,
+} from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
 import type { Random } from '../time/clock.js';
 import { redactError } from './redact.js';
+import { extrasIn, type TraceExtras } from './trace-extras.js';
+import { REGISTERED } from './untraced.js';
 
 type Api = typeof import('@opentelemetry/api');
 /** Set once a tracer is active. */
 let api: Api;
-/** Where all copies of the OpenTelemetry API in a process keep their registrations. */
-const REGISTERED = Symbol.for('opentelemetry.js.api.1');
 
 const KINDS = {
   internal: 'INTERNAL',
@@ -29,11 +39,28 @@ const attributesNow = (attributes: SpanAttributes): Attributes =>
 let knownProvider: TracerProvider | undefined;
 let knownTracer: Tracer | undefined;
 /** Set while the registered SDK is ours; see sampledByIdAlone(). */
-let ownTracer: Tracer | undefined;
+let ownTracer: SpanStarter | undefined;
+let sharedTracer: SharedTracer | undefined;
+
+export interface SpanStarter {
+  startSpan(name: string, options: StartOptions, parent: Context): Span;
+}
+
+/** Starts each span in the host's provider and in a private one. */
+export interface SharedTracer extends SpanStarter {
+  /** True for a span of the host that it has not sampled. That decision does not bind Muster's collector. */
+  isDeclinedByHost(span: Span): boolean;
+}
+
+/** Replaces the tracer of the registered SDK, until it is called with undefined. */
+export function shareTracer(tracer: SharedTracer | undefined): void {
+  sharedTracer = tracer;
+}
 
 /** The tracer of the registered SDK; undefined if there is none. */
-function activeTracer(): Tracer | undefined {
+export function activeTracer(): SpanStarter | undefined {
   if (ownTracer !== undefined) return ownTracer;
+  if (sharedTracer !== undefined) return sharedTracer;
   // Without an SDK the API is not even loaded, so agents start sooner.
   if (!(REGISTERED in globalThis)) return undefined;
   api ??= require('@opentelemetry/api') as Api;
@@ -70,8 +97,23 @@ export function sampledByIdAlone(known: boolean): void {
 export function currentTraceparent(): string | undefined {
   if (activeTracer() === undefined) return undefined;
   const span = api.trace.getActiveSpan();
-  return span === undefined ? undefined : formatTraceparent(span.spanContext());
+  return span === undefined || sharedTracer?.isDeclinedByHost(span) ? undefined : formatTraceparent(span.spanContext());
 }
+
+/** The tracestate and baggage to pass on: each from the active context if that has it, and otherwise from `given`. */
+export function currentExtras(given: TraceExtras | undefined): TraceExtras | undefined {
+  if (activeTracer() === undefined) return given;
+  const tracestate = api.trace.getActiveSpan()?.spanContext().traceState?.serialize();
+  const members = api.propagation
+    .getActiveBaggage()
+    ?.getAllEntries()
+    .map(([key, { value, metadata }]) => `${key}=${percentEncode(value)}${metadata ? `;${metadata}` : ''}`);
+  const active = extrasIn({ tracestate, baggage: members?.join(',') });
+  return active === undefined ? given : { ...given, ...active };
+}
+
+/** The round trip through UTF-8 replaces lone surrogates, which encodeURIComponent() rejects. */
+const percentEncode = (value: string): string => encodeURIComponent(Buffer.from(String(value)).toString());
 
 /**
  * The traceparent of a new trace. `sampled` allows later processes to record it; each applies its own sample ratio too.
@@ -122,6 +164,8 @@ export function sampledTraceId(): string | undefined {
 }
 
 export interface SpanOptions {
+  /** The tracestate and baggage that came with the parent's traceparent. */
+  readonly extras?: TraceExtras | undefined;
   /** The traceparent of a related span that is not the parent: that of the caller who approves a task. */
   readonly link?: string | undefined;
   /** true: without a traceparent begin a new trace, even if a span is active (in a consumer's callback). */
@@ -149,7 +193,7 @@ export function withSpan<T>(
   const remote = parseTraceparent(traceparent);
   const isSkipped = isOwn && remote !== undefined && !isSampled(remote);
   if (isSkipped && options.leaf === true) return run(traceparent);
-  const parent = parentContext(remote, options.detached === true);
+  const parent = parentContext(remote, options.detached === true, options.extras);
   // The parent stays active, or spans that `run` creates would begin new traces.
   if (isSkipped) return api.context.with(parent, run, undefined, traceparent);
   const about = {
@@ -199,18 +243,25 @@ export function startRootSpan(kind: Kind, name: string, attributes: Attributes):
   return span && { traceparent: formatTraceparent(span.spanContext()), end: () => span.end() };
 }
 
-/** Adds a span for something that has already ended, as a child of `traceparent`. `from` and `to`: ms since 1970. */
+export interface PastSpan extends Pick<SpanOptions, 'extras'> {
+  /** In ms since 1970. */
+  readonly from: number;
+  readonly to: number;
+  readonly error?: ErrorRecord | undefined;
+}
+
+/** Adds a span for something that has already ended, as a child of `traceparent`. */
 export function addPastSpan(
   name: string,
   traceparent: string,
   attributes: Attributes,
-  { from, to, error }: { readonly from: number; readonly to: number; readonly error?: ErrorRecord | undefined },
+  { from, to, error, extras }: PastSpan,
   kind: Kind = 'internal',
 ): void {
   const span = activeTracer()?.startSpan(
     name,
     { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from), attributes },
-    parentContext(parseTraceparent(traceparent), true),
+    parentContext(parseTraceparent(traceparent), true, extras),
   );
   if (span === undefined) return;
   if (error !== undefined) {
@@ -222,9 +273,25 @@ export function addPastSpan(
 
 const isSampled = ({ traceFlags }: SpanContext): boolean => (traceFlags & api.TraceFlags.SAMPLED) !== 0;
 
-function parentContext(remote: SpanContext | undefined, detached: boolean): Context {
-  const base = detached ? api.ROOT_CONTEXT : api.context.active();
-  return remote === undefined ? base : api.trace.setSpanContext(base, remote);
+function parentContext(remote: SpanContext | undefined, detached: boolean, extras?: TraceExtras): Context {
+  const { tracestate, baggage } = extrasIn(extras) ?? {};
+  let parent = detached ? api.ROOT_CONTEXT : api.context.active();
+  if (baggage !== undefined) parent = withBaggage(parent, baggage);
+  if (remote === undefined) return parent;
+  const traceState = tracestate === undefined ? undefined : api.createTraceState(tracestate);
+  return api.trace.setSpanContext(parent, traceState === undefined ? remote : { ...remote, traceState });
+}
+
+/** An entry that the context already has keeps its value. */
+function withBaggage(context: Context, header: string): Context {
+  let baggage = api.propagation.getBaggage(context) ?? api.propagation.createBaggage();
+  for (const member of header.split(',')) {
+    const [, key = '', value = '', properties] = /^([^ =]+) *=([^;]*)(?:;(.+))?/.exec(member) ?? [];
+    if (baggage.getEntry(key) !== undefined) continue;
+    const metadata = properties === undefined ? undefined : api.baggageEntryMetadataFromString(properties);
+    baggage = baggage.setEntry(key, { value: percentDecode(value.trim()), ...(metadata && { metadata }) });
+  }
+  return api.propagation.setBaggage(context, baggage);
 }
 
 function toLinks(link: string | undefined): Link[] {
@@ -246,6 +313,13 @@ export function failSpan(error: unknown, type?: string): void {
 export function tagSpan(attributes: Attributes): void {
   if (activeTracer() === undefined) return;
   api.trace.getActiveSpan()?.setAttributes(attributes);
+}
+
+/** Links the active span to the spans that these traceparents name. */
+export function linkSpan(traceparents: readonly string[]): void {
+  if (activeTracer() === undefined) return;
+  // The spans of SDKs before 1.25 cannot add links.
+  api.trace.getActiveSpan()?.addLinks?.(traceparents.flatMap(toLinks));
 }
 
 /** Adds an event to the active span. */

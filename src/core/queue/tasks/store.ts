@@ -14,6 +14,7 @@ import type {
   ApprovalAnswer,
   ApprovalAnswered,
   AsSelected,
+  AttemptTrace,
   BacklogAnswer,
   CachedAnswer,
   CachedTask,
@@ -372,6 +373,7 @@ export interface TaskLookup {
   history(id: string): Promise<readonly PastAttempt[]>;
   /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
   dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
+  attemptTrace(id: string): Promise<AttemptTrace>;
   /** Returns undefined if the task is not an unfinished task of this order key. */
   placeInOrder(id: string, orderKey: string): Promise<OrderPlace | undefined>;
 }
