@@ -33,7 +33,7 @@ test.each([
 test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
   const settings = { MUSTER_BLOBS: pathToFileURL(aFolder()).href, MUSTER_MAX_VALUE: 4_000_000 };
   const fleet = await world({ settings });
-  fleet.note('pat', ['add', 'gather', 'count', 'delegate', 'store', 'echo', 'lookup']);
+  fleet.note('pat', ['add', 'gather', 'count', 'delegate', 'store', 'echo', 'lookup', 'trace_of', 'relay_trace']);
   fleet.note('reviewer', ['review']);
   fleet.note('sam', ['plus']);
   await fleet.manager();
