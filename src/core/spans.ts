@@ -28,7 +28,14 @@ import {
 import type { Random } from '../base/time/clock.js';
 import type { EmittedRecord } from './catalog.js';
 import type { TaskMessage } from './queue/tasks/contract.js';
-import type { AttemptTrace } from './queue/tasks/store-types.js';
+
+/** What the span of an attempt shows besides the task's message. */
+export interface AttemptTrace {
+  /** The task has been dead before. */
+  readonly isReplay: boolean;
+  /** The recorded spans in which its first MAX_LINKS dependencies completed, as traceparents. */
+  readonly dependencies: readonly string[];
+}
 
 /** The data of a task that spans need; a ReadyTask of the store has it. */
 export interface TracedTask {

@@ -10,6 +10,7 @@ const ELSEWHERE = {
   'app/telemetry/unscraped.ts': 'app/telemetry/unscraped.live.test.ts',
   'base/redis/expiring.ts': 'base/redis/expiring.live.test.ts',
   'core/queue/access/redis-store.ts': 'access/keys.live.test.ts',
+  'core/queue/backlog/waitlist/redis-store.ts': 'core/queue/backlog/redis-store.live.test.ts',
   'core/queue/blobs/redis-store.ts': 'core/queue/blobs/index.live.test.ts',
   'core/queue/budgets/redis-store.ts': 'core/queue/budgets/store.live.test.ts',
   'core/queue/formats/redis-store.ts': 'core/queue/formats/formats.live.test.ts',

@@ -1,4 +1,5 @@
 // An agent of 0.5.0 knows neither tracestate nor baggage, but must run the tasks that have them.
+// As an administrator: the agent runs from the sources of another release, without a manager.
 import { world } from '../support/world.js';
 import { sourcesOf } from './releases.js';
 

@@ -1,4 +1,5 @@
 // One scenario has one span tree, whatever its entrance, the path of its tasks, and the instrumentation of its host.
+// As an administrator: one process is the manager, the agent and every publisher.
 
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -152,14 +152,6 @@ export interface ReadyTask {
 /** OpenTelemetry's SDKs drop further links by default. */
 export const MAX_LINKS = 128;
 
-/** What the span of an attempt shows besides the task's message. */
-export interface AttemptTrace {
-  /** The task has been dead before. */
-  readonly isReplay: boolean;
-  /** The recorded spans in which its first MAX_LINKS dependencies completed, as traceparents. */
-  readonly dependencies: readonly string[];
-}
-
 /** An attempt granted to an agent with a free slot, without a claim. */
 export interface Assignment {
   /** The agent's instance. */

@@ -3,6 +3,7 @@
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { Purge, Reviewed } from '../../ports/retention/contract.js';
+import type { AttemptTrace } from '../../spans.js';
 import type { BacklogStore } from '../backlog/store.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
@@ -14,7 +15,6 @@ import type {
   ApprovalAnswer,
   ApprovalAnswered,
   AsSelected,
-  AttemptTrace,
   BacklogAnswer,
   CachedAnswer,
   CachedTask,

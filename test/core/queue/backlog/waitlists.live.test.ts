@@ -1,4 +1,5 @@
 // What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is away, and erasure.
+// As an administrator: the tests stop the manager. redis-store.live.test.ts uses the shipped logins.
 import { queueOf } from '../../../../src/core/queue/backlog/waitlist/message.js';
 import { capability } from '../../../../src/index.js';
 import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';

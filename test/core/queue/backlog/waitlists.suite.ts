@@ -47,6 +47,8 @@ async function fill({ operator, app, worker }: Stage, cap: string) {
     await publish(app, ['last']);
     await publish(app, ['last-addressed'], {}, 'agent ann');
     await until(operator, () => ran.includes('last') && ran.includes('last-addressed'));
+    // A task leaves its waitlist before it is dispatched, so the two last ones can overtake it.
+    await until(operator, async () => (await operator.tasks({ states: ['ready', 'running'] })).length === 0);
     await ann.stop();
     return ran.filter((id) => !id.startsWith('last'));
   };

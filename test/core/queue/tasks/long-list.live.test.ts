@@ -1,4 +1,5 @@
 // A list finds a task however many others precede it, and the CLI says when it has left some out.
+// As an administrator: no manager is needed.
 import { environmentOf, muster } from '../../../interfaces/cli/terminal.js';
 import { World } from '../../../support/world.js';
 

@@ -14,8 +14,9 @@ local function tickets_of(list) return PREFIX .. ':waiters:#waitlist:' .. list e
 
 local function find()
   for i = 9, #ARGV do
-    local original = redis.call('HGET', tickets_of(ARGV[i]), digest)
-    if original then return ARGV[i], original end
+    local list = ARGV[i]
+    local original = redis.call('HGET', tickets_of(list), digest)
+    if original then return list, original end
   end
 end
 

@@ -2,6 +2,7 @@
 
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
+import type { AttemptTrace } from '../../../spans.js';
 import { releaseOfBreaker } from '../../breakers/rules.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { chosenRelease, readTags } from '../../routes/names.js';
@@ -28,7 +29,6 @@ import { isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
 import {
-  type AttemptTrace,
   MAX_LINKS,
   PAGE_BYTES,
   type PagedTask,

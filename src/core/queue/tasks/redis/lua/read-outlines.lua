@@ -35,6 +35,7 @@ end
 
 local tasks = {}
 for i = 4, #ARGV do
-  tasks[i - 3] = outline_of(ARGV[i])
+  local id = ARGV[i]
+  tasks[i - 3] = outline_of(id)
 end
 return cjson.encode(tasks)
