@@ -62,6 +62,17 @@ describe('a waitlist', () => {
     await world.until(running.stop());
   });
 
+  it('publishes a task whose original was dropped, even if its task queue has other messages', async () => {
+    const running = await world.until(ann.start(world.client));
+    await world.until(publish(world.client, ['a', 'b', 'c']));
+    await world.advance(15_000);
+    await world.until(running.stop());
+    await tasks().setCap('capability:job', undefined);
+    await world.until(world.client.submit('job', {}));
+    await world.advance(2000);
+    expect([await waitlisted(world.client), await ready('task.job.p2')]).toEqual([0, 4]);
+  });
+
   it('runs its tasks once after its tickets were lost', async () => {
     const running = await world.until(ann.start(world.client));
     await world.until(publish(world.client, ['a', 'b']));

@@ -7,6 +7,7 @@ import { toClass } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
 import { type TaskToClaim, toClaim } from '../../tasks/attempts/claim.js';
 import { isInWrongQueue, storeCopy } from '../../tasks/attempts/store-copy.js';
+import { storeTask } from '../../tasks/attempts/store-message.js';
 import { decodeTask } from '../../tasks/dispatch/read-message.js';
 import type { ReadyTask } from '../../tasks/store-types.js';
 import { fromWaitlist, queueOf, toWaitlist } from './message.js';
@@ -65,9 +66,16 @@ export async function admit(
   { task, message, since }: Entry,
   isUncapped = false,
 ): Promise<{ readonly id: string; readonly ready: ReadyTask | undefined } | undefined> {
-  const stored = await storeCopy(instance, { ...task, waitlisted: { since, isUncapped } }, message);
+  const { tasks } = instance.ports;
+  const ticket = ticketOf(task);
   // Without a ticket, Redis has lost its data, and the original may be gone.
-  const original = await instance.ports.tasks.changeTicket(ticketOf(task), { kind: 'remove' });
-  const needsMessage = original !== 'queued' || isInWrongQueue(task.message, message);
-  return stored && { id: stored.task.id, ready: needsMessage ? stored.ready : undefined };
+  const isQueued = (await tasks.changeTicket(ticket, { kind: 'read' })) === 'queued';
+  const store = isQueued ? storeCopy : storeTask;
+  const stored = await store(instance, { ...task, waitlisted: { since, isUncapped } }, message);
+  // An agent may have dropped the original meanwhile.
+  const isStillQueued = (await tasks.changeTicket(ticket, { kind: 'remove' })) === 'queued';
+  if (stored === undefined) return undefined;
+  const needsMessage = !isQueued || !isStillQueued || isInWrongQueue(task.message, message);
+  const ready = needsMessage && stored.ready !== undefined ? { ...stored.ready, hasMessage: false } : undefined;
+  return { id: stored.task.id, ready };
 }
