@@ -6,7 +6,7 @@ import type { Delivery } from '../../base/bus/port.js';
 import { refusedTopology } from '../../base/bus/topology.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { fromWaitlist, queueOf } from '../../core/queue/backlog/waitlist/message.js';
-import { classOf, ticketOf } from '../../core/queue/backlog/waitlist/store.js';
+import { capOf, classOf, ticketOf } from '../../core/queue/backlog/waitlist/store.js';
 import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
 import type { Instance } from '../instance.js';
 
@@ -25,7 +25,14 @@ export function waitlistKeeper(instance: Instance): Service {
     const [waitlists, caps] = await Promise.all([ports.tasks.waitlists(), ports.tasks.caps()]);
     const lists = [...waitlists.keys()].sort((a, b) => classOf(a) - classOf(b));
     let taken = 0;
-    for (const list of lists) if (!signal.aborted) taken += await drain(instance, list);
+    const busyCaps = new Set<string>();
+    for (const list of lists) {
+      if (signal.aborted || busyCaps.has(capOf(list))) continue;
+      const drained = await drain(instance, list);
+      // The less urgent waitlists of the cap must not get its room meanwhile.
+      if (drained === 'busy') busyCaps.add(capOf(list));
+      else taken += drained;
+    }
     if (caps.length > 0 && !isTapped) {
       isTapped = true;
       await ports.bus.declare(refusedTopology(config.MUSTER_PREFIX, DEFERRED_MS));
@@ -36,13 +43,16 @@ export function waitlistKeeper(instance: Instance): Service {
   return repeat('waitlist', turn, { clock: ports.clock, emitter, everyMs: IDLE_MS, reportsOnce: true });
 }
 
-/** Takes growing batches until the cap is full. Resolves to the number of tasks that have left the waitlist. */
-async function drain(instance: Instance, list: string): Promise<number> {
+/**
+ * Takes growing batches until the cap is full. Resolves to the number of tasks that have left the waitlist, or to 'busy'
+ * while a repair or another manager holds some of its messages.
+ */
+async function drain(instance: Instance, list: string): Promise<number | 'busy'> {
   const { bus, tasks } = instance.ports;
   const queue = queueOf(instance.config.MUSTER_PREFIX, list);
   const { messages = 0, consumers = 0 } = (await bus.inspect(queue)) ?? {};
-  // A repair that holds messages counts as a consumer.
-  if (messages === 0 && consumers === 0) await tasks.clearWaitlist(list);
+  if (consumers > 0) return 'busy';
+  if (messages === 0) await tasks.clearWaitlist(list);
   let taken = 0;
   for (let size = 1; size <= MAX_BATCH && taken < messages; size *= 2) {
     const batch: Delivery[] = [];

@@ -3,6 +3,7 @@
 import type { Client } from '../../../../src/app/client/client.js';
 import { storeReader } from '../../../../src/app/stores.js';
 import { sleep } from '../../../../src/base/time/clock.js';
+import { HeldWaitlists } from '../../../../src/core/queue/backlog/waitlist/held.js';
 import { agent, capability } from '../../../../src/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
@@ -114,6 +115,27 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
         expect(await operator.backlog.move({ capability: 'job' }, 'parent')).toMatchObject({ changed: 12, refused: 0 });
         await until(operator, () => ran.length >= 10);
         expect((await finish()).sort()).toEqual(ids('typo', 10).map((id) => `${id} as parent`));
+      }),
+    90_000,
+  );
+
+  it(
+    'starts no waitlisted task while a repair is in progress, even if the cap has room',
+    () =>
+      tell(async (stage) => {
+        const { operator, app } = stage;
+        const { ports } = operator.instance;
+        const { ran, finish } = await fill(stage, 'capability:job');
+        await publish(app, ids('held', 10));
+        await until(operator, async () => (await waitlisted(operator)) === 10);
+
+        const held = await HeldWaitlists.open(operator.instance, { capability: 'job' });
+        await ports.tasks.setCap('capability:job', 100);
+        // Longer than a manager's interval before it knows of any cap.
+        await sleep(ports.clock, 15_000);
+        held.close();
+        expect(ran).toEqual([]);
+        expect(await finish()).toHaveLength(10);
       }),
     90_000,
   );
