@@ -126,13 +126,15 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
 async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
   const { instance, filter, isDryRun, tally } = job;
   for await (const { found, read } of waitlists.matches(WAITLIST_BATCH)) {
-    const taken = found.slice(0, tally.room);
-    tally.select(found.slice(taken.length).map(({ outline }) => outline));
+    const outlines = tally.unselected(found.map(({ outline }) => outline));
+    const surplus = outlines.splice(Math.min(tally.room, outlines.length));
+    tally.select(surplus);
     if (isDryRun) {
-      const outlines = taken.map(({ outline }) => outline);
       tally.select(outlines);
       tally.add(outlines, Array(outlines.length).fill('changed'));
     } else {
+      const ids = new Set(outlines.map(({ id }) => id));
+      const taken = found.filter(({ outline }) => ids.has(outline.id));
       await instance.dispatcher.waitForCapacity();
       const stored = (await waitForAll(taken.map((one) => waitlists.store(one)))).filter((one) => one !== undefined);
       const records = await waitForAll(stored.map(({ id }) => instance.ports.tasks.find(id)));

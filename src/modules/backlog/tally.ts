@@ -55,8 +55,10 @@ export class Tally {
     this.report.left += tasks.length;
   }
 
+  /** Returns each task once. */
   unselected<T extends Counted>(tasks: readonly T[]): T[] {
-    return tasks.filter(({ id }) => !this.#selected.has(id));
+    const byId = new Map(tasks.map((task) => [task.id, task]));
+    return [...byId.values()].filter(({ id }) => !this.#selected.has(id));
   }
 
   hasChanged(id: string): boolean {

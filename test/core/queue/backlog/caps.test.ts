@@ -1,5 +1,7 @@
 // Runs the suites of caps in memory, on virtual time.
 import { storeReader } from '../../../../src/app/stores.js';
+import { queueOf } from '../../../../src/core/queue/backlog/waitlist/message.js';
+import { copyOf } from '../../../../src/core/queue/tasks/recovery/left-inboxes.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
@@ -71,6 +73,25 @@ describe('a waitlist', () => {
     await world.until(world.client.submit('job', {}));
     await world.advance(2000);
     expect([await waitlisted(world.client), await ready('task.job.p2')]).toEqual([0, 4]);
+  });
+
+  it('lets a repair reach and count each task once, if a manager has waitlisted one twice', async () => {
+    const { bus } = world.client.instance.ports;
+    const queue = queueOf('muster', 'capability:job.p2');
+    await world.until(publish(world.client, ['a']));
+    await world.advance(15_000);
+    // A manager that dies before it records the ticket leaves such a copy.
+    const first = (await world.until(bus.get(queue)))!;
+    await world.until(bus.publish(copyOf(first, 'muster.waitlist', queue)));
+    first.requeue();
+    await world.until(publish(world.client, ['b']));
+    await world.advance(15_000);
+
+    const expected = { selected: 3, changed: 3, skipped: 0, left: 0 };
+    const { backlog } = world.client;
+    expect(await world.until(backlog.cancel({ capability: 'job' }, { dryRun: true }))).toMatchObject(expected);
+    expect(await world.until(backlog.cancel({ capability: 'job' }))).toMatchObject(expected);
+    expect(await world.client.task('b')).toMatchObject({ status: 'cancelled' });
   });
 
   it('runs its tasks once after its tickets were lost', async () => {

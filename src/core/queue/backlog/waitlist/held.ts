@@ -2,7 +2,7 @@
 // from storing their tasks. Otherwise a repair would make room for the very tasks that it has yet to reach.
 
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
-import type { Delivery } from '../../../../base/bus/port.js';
+import type { Delivery, PulledDelivery } from '../../../../base/bus/port.js';
 import { BrokerRefused } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
@@ -32,7 +32,7 @@ const RETRY_MS = 50;
 interface List {
   readonly name: string;
   /** Its length at the start. Later arrivals are past the cutoff. */
-  readonly size: number;
+  size: number;
   readonly held: Delivery[];
 }
 
@@ -107,11 +107,12 @@ export class HeldWaitlists {
   }
 
   /** Holds the next message. Resolves to false if there is none, or it cannot be read. */
-  async #take({ name, held }: List): Promise<boolean> {
+  async #take(list: List): Promise<boolean> {
+    const { name, held } = list;
     const { ports, config } = this.#instance;
     const queue = queueOf(config.MUSTER_PREFIX, name);
     for (let tries = 0; tries < RETRIES && ports.bus.state !== 'connecting'; tries++) {
-      let delivery: Delivery | undefined;
+      let delivery: PulledDelivery | undefined;
       try {
         delivery = await ports.bus.get(queue);
       } catch (error) {
@@ -120,6 +121,8 @@ export class HeldWaitlists {
         throw error;
       }
       if (delivery !== undefined) {
+        // The tickets count a task once, but an interrupted manager may have waitlisted it twice.
+        if (held.length === 0) list.size = Math.max(list.size, delivery.behind + 1);
         held.push(delivery);
         return true;
       }
