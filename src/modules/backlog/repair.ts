@@ -124,7 +124,10 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
 
 /** Stores each batch without dispatching it, changes it, and dispatches only what is unchanged. */
 async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
-  const { instance, filter, isDryRun, tally } = job;
+  const { instance, isDryRun, tally } = job;
+  // A waitlisted task is selected as queued, even if a limit holds it back once it is stored.
+  const { states } = job.filter;
+  const filter = { ...job.filter, states: states.includes('ready') ? [...new Set([...states, 'limited'])] : states };
   for await (const { found, read } of waitlists.matches(WAITLIST_BATCH)) {
     const outlines = tally.unselected(found.map(({ outline }) => outline));
     const surplus = outlines.splice(Math.min(tally.room, outlines.length));
@@ -140,7 +143,7 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
       const records = await waitForAll(stored.map(({ id }) => instance.ports.tasks.find(id)));
       const batch = tally.unselected(records.filter((task): task is Task => !!task && isWantedTask(task, filter)));
       tally.select(batch);
-      tally.add(batch, await changeBatch(job, batch));
+      tally.add(batch, await changeBatch({ ...job, filter }, batch));
       instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
     }
     tally.advance(read);

@@ -94,6 +94,16 @@ describe('a waitlist', () => {
     expect(await world.client.task('b')).toMatchObject({ status: 'cancelled' });
   });
 
+  it('lets a repair of queued tasks reach those that a limit holds back once they are stored', async () => {
+    const { backlog, limits } = world.client;
+    await world.until(limits.pause('vendor', 3_600_000));
+    await world.until(publish(world.client, ['a', 'b'], { limits: ['vendor'] }));
+    await world.advance(15_000);
+    const filter = { states: ['ready', 'dispatched'] } as const;
+    expect(await world.until(backlog.cancel(filter, { dryRun: true }))).toMatchObject({ changed: 2 });
+    expect(await world.until(backlog.cancel(filter))).toMatchObject({ changed: 2 });
+  });
+
   it('runs its tasks once after its tickets were lost', async () => {
     const running = await world.until(ann.start(world.client));
     await world.until(publish(world.client, ['a', 'b']));
