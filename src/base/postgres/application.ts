@@ -143,6 +143,9 @@ async function inPool(pool: PgPool, work: (client: PgClient) => Promise<unknown>
     isBroken = true;
   };
   client.on('error', onBroken);
+  // If the work released the connection, other callers' statements would join this transaction.
+  const { release } = client;
+  client.release = () => {};
   try {
     await client.query('BEGIN', []);
     await work(client);
@@ -152,6 +155,7 @@ async function inPool(pool: PgPool, work: (client: PgClient) => Promise<unknown>
     await client.query('ROLLBACK', []).then(undefined, onBroken);
     throw error;
   } finally {
+    client.release = release;
     client.release(isBroken);
     if (!isBroken) client.off('error', onBroken);
   }

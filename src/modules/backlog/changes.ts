@@ -87,10 +87,19 @@ export async function moving(
   };
 }
 
-export const runningNow = ({ ports }: CoreInstance): TaskChange => ({
-  states: ['scheduled', 'retrying'],
-  plan: async (task) => async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
-});
+/**
+ * A caller with a limit repeats its request with the first cutoff. A task that has failed again meanwhile still matches,
+ * and would lose one attempt to each request, so it is skipped.
+ */
+export function runningNow({ ports }: CoreInstance, { until }: RepairFilter, hasLimit: boolean): TaskChange {
+  const hadItsTurn = ({ started_at }: Task): boolean =>
+    hasLimit && until !== undefined && started_at !== undefined && Date.parse(started_at) > until;
+  return {
+    states: ['scheduled', 'retrying'],
+    plan: async (task) =>
+      hadItsTurn(task) ? 'skipped' : async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
+  };
+}
 
 const outcomeOf = ({ outcome, ready }: BacklogAnswer): Outcome => ({
   verdict: outcome === 'done' ? 'changed' : REFUSALS[outcome],

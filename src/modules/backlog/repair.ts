@@ -5,7 +5,7 @@
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { CoreInstance } from '../../core/instance.js';
-import { HeldWaitlists } from '../../core/queue/backlog/waitlist/held.js';
+import { HeldWaitlists, type Stored } from '../../core/queue/backlog/waitlist/held.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
@@ -49,8 +49,6 @@ export interface RepairOptions extends TallyOptions {
   readonly isScoped: boolean;
 }
 
-/** A task could start between being stored and being changed, so these batches are short. */
-const WAITLIST_BATCH = 100;
 /** The number of concurrent changes. The store divides them into short calls, between which it serves other clients. */
 const BATCH = 250;
 const PAGE = 1000;
@@ -122,13 +120,9 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
   }
 }
 
-/** Stores each batch without dispatching it, changes it, and dispatches only what is unchanged. */
 async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
   const { instance, isDryRun, tally } = job;
-  // A waitlisted task is selected as queued, even if a limit holds it back once it is stored.
-  const { states } = job.filter;
-  const filter = { ...job.filter, states: states.includes('ready') ? [...new Set([...states, 'limited'])] : states };
-  for await (const { found, read } of waitlists.matches(WAITLIST_BATCH)) {
+  for await (const { found, read } of waitlists.matches(BATCH)) {
     const outlines = tally.unselected(found.map(({ outline }) => outline));
     const surplus = outlines.splice(Math.min(tally.room, outlines.length));
     tally.select(surplus);
@@ -137,18 +131,28 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
       tally.add(outlines, Array(outlines.length).fill('changed'));
     } else {
       const ids = new Set(outlines.map(({ id }) => id));
-      const taken = found.filter(({ outline }) => ids.has(outline.id));
       await instance.dispatcher.waitForCapacity();
-      const stored = (await waitForAll(taken.map((one) => waitlists.store(one)))).filter((one) => one !== undefined);
-      const records = await waitForAll(stored.map(({ id }) => instance.ports.tasks.find(id)));
-      const batch = tally.unselected(records.filter((task): task is Task => !!task && isWantedTask(task, filter)));
-      tally.select(batch);
-      tally.add(batch, await changeBatch({ ...job, filter }, batch));
-      instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
+      await changeHeld(job, await waitlists.store(found.filter(({ outline }) => ids.has(outline.id))));
     }
     tally.advance(read);
     if (tally.isAborted) break;
   }
+}
+
+/** Changes the tasks that were just stored from a waitlist, and then lets them start. */
+async function changeHeld(job: Job, stored: readonly Stored[]): Promise<void> {
+  const { instance, tally } = job;
+  const { tasks } = instance.ports;
+  const held = new Set(stored.filter(({ isHeld }) => isHeld).map(({ id }) => id));
+  const filter = { ...job.filter, states: [...new Set([...job.filter.states, 'scheduled'])] };
+  const records = await waitForAll(stored.map(({ id }) => tasks.find(id)));
+  const batch = tally.unselected(records.filter((task): task is Task => !!task && isWantedTask(task, filter)));
+  const asSelected = batch.map(({ id, status }) => ({ id, status: held.has(id) ? 'ready' : status }));
+  tally.select(asSelected);
+  tally.add(asSelected, await changeBatch({ ...job, filter }, batch));
+  const resumed = await waitForAll([...held].map((id) => tasks.runNow(id, { backlogStates: ['scheduled'] })));
+  instance.taskCommands.release(resumed.flatMap(({ ready }) => ready));
+  instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
 }
 
 /** A refusal may be due to a change since the selection, so only the refused tasks are read again. */

@@ -227,3 +227,23 @@ it('warns of a limit for a tenant until that is created', async () => {
   expect((await client.tenants.create({ name: 'acme' })).limit).toMatchObject({ concurrency: 1 });
   expect(await set('tenant:acme')).toBeUndefined();
 });
+
+it('gives each retrying task one attempt if run-now is repeated with a limit and the first cutoff', async () => {
+  const retry = { max_attempts: 4, base_ms: HOUR_MS, cap_ms: HOUR_MS };
+  await join(
+    capability('old', { retry }).handle((input) => {
+      runs.push(String(input));
+      throw new Error('still down');
+    }),
+  );
+  for (const input of 'abc') await submit(input);
+  await world.advance(1000);
+  let until: Date | undefined;
+  for (const left of [2, 1, 0]) {
+    const report = await world.until(client.backlog.runNow({ ...OLD, until }, { limit: 1 }));
+    expect(report).toMatchObject({ changed: 1, left });
+    until = new Date(report.until);
+    await world.advance(1000);
+  }
+  expect(runs.join('')).toBe('abcabc');
+});

@@ -145,6 +145,26 @@ describeWithPostgres('a transaction with a key', () => {
     expect(await app.entries(how)).toHaveLength(2);
   });
 
+  test('work that releases its connection keeps it until the transaction has ended', async () => {
+    const borrowed = () => app.pool.totalCount - app.pool.idleCount;
+    const before = borrowed();
+    await app.w.client.transaction(app.pool, 'released', async (tx: PoolClient) => {
+      await tx.query(ENTER, ['released']);
+      tx.release();
+      expect(borrowed()).toBe(before + 1);
+    });
+    expect([borrowed(), (await app.entries('released')).length]).toEqual([before, 1]);
+  });
+
+  test('a late query with a callback gets its error there', async () => {
+    let kept: PoolClient;
+    await app.w.client.transaction(app.pool, 'late callback', async (tx: PoolClient) => {
+      kept = tx;
+    });
+    const error = await new Promise((resolve) => kept.query('SELECT 1', resolve));
+    expect(error).toMatchObject({ code: 'NOT_SUPPORTED' });
+  });
+
   test('an adapter commits a key once, or is refused and leaves it unused', async () => {
     const forms = {
       rows: (rows: object[]) => rows,

@@ -12,6 +12,15 @@ import type { Lineage } from './lineage.js';
 import type { PickKind } from './rules/pick-lists.js';
 import type { Untrusted } from './untrusted/contract.js';
 
+export interface FromWaitlist {
+  /** The task counts as submitted at this time. */
+  readonly since: number;
+  /** No cap refuses it. */
+  readonly isUncapped?: boolean;
+  /** It is delayed until this time, so that no agent starts it before a repair has changed it. */
+  readonly heldUntil?: number | undefined;
+}
+
 /** A validated task with defaults applied. Times are Unix ms. */
 export interface NewTask {
   readonly id: string;
@@ -61,8 +70,7 @@ export interface NewTask {
   readonly publishedIn?: PriorityClass | undefined;
   /** When that message expires. The first attempt cannot start from then on. */
   readonly startBy?: number | undefined;
-  /** Set if it comes from a waitlist. It counts as submitted at `since`. With `isUncapped`, no cap refuses it. */
-  readonly waitlisted?: { readonly since: number; readonly isUncapped: boolean } | undefined;
+  readonly waitlisted?: FromWaitlist | undefined;
   /** Another program has published a message from which the first attempt can start. */
   readonly hasMessage?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */

@@ -49,7 +49,7 @@ export async function withHandle<Tx extends object>(
         // The library gets its own object, which may have private fields. A bound method stays guarded.
         const receiver = name === 'bind' ? self : (targets.get(self) ?? self);
         if (isOpen) return Reflect.apply(target as () => unknown, receiver, args);
-        if (name === 'query') return Promise.reject(hasEnded(key));
+        if (name === 'query') return refuseQuery(hasEnded(key), args.at(-1));
         throw hasEnded(key);
       },
     });
@@ -70,6 +70,12 @@ export async function withHandle<Tx extends object>(
   } finally {
     isOpen = false;
   }
+}
+
+function refuseQuery(error: Error, callback: unknown): Promise<never> | undefined {
+  if (typeof callback !== 'function') return Promise.reject(error);
+  queueMicrotask(() => callback(error));
+  return undefined;
 }
 
 /** A library would not recognize the proxy of such a value. */

@@ -143,6 +143,24 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   );
 
   it(
+    'starts no task between its storing by a repair and its change, even from its original message',
+    () =>
+      tell(async (stage) => {
+        const { operator, app } = stage;
+        const { ran, finish } = await fill(stage, 'capability:job');
+        await publish(app, ['held']);
+        await until(operator, () => waitlisted(operator));
+        const held = await HeldWaitlists.open(operator.instance, { capability: 'job' });
+        for await (const { found } of held.matches(10)) await held.store(found);
+        held.close();
+        await publish(app, ['held']);
+        expect([await finish(), ran.includes('held')]).toEqual([[], false]);
+        expect(await operator.task('held')).toMatchObject({ status: 'scheduled' });
+      }),
+    90_000,
+  );
+
+  it(
     'gives room to an urgent task first, and stays within the cap',
     () =>
       tell(async (stage) => {

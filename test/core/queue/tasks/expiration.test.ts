@@ -70,6 +70,17 @@ describe.each([TOPIC, DIRECT])('a task on $exchange', (to) => {
     await world.until(ann.stop());
   });
 
+  it('counts its expiration from a repair that ends its delay', async () => {
+    const sms = capability('sms').handle(() => 'sent');
+    const ann = await world.until(agent('ann', sms).start(world.client));
+    await ports().agents.setPaused('sms', true);
+    await publish(to, { id: 'early', delay_ms: 3_600_000 }, 2000);
+    await world.until(world.client.backlog.runNow({ capability: 'sms' }));
+    await world.advance(15_000);
+    expect(await world.client.task('early')).toMatchObject({ status: 'dead', error: { code: 'EXPIRED' } });
+    await world.until(ann.stop());
+  });
+
   it.each(Object.keys(OBSTACLES))('expires behind %s', async (obstacle) => {
     const ran: string[] = [];
     const sms = capability('sms', { untrusted: 'ask' }).handle((input, { id }) => {

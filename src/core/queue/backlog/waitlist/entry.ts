@@ -9,7 +9,7 @@ import { type TaskToClaim, toClaim } from '../../tasks/attempts/claim.js';
 import { isInWrongQueue, storeCopy } from '../../tasks/attempts/store-copy.js';
 import { storeTask } from '../../tasks/attempts/store-message.js';
 import { decodeTask } from '../../tasks/dispatch/read-message.js';
-import type { ReadyTask } from '../../tasks/store-types.js';
+import type { FromWaitlist, ReadyTask } from '../../tasks/store-types.js';
 import { fromWaitlist, queueOf, toWaitlist } from './message.js';
 import { type Original, ticketOf, waitlistOf } from './store.js';
 
@@ -59,19 +59,19 @@ export async function enlist(
 
 /**
  * Stores the task of an entry, and removes its ticket. Resolves to the task as stored, with `ready` if the caller must
- * dispatch it, or to undefined if another task holds its unique key. `isUncapped`: a full cap does not refuse it.
+ * dispatch it, or to undefined if another task holds its unique key.
  */
 export async function admit(
   instance: CoreInstance,
   { task, message, since }: Entry,
-  isUncapped = false,
+  terms: Omit<FromWaitlist, 'since'> = {},
 ): Promise<{ readonly id: string; readonly ready: ReadyTask | undefined } | undefined> {
   const { tasks } = instance.ports;
   const ticket = ticketOf(task);
   // Without a ticket, Redis has lost its data, and the original may be gone.
   const isQueued = (await tasks.changeTicket(ticket, { kind: 'read' })) === 'queued';
   const store = isQueued ? storeCopy : storeTask;
-  const stored = await store(instance, { ...task, waitlisted: { since, isUncapped } }, message);
+  const stored = await store(instance, { ...task, waitlisted: { since, ...terms } }, message);
   // An agent may have dropped the original meanwhile.
   const isStillQueued = (await tasks.changeTicket(ticket, { kind: 'remove' })) === 'queued';
   if (stored === undefined) return undefined;

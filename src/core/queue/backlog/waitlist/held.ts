@@ -25,6 +25,16 @@ export interface Waitlisted {
   readonly delivery: Delivery;
 }
 
+export interface Stored {
+  readonly id: string;
+  readonly isHeld: boolean;
+  /** Set if a short delay of its own has ended. The caller must dispatch it. */
+  readonly ready: ReadyTask | undefined;
+}
+
+/** If a repair is killed after it has stored a task, the task starts after this time. */
+const HOLD_MS = 60_000;
+
 /** A manager holds a refused message for a moment, so an empty queue is read again. */
 const RETRIES = 10;
 const RETRY_MS = 50;
@@ -81,12 +91,23 @@ export class HeldWaitlists {
     }
   }
 
-  /** Stores a task regardless of its cap. Resolves to undefined if it was merged into another, or cannot be stored. */
-  async store({ entry, delivery }: Waitlisted): Promise<{ id: string; ready: ReadyTask | undefined } | undefined> {
+  /**
+   * Stores tasks regardless of their caps, and omits those that were merged into others or cannot be stored. A task
+   * that could start is delayed instead, and the caller must end that delay.
+   */
+  async store(tasks: readonly Waitlisted[]): Promise<Stored[]> {
+    const heldUntil = (await this.#instance.ports.schedules.now()) + HOLD_MS;
+    const stored = await waitForAll(tasks.map((task) => this.#storeOne(task, heldUntil)));
+    return stored.filter((task) => task !== undefined);
+  }
+
+  async #storeOne({ outline, entry, delivery }: Waitlisted, heldUntil: number): Promise<Stored | undefined> {
+    const isHeld = outline.status === 'ready';
     try {
-      const stored = await admit(this.#instance, entry, true);
+      const terms = { isUncapped: true, heldUntil: isHeld ? heldUntil : undefined };
+      const stored = await admit(this.#instance, entry, terms);
       delivery.ack();
-      return stored;
+      return stored && { ...stored, isHeld };
     } catch (error) {
       if (isWorthRetrying(error) && !isStoreFull(error)) throw error;
       this.#unstorable += 1;

@@ -58,6 +58,7 @@ export function runNow(model: TaskModel, request: AsSelected & { readonly id: st
     if (mayGetEagerAgent(model, record.task.capability)) return { outcome: 'eager', ready: [] };
     markSpare(model, id, record.attempt + 1);
   }
+  if (canExpire(record)) advanceExpiry(model, record);
   model.timers.delete(id);
   record.task = { ...record.task, notBefore: undefined };
   unlist(model, record);
@@ -66,4 +67,13 @@ export function runNow(model: TaskModel, request: AsSelected & { readonly id: st
   makeReady(model, record, changes);
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
   return { outcome: 'done', ready: changes.ready };
+}
+
+/** The expiration of a published task counts from the end of its delay. */
+function advanceExpiry(model: TaskModel, record: TaskRecord): void {
+  const { id, notBefore = 0, startBy = 0 } = record.task;
+  if (startBy <= notBefore || notBefore <= model.now) return;
+  const advanced = model.now + startBy - notBefore;
+  record.task = { ...record.task, startBy: advanced };
+  model.expiring.set(id, advanced);
 }

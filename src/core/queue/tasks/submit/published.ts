@@ -75,6 +75,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     if (kind !== 'restored' && hasTenantKeys(spec))
       spec = await withStoredKeysOfOne(tasks, id, spec, { ...origin, defaults });
     const record = prepareTask(id, spec, origin.traceparent, limits);
+    if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil });
     const arrival: Partial<NewTask> = {
       hasMessage,
       publishedIn,

@@ -70,12 +70,12 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
   return status !== 'dead' || attempt === 0 || reason === 'deadline';
 }
 
-/** Stores the tenant's waitlisted tasks without dispatching them, so that the next stage cancels them. */
+/** Stores the tenant's waitlisted tasks without letting them start, so that the next stage cancels them. */
 export async function visitWaitlisted({ instance, tenant, found, problem }: Visit): Promise<void> {
   const waitlists = await HeldWaitlists.open(instance, { tenant });
   try {
     for await (const { found: own } of waitlists.matches(CANCEL_BATCH_SIZE))
-      await found('messages', { count: own.length, erase: () => waitForAll(own.map((one) => waitlists.store(one))) });
+      await found('messages', { count: own.length, erase: () => waitlists.store(own) });
     const missed = await waitlists.missed();
     if (missed > 0)
       problem({
