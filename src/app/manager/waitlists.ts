@@ -25,13 +25,13 @@ export function waitlistKeeper(instance: Instance): Service {
     const [waitlists, caps] = await Promise.all([ports.tasks.waitlists(), ports.tasks.caps()]);
     const lists = [...waitlists.keys()].sort((a, b) => classOf(a) - classOf(b));
     let taken = 0;
-    const busyCaps = new Set<string>();
+    /** The caps whose room belongs to a more urgent waitlist. */
+    const reserved = new Set<string>();
     for (const list of lists) {
-      if (signal.aborted || busyCaps.has(capOf(list))) continue;
+      if (signal.aborted || reserved.has(capOf(list))) continue;
       const drained = await drain(instance, list);
-      // The less urgent waitlists of the cap must not get its room meanwhile.
-      if (drained === 'busy') busyCaps.add(capOf(list));
-      else taken += drained;
+      taken += drained.taken;
+      if (!drained.isEmpty) reserved.add(capOf(list));
     }
     if (caps.length > 0 && !isTapped) {
       isTapped = true;
@@ -43,15 +43,13 @@ export function waitlistKeeper(instance: Instance): Service {
   return repeat('waitlist', turn, { clock: ports.clock, emitter, everyMs: IDLE_MS, reportsOnce: true });
 }
 
-/**
- * Takes growing batches until the cap is full. Resolves to the number of tasks that have left the waitlist, or to 'busy'
- * while a repair or another manager holds some of its messages.
- */
-async function drain(instance: Instance, list: string): Promise<number | 'busy'> {
+/** Takes growing batches until the cap is full. `taken`: the number of tasks that have left the waitlist. */
+async function drain(instance: Instance, list: string): Promise<{ taken: number; isEmpty: boolean }> {
   const { bus, tasks } = instance.ports;
   const queue = queueOf(instance.config.MUSTER_PREFIX, list);
   const { messages = 0, consumers = 0 } = (await bus.inspect(queue)) ?? {};
-  if (consumers > 0) return 'busy';
+  // A repair or another manager holds some of its messages. A repair must reach the others before they can start.
+  if (consumers > 0) return { taken: 0, isEmpty: false };
   if (messages === 0) await tasks.clearWaitlist(list);
   let taken = 0;
   for (let size = 1; size <= MAX_BATCH && taken < messages; size *= 2) {
@@ -70,7 +68,7 @@ async function drain(instance: Instance, list: string): Promise<number | 'busy'>
       for (const delivery of batch) delivery.requeue();
     }
   }
-  return taken;
+  return { taken, isEmpty: taken >= messages };
 }
 
 /** Handles a message that has waited so long that RabbitMQ has moved it to `muster.rescue`. */

@@ -104,6 +104,17 @@ describe('a waitlist', () => {
     expect(await world.until(backlog.cancel(filter))).toMatchObject({ changed: 2 });
   });
 
+  it('gets no room while a more urgent one has tasks', async () => {
+    await world.until((await world.until(ann.start(world.client))).stop());
+    const urgent = Array.from({ length: 300 }, (_, n) => `urgent-${n}`);
+    await world.until(publish(world.client, ['bulk']));
+    await world.until(publish(world.client, urgent, {}, 'task task.job.p0'));
+    await world.advance(15_000);
+    await tasks().setCap('capability:job', 1 + urgent.length);
+    await world.advance(2000);
+    expect([...(await tasks().waitlists())]).toEqual([['capability:job.p2', 1]]);
+  });
+
   it('runs its tasks once after its tickets were lost', async () => {
     const running = await world.until(ann.start(world.client));
     await world.until(publish(world.client, ['a', 'b']));
