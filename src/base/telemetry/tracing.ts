@@ -266,7 +266,7 @@ export function addPastSpan(
   if (span === undefined) return;
   if (error !== undefined) {
     span.setAttribute('error.type', error.code);
-    span.setStatus({ code: api.SpanStatusCode.ERROR, message: redactError(error).message });
+    span.setStatus({ code: api.SpanStatusCode.ERROR, message: shownError(error).message });
   }
   span.end(new Date(to));
 }
@@ -329,7 +329,7 @@ export function addSpanEvent(name: string, attributes: Attributes): void {
 }
 
 function fail(span: Span, error: unknown, type: string = typeOf(error)): void {
-  const { message, stack } = redactError(errorRecord(error));
+  const { message, stack } = shownError(errorRecord(error));
   span.setAttribute('error.type', type);
   span.setStatus({ code: api.SpanStatusCode.ERROR, message });
   span.recordException({
@@ -337,6 +337,15 @@ function fail(span: Span, error: unknown, type: string = typeOf(error)): void {
     message,
     ...(stack === undefined ? {} : { stack }),
   });
+}
+
+/** The error of a body that is not valid JSON quotes the body after the position, and the body holds inputs. */
+const QUOTED_BODY = /( cannot be read: line \d+, column \d+): .*/;
+
+function shownError(error: ErrorRecord): Pick<ErrorRecord, 'message' | 'stack'> {
+  const { message, stack } = redactError(error);
+  const withoutBody = (text: string): string => text.replace(QUOTED_BODY, '$1. See the dead letter.');
+  return { message: withoutBody(message), ...(stack && { stack: withoutBody(stack) }) };
 }
 
 function typeOf(error: unknown): string {

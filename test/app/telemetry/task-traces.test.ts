@@ -178,6 +178,16 @@ describe("with the application's SDK", () => {
     expect(await failures()).toEqual(['refuse task: INVALID_INPUT', 'refuse submit: INVALID_INPUT']);
   });
 
+  it.each(['{"parameters": {"diagnosis": flu}}', '{"parameters": {"card": 41111111111111111111}}'])(
+    'quotes nothing of the unreadable body %s',
+    async (body) => {
+      const message = { exchange: 'muster.task', routingKey: 'task.headers.p2', headers: { traceparent } };
+      await fleet.until(client.instance.ports.bus.publish({ ...message, body: Buffer.from(body) }));
+      expect(await failures()).toEqual(['refuse task: MALFORMED']);
+      expect(failed()[0]!.status.message).toMatch(/cannot be read: line 1, column \d+\. See the dead letter\.$/);
+    },
+  );
+
   it('shows an event from which a trigger cannot make a task', async () => {
     const task = { capability: 'headers', labels: { text: '${event.data}' } };
     await fleet.until(client.triggers.set({ name: 'a', when: { topic: 'paid' }, task }));
