@@ -145,17 +145,34 @@ describe("with the application's SDK", () => {
     expect(spans().map(({ name }) => name)).toContain('process muster.task.headers.p2');
   });
 
-  it('marks each failed attempt once, without secrets, and not the tasks that die of it', async () => {
-    const tasks = [
-      { key: 'a', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } },
-      { key: 'b', capability: 'headers', after: ['a'] },
-    ];
-    await publish('muster.submit', 'run', { id: 'r', tasks });
+  it('marks each failed attempt once, without secrets', async () => {
+    await publishTask({ id: 't1', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } });
     expect(await failures()).toEqual([
       'process muster.task.fails.p2: attempt_failed',
       'process muster.task.fails.p2: attempts_exhausted',
     ]);
     expect(failed()[0]!.status.message).toBe('token=[redacted]');
+  });
+
+  it('shows each task that dies because its dependency failed', async () => {
+    const tasks = [
+      { key: 'a', capability: 'fails', retry: { max_attempts: 1 } },
+      { key: 'b', capability: 'headers', after: ['a'] },
+      { key: 'c', capability: 'asks', after: ['b'] },
+    ];
+    await publish('muster.submit', 'run', { id: 'r', tasks });
+    expect((await failures()).sort()).toEqual([
+      'fail muster.task.asks.p2: dependency_failed',
+      'fail muster.task.headers.p2: dependency_failed',
+      'process muster.task.fails.p2: attempts_exhausted',
+    ]);
+  });
+
+  it('shows a task whose approval was refused', async () => {
+    await publishTask({ id: 't1', capability: 'headers', constraints: { requires_approval: true } });
+    await fleet.until(() => client.task('t1'));
+    await fleet.until(client.refuse('t1', { reason: 'too late' }));
+    expect(await failures()).toEqual(['fail muster.task.headers.p2: refused']);
   });
 
   it('shows a task that misses its deadline without an agent', async () => {

@@ -11,7 +11,13 @@ import type { CoreInstance } from '../../instance.js';
 import { addTaskEvent, addTaskSpan } from '../../spans.js';
 import type { TaskMessage } from './contract.js';
 
-const WITH_SPAN: ReadonlySet<EmittedName> = new Set(['task.retrying', 'task.dead', 'task.rescued', 'task.redriven']);
+const WITH_SPAN: ReadonlySet<EmittedName> = new Set([
+  'task.retrying',
+  'task.dead',
+  'task.cancelled',
+  'task.rescued',
+  'task.redriven',
+]);
 
 export function traceTaskEvents(instance: CoreInstance): void {
   const { emitter } = instance;
@@ -41,11 +47,12 @@ async function traceEvent(instance: CoreInstance, record: EmittedRecord, content
   addTaskSpan(name, instance.config.MUSTER_PREFIX, traced, Date.parse(record.at), error);
 }
 
-/** undefined: the event is no failure, or only the consequence of another task's failure. */
+/** undefined: the event is no failure. */
 function errorOf(record: EmittedRecord): ErrorRecord | undefined {
   if (record.event === 'task.retrying') return { code: 'attempt_failed', message: record.error };
-  if (record.event === 'task.dead' && !record.reason.startsWith('dependency_'))
-    return { code: record.reason, message: record.error };
+  if (record.event === 'task.dead') return { code: record.reason, message: record.error };
+  if (record.event === 'task.cancelled' && record.reason === 'refused')
+    return { code: record.reason, message: 'The approval was refused.' };
   if (record.event === 'task.rescued' && record.cause !== 'handed_back')
     return { code: record.cause, message: `Agent ${record.agent} was lost.` };
   return undefined;
