@@ -20,6 +20,7 @@ import {
   newTraceparent,
   type PastSpan,
   type RootSpan,
+  type SpanSeries,
   startRootSpan,
   tagSpan,
   traceIdOf,
@@ -160,10 +161,11 @@ export function processSpan<T>(
   task: TracedTask,
   agent: TracedAgent,
   run: (traceparent: string | undefined) => T,
+  series?: SpanSeries,
 ): T {
   if (!isTracing()) return run(task.traceparent);
   const attributes = (): Attributes => ofAttempt(prefix, task, agent);
-  const options = { detached: true, extras: task.extras };
+  const options = { detached: true, extras: task.extras, series };
   return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
 }
 

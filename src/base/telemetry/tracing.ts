@@ -172,6 +172,43 @@ export interface SpanOptions {
   readonly detached?: boolean;
   /** true: `run` creates no spans, so a span that is not recorded need not become the active one. */
   readonly leaf?: boolean;
+  /** Lets the caller end the span while `run` is pending, and continue in another. */
+  readonly series?: SpanSeries | undefined;
+}
+
+/**
+ * The spans of code that outlives an attempt, as a cached workflow does. The context of running code cannot be
+ * replaced, so it holds a proxy for the current span. Does nothing unless the first span is recorded.
+ */
+export class SpanSeries {
+  #current: Span | undefined;
+  #next: ((attributes: Attributes, run: (traceparent: string | undefined) => void) => void) | undefined;
+
+  /** Returns the proxy. `start` starts another span like `first`. */
+  begin(first: Span, parent: Context, start: () => Span): Span {
+    this.#current = first;
+    const proxy = new Proxy(first, {
+      get: (_, name) => {
+        if (name === 'end') return () => this.end();
+        const member: unknown = Reflect.get(this.#current!, name);
+        return typeof member === 'function' ? member.bind(this.#current) : member;
+      },
+    });
+    this.#next = (attributes, run) => {
+      this.#current = start().setAttributes(attributes);
+      api.context.with(api.trace.setSpan(parent, proxy), run, undefined, formatTraceparent(proxy.spanContext()));
+    };
+    return proxy;
+  }
+
+  end(): void {
+    if (this.#current?.isRecording()) this.#current.end();
+  }
+
+  /** Starts the next span, and calls `run` in it with its traceparent. `attributes` override those of the first. */
+  next(attributes: Attributes, run: (traceparent: string | undefined) => void): void {
+    this.#next?.(attributes, run);
+  }
 }
 
 /**
@@ -201,11 +238,15 @@ export function withSpan<T>(
     links: toLinks(options.link),
     attributes: isOwn ? undefined : attributesNow(attributes),
   };
-  const span = tracer.startSpan(name, about, parent);
+  let span = tracer.startSpan(name, about, parent);
   const own = formatTraceparent(span.spanContext()) ?? traceparent;
   if (!span.isRecording())
     return options.leaf === true ? run(own) : api.context.with(api.trace.setSpan(parent, span), run, undefined, own);
   if (isOwn) span.setAttributes(attributesNow(attributes));
+  if (options.series !== undefined) {
+    const start = (): Span => tracer.startSpan(name, { ...about, attributes: attributesNow(attributes) }, parent);
+    span = options.series.begin(span, parent, start);
+  }
   let result: T;
   try {
     result = api.context.with(api.trace.setSpan(parent, span), run, undefined, own);

@@ -3,10 +3,11 @@
  *
  * @isolated It registers a global tracer.
  */
-import { context, propagation, SpanStatusCode } from '@opentelemetry/api';
+import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
+import { MIN_CACHED_ENTRIES } from '../../../src/core/queue/tasks/attempts/cached.js';
 import { rescueAll } from '../../../src/core/queue/tasks/recovery/rescuer.js';
 import { agent, type Client, capability, workflow } from '../../../src/index.js';
 import { VirtualFleet } from '../../support/virtual-fleet.js';
@@ -143,6 +144,30 @@ describe("with the application's SDK", () => {
     await resultOf('t1');
     await fleet.pass(100);
     expect(spans().map(({ name }) => name)).toContain('process muster.task.headers.p2');
+  });
+
+  it('gives each attempt of a cached workflow its own span', async () => {
+    const named: string[] = [];
+    const long = workflow('long', async (_, flow) => {
+      for (let n = 0; n < MIN_CACHED_ENTRIES; n++) await flow.step(`step ${n}`, () => n);
+      named.push(flow.context.traceparent);
+      await flow.event('paid');
+      named.push(flow.context.traceparent);
+      trace.getTracer('shop').startSpan('own').end();
+      throw Object.assign(new Error('sold out'), { retryable: false });
+    });
+    await fleet.until(agent('bob', long).start(await fleet.connect('bob')));
+    const attempts = () => spans().filter(({ name }) => name === 'process muster.task.long.p2');
+    await publishTask({ id: 't1', capability: 'long' });
+    await fleet.pass(10_000);
+    expect(attempts()).toHaveLength(1);
+
+    await fleet.until(client.workflows.send('t1', 'paid', {}));
+    await fleet.pass(10_000);
+    const ids = attempts().map((span) => span.spanContext().spanId);
+    expect(named).toEqual(ids.map((id) => `00-${TRACE}-${id}-01`));
+    expect(failed().map(({ attributes }) => attributes['muster.task.attempt'])).toEqual([2]);
+    expect(spans().find(({ name }) => name === 'own')!.parentSpanContext!.spanId).toBe(ids[1]);
   });
 
   it('marks each failed attempt once, without secrets', async () => {

@@ -73,6 +73,8 @@ export class Executor {
   isCached = false;
   /** The traceparent of the attempt's span, if that is recorded. */
   span: string | undefined;
+  /** Ends the span at a cached suspension, and starts that of the next attempt. */
+  cachedSpans: { end(): void; next(): void } | undefined;
   readonly #deps: ExecutorDeps;
   readonly #offered: OfferedTask;
   readonly #lifetime: Lifetime;
@@ -180,6 +182,7 @@ export class Executor {
     this.#lifetime.timeLimit.stop();
     this.#unwatchLocks?.();
     const leave = (): (() => void) => {
+      this.cachedSpans?.end();
       const [toTasks, toSlots] = [this.onCached!(end), slot.leave()];
       return () => {
         toTasks();
@@ -191,6 +194,7 @@ export class Executor {
     if (grant === undefined) return false;
     this.isCached = false;
     attempt.onResumed(grant);
+    this.cachedSpans?.next();
     this.#begin(grant);
     const refusal = needsAdmission({ ...task, grant }) ? await this.#admit(offer!, grant) : undefined;
     if (refusal !== undefined) this.#lifetime.stop(Suspended(attempt.id, 'its admission'), refusal);

@@ -6,7 +6,7 @@ import type { Delivery } from '../../../../base/bus/port.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
-import { isRecording } from '../../../../base/telemetry/tracing.js';
+import { isRecording, isTracing, SpanSeries } from '../../../../base/telemetry/tracing.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import { tenantLimitKey } from '../../../ports/tenants/contract.js';
@@ -352,16 +352,27 @@ export class TaskRunner {
       extras: message.trace_extras,
       workflowType: message.workflow_type,
     };
-    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, (own) => {
+    let described: Promise<void> | undefined;
+    const enter = (own: string | undefined): void => {
       attempt.traceparent = own ?? traceparent;
-      if (!isRecording()) return executor.call();
+      if (!isRecording()) return;
       executor.span = own;
-      // The handler does not wait for this read, but the span must not end before it.
-      const described = instance.ports.tasks
+      described = instance.ports.tasks
         .attemptTrace(attempt.id)
         .then(describeAttempt, (error) => reportFailure(instance.emitter, 'trace', error));
-      return executor.call().finally(() => described);
-    });
+    };
+    const call = (own: string | undefined): Promise<Executed> => {
+      enter(own);
+      // The handler does not wait for the read, but the span must not end before it.
+      return described === undefined ? executor.call() : executor.call().finally(() => described);
+    };
+    const series = isTracing() && executor.isWorkflow ? new SpanSeries() : undefined;
+    if (series !== undefined)
+      executor.cachedSpans = {
+        end: () => series.end(),
+        next: () => series.next({ 'muster.task.attempt': attempt.attempt }, enter),
+      };
+    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, call, series);
   }
 
   /**
