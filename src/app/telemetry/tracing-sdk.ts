@@ -1,14 +1,15 @@
 // Exports spans with the OpenTelemetry SDK, by OTLP, to Jaeger or both. The SDK takes 0.3 s to load, so it is
 // loaded only when tracing is on. A collector outage causes no error, log line or delay: lost spans are only counted.
+import { readFileSync } from 'node:fs';
 import http from 'node:http';
-import type { Duplex } from 'node:stream';
+import https from 'node:https';
 import { isDeepStrictEqual } from 'node:util';
 import { context, propagation, trace } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
 import type { Sampler, SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { Closed } from '../../base/errors/errors.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
-import { wholeEnvironment } from '../../base/process/config.js';
+import { fromEnvironment, wholeEnvironment } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetry/tracing.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
@@ -250,13 +251,11 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
     const { GrpcExporter, GrpcMetadata } = load().node;
     return new GrpcExporter({ url, metadata: GrpcMetadata.fromHttp2Headers(headers) });
   }
-  const newAgent = (): http.Agent => {
-    const agent = new NoRetryAgent({ keepAlive: true });
+  const httpAgentOptions = (scheme: string): http.Agent => {
+    const agent = withoutRetries(scheme === 'https:' ? httpsAgent() : new http.Agent({ keepAlive: true }));
     agents.push(agent);
     return agent;
   };
-  // For https the exporter's own agent is needed, which reads the OTEL_*_CERTIFICATE variables.
-  const httpAgentOptions = url?.startsWith('https:') ? undefined : newAgent;
   try {
     const { OTLPTraceExporter } =
       protocol === 'http/protobuf'
@@ -268,6 +267,25 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
   }
 }
 
+/** The exporter applies the standard variables for certificates only to an agent that it creates itself. */
+function httpsAgent(): https.Agent {
+  const read = (name: string): Buffer | undefined => {
+    const file = fromEnvironment(`OTEL_EXPORTER_OTLP_TRACES_${name}`) ?? fromEnvironment(`OTEL_EXPORTER_OTLP_${name}`);
+    try {
+      return file === undefined ? undefined : readFileSync(file);
+    } catch {
+      warnOnce(`The span exporter cannot read ${file}, and connects without it`);
+      return undefined;
+    }
+  };
+  return new https.Agent({
+    keepAlive: true,
+    ca: read('CERTIFICATE'),
+    cert: read('CLIENT_CERTIFICATE'),
+    key: read('CLIENT_KEY'),
+  });
+}
+
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT']);
 
 /**
@@ -275,25 +293,26 @@ const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNR
  * process alive, so without a collector every short command would hang on exit. An unknown error code makes it give up
  * immediately, and the next batch serves as the retry.
  */
-class NoRetryAgent extends http.Agent {
-  private closed = false;
-
-  override createConnection(...args: Parameters<http.Agent['createConnection']>): Duplex | null | undefined {
-    if (this.closed) throw Closed('The span exporter');
-    const socket = super.createConnection(...args);
+function withoutRetries(agent: http.Agent): http.Agent {
+  const connect = agent.createConnection.bind(agent);
+  const destroy = agent.destroy.bind(agent);
+  let isClosed = false;
+  agent.createConnection = (...args) => {
+    if (isClosed) throw Closed('The span exporter');
+    const socket = connect(...args);
     socket?.once('error', (error: NodeJS.ErrnoException) => {
       if (UNREACHABLE.has(error.code ?? '')) error.code = `NOT_RETRIED_${error.code}`;
     });
     return socket;
-  }
-
-  override destroy(): void {
-    this.closed = true;
-    for (const sockets of Object.values(this.sockets)) {
+  };
+  agent.destroy = () => {
+    isClosed = true;
+    for (const sockets of Object.values(agent.sockets)) {
       for (const socket of sockets ?? []) socket.destroy(Closed('The span exporter'));
     }
-    super.destroy();
-  }
+    destroy();
+  };
+  return agent;
 }
 
 interface Losses {

@@ -5,9 +5,14 @@
  * @isolated It registers a global tracer.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import https from 'node:https';
+import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { startTracing } from '../../../src/app/telemetry/tracing-sdk.js';
 import { isTracing, withSpan } from '../../../src/base/telemetry/tracing.js';
+import { Authority } from '../../access/certificates.js';
 import { eventually } from '../../support/eventually.js';
 import { JaegerCollector, type Span } from '../../support/jaeger-collector.js';
 import type { TracedProcess } from '../../support/traced-process.js';
@@ -23,6 +28,8 @@ beforeEach(() => collector.forget());
 interface Ended {
   readonly code: number | null;
   readonly stderr: string;
+  /** From the end of shutdown() until the process exited. */
+  readonly lingeredMs: number;
   readonly said: { own?: string; active?: string; nested?: string; lost: number };
 }
 
@@ -35,8 +42,10 @@ function run(settings: TracedProcess, env: Record<string, string> = {}): Promise
   );
   let stdout = '';
   let stderr = '';
+  let saidAt = 0;
   child.stdout.on('data', (chunk) => {
     stdout += chunk;
+    saidAt = performance.now();
   });
   child.stderr.on('data', (chunk) => {
     stderr += chunk;
@@ -45,7 +54,7 @@ function run(settings: TracedProcess, env: Record<string, string> = {}): Promise
     child.on('error', reject);
     child.on('close', (code) => {
       if (stdout === '') reject(new Error(`The process said nothing (code ${code}): ${stderr}`));
-      else resolve({ code, stderr, said: JSON.parse(stdout) });
+      else resolve({ code, stderr, lingeredMs: performance.now() - saidAt, said: JSON.parse(stdout) });
     });
   });
 }
@@ -170,6 +179,31 @@ it('gives up on an unresponsive collector, and the process still exits', async (
   collector.answers = false;
   const tracing = { mode: 'both', serviceName: 'client', jaegerEndpoint: jaegerEndpoint() } as const;
   expect(await run({ role: 'hurried', tracing })).toMatchObject({ code: 0, stderr: '', said: { lost: 4 } });
+});
+
+describe('a collector that requires TLS and a client certificate', () => {
+  async function exportTo(role: TracedProcess['role'], isResponsive: boolean): Promise<Ended> {
+    const authority = new Authority('Collector');
+    const { cert, key } = authority.sign('collector');
+    const tls = { ca: readFileSync(authority.ca), cert: readFileSync(cert), key: readFileSync(key), requestCert: true };
+    const server = https.createServer(tls, (_, response) => isResponsive && response.end('{}'));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const env = {
+      OTEL_EXPORTER_OTLP_ENDPOINT: `https://127.0.0.1:${(server.address() as AddressInfo).port}`,
+      OTEL_EXPORTER_OTLP_CERTIFICATE: authority.ca,
+      OTEL_EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE: cert,
+      OTEL_EXPORTER_OTLP_CLIENT_KEY: key,
+    };
+    return run({ role, tracing: { mode: 'otlp', serviceName: 'client' } }, env).finally(() => server.close());
+  }
+
+  it('receives spans with the standard variables for certificates', async () => {
+    expect(await exportTo('client', true)).toMatchObject({ code: 0, stderr: '', said: { lost: 0 } });
+  });
+
+  it("does not keep the process alive for the exporter's timeout of 10 s", async () => {
+    expect((await exportTo('hurried', false)).lingeredMs).toBeLessThan(8000);
+  });
 });
 
 it('records nothing at ratio 0, and propagates unsampled traceparents', async () => {
