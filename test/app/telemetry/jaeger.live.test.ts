@@ -129,7 +129,7 @@ it("sends Jaeger one 128-bit trace from the submission through the agent to its 
     'span.kind': 'consumer',
     'messaging.operation.name': 'process',
     'messaging.operation.type': 'process',
-    'messaging.destination.name': 'muster.task:summarise.p1:muster.task.summarise.p1',
+    'messaging.destination.name': 'muster.task:task.summarise.p1:muster.task.summarise.p1',
     'messaging.message.id': 'run1',
     'muster.task.id': 'run1',
     'muster.priority': 'P1',
