@@ -1,5 +1,6 @@
 """W3C trace context and baggage. Uses OpenTelemetry if it is installed."""
 
+import traceback
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -54,9 +55,24 @@ def span(name: str, work: Mapping[str, Any], attributes: Mapping[str, str | int]
         # A span takes only its parent from a context that is not the current one, and not the baggage.
         attached = context.attach(parent)
         try:
-            with trace.get_tracer("muster").start_as_current_span(name, parent, trace.SpanKind.CONSUMER, attributes):
-                yield
+            started = trace.get_tracer("muster").start_span(name, parent, trace.SpanKind.CONSUMER, attributes)
+            with trace.use_span(started, end_on_exit=True, record_exception=False, set_status_on_exception=False):
+                try:
+                    yield
+                except Exception as error:
+                    _fail(started, error)
+                    raise
         finally:
             context.detach(attached)
     finally:
         _inherited.reset(token)
+
+
+def _fail(failed: "trace.Span", error: Exception) -> None:
+    """Omits the message, which may contain secrets. Only the API can redact it, for its own span of the failure."""
+    kind = type(error).__name__
+    frames = traceback.extract_tb(error.__traceback__)
+    stack = "\n".join(f'File "{frame.filename}", line {frame.lineno}, in {frame.name}' for frame in frames)
+    failed.set_attribute("error.type", kind)
+    failed.set_status(trace.Status(trace.StatusCode.ERROR, kind))
+    failed.add_event("exception", {"exception.type": kind, "exception.stacktrace": stack})

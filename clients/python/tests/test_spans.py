@@ -1,0 +1,42 @@
+"""The spans of an agent in an application that has configured OpenTelemetry."""
+
+from collections.abc import Iterator
+
+import pytest
+from opentelemetry import trace
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+
+from muster import Agent, NonRetryable, TaskFailed
+from muster.testing import World
+
+
+@pytest.fixture
+def exporter(monkeypatch: pytest.MonkeyPatch) -> Iterator[InMemorySpanExporter]:
+    """The global provider can be set only once, and would remain for other tests."""
+    exporter = InMemorySpanExporter()
+    provider = TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    monkeypatch.setattr(trace, "get_tracer_provider", lambda: provider)
+    yield exporter
+    provider.shutdown()
+
+
+def attempts_in(exporter: InMemorySpanExporter) -> list[ReadableSpan]:
+    return [span for span in exporter.get_finished_spans() if span.name.startswith("process ")]
+
+
+def test_a_failed_attempt_exports_no_secret(muster_world: World, exporter: InMemorySpanExporter) -> None:
+    agent = Agent("shop")
+
+    @agent.capability
+    def charge() -> None:
+        raise NonRetryable("Cannot reach postgres://shop:hunter2@db")
+
+    muster_world.start(agent)
+    with pytest.raises(TaskFailed):
+        muster_world.result(muster_world.client.submit("charge"))
+    [attempt] = attempts_in(exporter)
+    assert (attempt.status.status_code, attempt.status.description) == (trace.StatusCode.ERROR, "NonRetryable")
+    assert "hunter2" not in attempt.to_json()
