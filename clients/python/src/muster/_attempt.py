@@ -17,6 +17,7 @@ from ._output import Output
 from ._pools import metering
 from ._session import Session
 from ._settings import Endpoint
+from ._tracing import SpanSeries
 from ._transport import Transport, awaited_outage, log, segment
 from ._unawaited import Operations
 from ._untrusted import Mark, current_work, passed_on, tenant_headers
@@ -64,6 +65,8 @@ class Attempt:
     """The time limit with which the attempt has begun."""
     cache: Cache | None = None
     """Set if the code of a workflow may stay in memory through a suspension."""
+    spans: SpanSeries | None = None
+    """Set for a workflow."""
     cache_offers = 0
     """Increases whenever the task may have been suspended or resumed with its code in memory."""
 

@@ -60,6 +60,8 @@ class WorkflowCache:
         entry = self._entries[attempt]
         entry.size = size
         attempt.clear_limit()
+        if attempt.spans is not None:
+            attempt.spans.end()
         regain_slot = self._leave(attempt)
         self._evict()
         self.yield_memory()
@@ -77,6 +79,8 @@ class WorkflowCache:
         attempt.cache_offers += 1
         del self._entries[attempt]
         attempt.task = {**attempt.task, "attempt": answer["attempt"]}
+        if attempt.spans is not None:
+            attempt.spans.next(answer["attempt"])
         if attempt.timeout is not None:
             attempt.limit(attempt.timeout)
 

@@ -1,10 +1,11 @@
 """W3C trace context and baggage. Uses OpenTelemetry if it is installed."""
 
 import traceback
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
+from functools import partial
+from typing import Any, cast
 
 try:
     from opentelemetry import context, trace
@@ -42,8 +43,46 @@ def trace_fields() -> dict[str, Any]:
     return {"traceparent": extras.pop("traceparent", None), "trace_extras": extras}
 
 
+class SpanSeries:
+    """The spans of a cached workflow, whose code outlives an attempt.
+
+    The context of running code cannot be replaced, so it holds a proxy for the current span.
+    """
+
+    current: "trace.Span | None" = None
+    _start: "Callable[[], trace.Span] | None" = None
+
+    def begin(self, start: "Callable[[], trace.Span]") -> "trace.Span":
+        """Starts the first span, and returns the proxy."""
+        self._start = start
+        self.current = start()
+        return cast("trace.Span", _CurrentSpan(self))
+
+    def end(self) -> None:
+        if self.current is not None and self.current.is_recording():
+            self.current.end()
+
+    def next(self, attempt: int) -> None:
+        if self._start is not None:
+            self.current = self._start()
+            self.current.set_attribute("muster.task.attempt", attempt)
+
+
+class _CurrentSpan:
+    """Also forwards `__class__`, so that OpenTelemetry accepts it as a span."""
+
+    def __init__(self, series: SpanSeries) -> None:
+        self.series = series
+
+    def __getattribute__(self, name: str) -> Any:
+        series = object.__getattribute__(self, "series")
+        return getattr(series if name == "end" else series.current, name)
+
+
 @contextmanager
-def span(name: str, work: Mapping[str, Any], attributes: Mapping[str, str | int]) -> Iterator[None]:
+def span(
+    name: str, work: Mapping[str, Any], attributes: Mapping[str, str | int], series: SpanSeries | None = None
+) -> Iterator[None]:
     """Continues the trace of a task, request or event. If it has no `traceparent`, begins a new one."""
     headers = headers_of(work)
     token = _inherited.set(headers)
@@ -55,7 +94,8 @@ def span(name: str, work: Mapping[str, Any], attributes: Mapping[str, str | int]
         # A span takes only its parent from a context that is not the current one, and not the baggage.
         attached = context.attach(parent)
         try:
-            started = trace.get_tracer("muster").start_span(name, parent, trace.SpanKind.CONSUMER, attributes)
+            start = partial(trace.get_tracer("muster").start_span, name, parent, trace.SpanKind.CONSUMER, attributes)
+            started = start() if series is None else series.begin(start)
             with trace.use_span(started, end_on_exit=True, record_exception=False, set_status_on_exception=False):
                 try:
                     yield

@@ -15,7 +15,7 @@ from ._failure import error_record, failure_of
 from ._middleware import HandlerCall, HandlerOutcome, through_middleware
 from ._results import Results
 from ._session import Session, survive
-from ._tracing import span
+from ._tracing import SpanSeries, span
 from ._transport import log
 from ._unawaited import report_unawaited
 from .errors import InvalidInput, LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
@@ -294,8 +294,15 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         if (timeout := task.get("timeout_seconds", offer.timeout)) is not None:
             attempt.timeout = timeout
             attempt.limit(timeout)
-        attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
-        with span(f"process {name}", task, attributes):
+        if "workflow" in offer.record.get("tags", ()):
+            attempt.spans = SpanSeries()
+        attributes = {
+            "muster.task.id": attempt.id,
+            "muster.task.attempt": task["attempt"],
+            "muster.run.id": task["run"],
+            "muster.capability": name,
+        }
+        with span(f"process {name}", task, attributes, attempt.spans):
             output = await offer.call(attempt)
         await report_unawaited(attempt.operations, attempt.call)
         return {"end": "complete", "output": output}
