@@ -248,6 +248,7 @@ export function serveSpan<T>(
 export function publishSpan<T>(
   { id, topic, exchange }: { readonly id: string; readonly topic: string; readonly exchange: string },
   parent: string | undefined,
+  extras: TraceExtras | undefined,
   run: (traceparent: string | undefined) => T,
 ): T {
   if (!isTracing()) return run(parent);
@@ -257,7 +258,7 @@ export function publishSpan<T>(
     'muster.topic': topic,
     ...messaging('send', 'send', exchange),
   });
-  return withSpan('producer', `send ${exchange}`, from, attributes, run, { leaf: true });
+  return withSpan('producer', `send ${exchange}`, from, attributes, run, { leaf: true, extras });
 }
 
 /** Calls a subscription's handler inside the span `process <subscription>`, a child of the publisher's span. */

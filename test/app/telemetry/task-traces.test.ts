@@ -126,6 +126,18 @@ describe("with the application's SDK", () => {
     expect(new Set(states)).toEqual(new Set([extras.tracestate]));
   });
 
+  it("keeps the tracestate on the span of an event that is published on a caller's behalf", async () => {
+    await fleet.until(client.onBehalfOf({ traceparent, traceExtras: extras }).publish('paid', {}));
+    expect(spans().map((span) => span.spanContext().traceState?.serialize())).toEqual([extras.tracestate]);
+  });
+
+  it("has the run's workflow_type on the spans of steps", async () => {
+    const run = { id: 'r', labels: { workflow_type: 'order' }, tasks: [{ key: 'a', capability: 'flow' }] };
+    await publish('muster.submit', 'run', run);
+    await resultOf('r.a');
+    expect(spans().find(({ name }) => name === 'sleep rest')!.attributes.workflow_type).toBe('order');
+  });
+
   it('lets a handler read baggage, and add to it for its children', async () => {
     const adds = capability('adds').handle((_, own) => {
       const baggage = propagation.getActiveBaggage()!;

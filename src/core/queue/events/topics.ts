@@ -118,7 +118,7 @@ export class TopicPublisher {
     const exchange = exchangeName(config.MUSTER_PREFIX, 'event');
     const number = ++this.#number;
     const messageId = about.id ?? `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;
-    await publishSpan({ id: messageId, topic, exchange }, parent, (traceparent) =>
+    await publishSpan({ id: messageId, topic, exchange }, parent, traceExtras, (traceparent) =>
       this.send({
         exchange,
         routingKey: eventKey(topic),

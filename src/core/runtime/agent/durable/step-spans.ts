@@ -49,6 +49,7 @@ export function traceWaits(host: Host, entries: readonly StepEntry[]): void {
 const ofStep = (host: Host, kind: StepKind, name: string): Attributes => ({
   'muster.task.id': host.id,
   'muster.capability': host.capability,
+  workflow_type: host.message.workflow_type,
   'muster.step.kind': kind,
   'muster.step.name': redactText(name),
 });
