@@ -193,6 +193,8 @@ export class SpanSeries {
         const member: unknown = Reflect.get(this.#current!, name);
         return typeof member === 'function' ? member.bind(this.#current) : member;
       },
+      // Sentry lists the children of a span in a property that it adds.
+      defineProperty: (_, name, descriptor) => Reflect.defineProperty(this.#current!, name, descriptor),
     });
     this.#next = (attributes, run) => {
       this.#current = start().setAttributes(attributes);

@@ -166,6 +166,8 @@ describe("with the application's SDK", () => {
       await flow.event('paid');
       named.push(flow.context.traceparent);
       trace.getTracer('shop').startSpan('own').end();
+      // As Sentry does for a child.
+      Object.defineProperty(trace.getActiveSpan(), 'children', { value: 1, configurable: true });
       throw Object.assign(new Error('sold out'), { retryable: false });
     });
     await fleet.until(agent('bob', long).start(await fleet.connect('bob')));
@@ -180,6 +182,7 @@ describe("with the application's SDK", () => {
     expect(named).toEqual(ids.map((id) => `00-${TRACE}-${id}-01`));
     expect(failed().map(({ attributes }) => attributes['muster.task.attempt'])).toEqual([2]);
     expect(spans().find(({ name }) => name === 'own')!.parentSpanContext!.spanId).toBe(ids[1]);
+    expect(attempts().map((span) => 'children' in span)).toEqual([false, true]);
   });
 
   it('marks each failed attempt once, without secrets', async () => {
