@@ -17,6 +17,7 @@ import { type Config, loadConfig } from '../../../base/process/config.js';
 import { parseRedisUrl, redactUrl } from '../../../base/redis/address.js';
 import { keyPrefix, openRedis, type RedisOptions } from '../../../base/redis/client.js';
 import { connectError } from '../../../base/redis/store-errors.js';
+import { untraced } from '../../../base/telemetry/untraced.js';
 import { Blobs } from '../../../core/queue/blobs/blobs.js';
 import type { Chain } from '../../../core/queue/journal/chain.js';
 import type { Journal } from '../../../core/queue/journal/store.js';
@@ -199,7 +200,7 @@ function tryConnectUrl(url: string, defaultPort: number): Promise<Error | string
 
 function tryConnect(host: string, port: number): Promise<Error | string | undefined> {
   return new Promise((resolve) => {
-    const socket = connectSocket({ host, port, timeout: CONNECT_TIMEOUT_MS });
+    const socket = untraced(() => connectSocket({ host, port, timeout: CONNECT_TIMEOUT_MS }));
     const done = (why?: Error | string): void => {
       socket.destroy();
       resolve(why);

@@ -4,6 +4,7 @@
  * @isolated It registers a global tracer.
  */
 import type { EventEmitter } from 'node:events';
+import net from 'node:net';
 import { context } from '@opentelemetry/api';
 import { isTracingSuppressed } from '@opentelemetry/core';
 import { NodeSDK } from '@opentelemetry/sdk-node';
@@ -11,6 +12,7 @@ import { NoopSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { dial } from '../../../../src/base/bus/dial.js';
 import { consumeUntraced, hideChannel } from '../../../../src/base/bus/untraced-channel.js';
 import { untraced } from '../../../../src/base/telemetry/untraced.js';
+import { checkBroker } from '../../../../src/interfaces/cli/runtime/connections.js';
 import { newPrefix, openSharedRedis } from '../../../support/prefixes.js';
 import { sharedAmqpUrl } from '../../../support/shared-servers.js';
 
@@ -26,6 +28,17 @@ const suppressionIn = (source: EventEmitter, event: string): Promise<boolean> =>
 it('suppresses tracing as the SDK does, and only within the call', async () => {
   expect(await untraced(async () => isSuppressed())).toBe(true);
   expect(isSuppressed()).toBe(false);
+});
+
+it('suppresses it while a command checks that a server listens', async () => {
+  const { connect } = net;
+  const seen: boolean[] = [];
+  const spy = jest.spyOn(net, 'connect').mockImplementation((...args) => {
+    seen.push(isSuppressed());
+    return connect(...args);
+  });
+  await checkBroker(sharedAmqpUrl()).finally(() => spy.mockRestore());
+  expect(seen).toEqual([true]);
 });
 
 it('does not suppress it for the listeners of Redis', async () => {
