@@ -20,6 +20,7 @@ import {
   newTraceparent,
   type PastSpan,
   type RootSpan,
+  type SpanSeries,
   startRootSpan,
   tagSpan,
   traceIdOf,
@@ -167,10 +168,11 @@ export function processSpan<T>(
   task: TracedTask,
   agent: TracedAgent,
   run: (traceparent: string | undefined) => T,
+  series?: SpanSeries,
 ): T {
   if (!isTracing()) return run(task.traceparent);
   const attributes = (): Attributes => ofAttempt(prefix, task, agent);
-  const options = { detached: true, extras: task.extras };
+  const options = { detached: true, extras: task.extras, series };
   return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
 }
 
@@ -253,6 +255,7 @@ export function serveSpan<T>(
 export function publishSpan<T>(
   { id, topic, exchange }: { readonly id: string; readonly topic: string; readonly exchange: string },
   parent: string | undefined,
+  extras: TraceExtras | undefined,
   run: (traceparent: string | undefined) => T,
 ): T {
   if (!isTracing()) return run(parent);
@@ -262,7 +265,7 @@ export function publishSpan<T>(
     'muster.topic': topic,
     ...messaging('send', 'send', exchange),
   });
-  return withSpan('producer', `send ${exchange}`, from, attributes, run, { leaf: true });
+  return withSpan('producer', `send ${exchange}`, from, attributes, run, { leaf: true, extras });
 }
 
 /** Calls a subscription's handler inside the span `process <subscription>`, a child of the publisher's span. */

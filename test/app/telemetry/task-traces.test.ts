@@ -3,10 +3,11 @@
  *
  * @isolated It registers a global tracer.
  */
-import { context, propagation, SpanStatusCode } from '@opentelemetry/api';
+import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
+import { MIN_CACHED_ENTRIES } from '../../../src/core/queue/tasks/attempts/cached.js';
 import { rescueAll } from '../../../src/core/queue/tasks/recovery/rescuer.js';
 import { agent, type Client, capability, workflow } from '../../../src/index.js';
 import { VirtualFleet } from '../../support/virtual-fleet.js';
@@ -125,6 +126,18 @@ describe("with the application's SDK", () => {
     expect(new Set(states)).toEqual(new Set([extras.tracestate]));
   });
 
+  it("keeps the tracestate on the span of an event that is published on a caller's behalf", async () => {
+    await fleet.until(client.onBehalfOf({ traceparent, traceExtras: extras }).publish('paid', {}));
+    expect(spans().map((span) => span.spanContext().traceState?.serialize())).toEqual([extras.tracestate]);
+  });
+
+  it("has the run's workflow_type on the spans of steps", async () => {
+    const run = { id: 'r', labels: { workflow_type: 'order' }, tasks: [{ key: 'a', capability: 'flow' }] };
+    await publish('muster.submit', 'run', run);
+    await resultOf('r.a');
+    expect(spans().find(({ name }) => name === 'sleep rest')!.attributes.workflow_type).toBe('order');
+  });
+
   it('lets a handler read baggage, and add to it for its children', async () => {
     const adds = capability('adds').handle((_, own) => {
       const baggage = propagation.getActiveBaggage()!;
@@ -145,17 +158,61 @@ describe("with the application's SDK", () => {
     expect(spans().map(({ name }) => name)).toContain('process muster.task.headers.p2');
   });
 
-  it('marks each failed attempt once, without secrets, and not the tasks that die of it', async () => {
-    const tasks = [
-      { key: 'a', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } },
-      { key: 'b', capability: 'headers', after: ['a'] },
-    ];
-    await publish('muster.submit', 'run', { id: 'r', tasks });
+  it('gives each attempt of a cached workflow its own span', async () => {
+    const named: string[] = [];
+    const long = workflow('long', async (_, flow) => {
+      for (let n = 0; n < MIN_CACHED_ENTRIES; n++) await flow.step(`step ${n}`, () => n);
+      named.push(flow.context.traceparent);
+      await flow.event('paid');
+      named.push(flow.context.traceparent);
+      trace.getTracer('shop').startSpan('own').end();
+      // As Sentry does for a child.
+      Object.defineProperty(trace.getActiveSpan(), 'children', { value: 1, configurable: true });
+      throw Object.assign(new Error('sold out'), { retryable: false });
+    });
+    await fleet.until(agent('bob', long).start(await fleet.connect('bob')));
+    const attempts = () => spans().filter(({ name }) => name === 'process muster.task.long.p2');
+    await publishTask({ id: 't1', capability: 'long' });
+    await fleet.pass(10_000);
+    expect(attempts()).toHaveLength(1);
+
+    await fleet.until(client.workflows.send('t1', 'paid', {}));
+    await fleet.pass(10_000);
+    const ids = attempts().map((span) => span.spanContext().spanId);
+    expect(named).toEqual(ids.map((id) => `00-${TRACE}-${id}-01`));
+    expect(failed().map(({ attributes }) => attributes['muster.task.attempt'])).toEqual([2]);
+    expect(spans().find(({ name }) => name === 'own')!.parentSpanContext!.spanId).toBe(ids[1]);
+    expect(attempts().map((span) => 'children' in span)).toEqual([false, true]);
+  });
+
+  it('marks each failed attempt once, without secrets', async () => {
+    await publishTask({ id: 't1', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } });
     expect(await failures()).toEqual([
       'process muster.task.fails.p2: attempt_failed',
       'process muster.task.fails.p2: attempts_exhausted',
     ]);
     expect(failed()[0]!.status.message).toBe('token=[redacted]');
+  });
+
+  it('shows each task that dies because its dependency failed', async () => {
+    const tasks = [
+      { key: 'a', capability: 'fails', retry: { max_attempts: 1 } },
+      { key: 'b', capability: 'headers', after: ['a'] },
+      { key: 'c', capability: 'asks', after: ['b'] },
+    ];
+    await publish('muster.submit', 'run', { id: 'r', tasks });
+    expect((await failures()).sort()).toEqual([
+      'fail muster.task.asks.p2: dependency_failed',
+      'fail muster.task.headers.p2: dependency_failed',
+      'process muster.task.fails.p2: attempts_exhausted',
+    ]);
+  });
+
+  it('shows a task whose approval was refused', async () => {
+    await publishTask({ id: 't1', capability: 'headers', constraints: { requires_approval: true } });
+    await fleet.until(() => client.task('t1'));
+    await fleet.until(client.refuse('t1', { reason: 'too late' }));
+    expect(await failures()).toEqual(['fail muster.task.headers.p2: refused']);
   });
 
   it('shows a task that misses its deadline without an agent', async () => {
@@ -177,6 +234,16 @@ describe("with the application's SDK", () => {
     await publish('muster.submit', 'run', { traceparent, tasks: [] }, {});
     expect(await failures()).toEqual(['refuse task: INVALID_INPUT', 'refuse submit: INVALID_INPUT']);
   });
+
+  it.each(['{"parameters": {"diagnosis": flu}}', '{"parameters": {"card": 41111111111111111111}}'])(
+    'quotes nothing of the unreadable body %s',
+    async (body) => {
+      const message = { exchange: 'muster.task', routingKey: 'task.headers.p2', headers: { traceparent } };
+      await fleet.until(client.instance.ports.bus.publish({ ...message, body: Buffer.from(body) }));
+      expect(await failures()).toEqual(['refuse task: MALFORMED']);
+      expect(failed()[0]!.status.message).toMatch(/cannot be read: line 1, column \d+\. See the dead letter\.$/);
+    },
+  );
 
   it('shows an event from which a trigger cannot make a task', async () => {
     const task = { capability: 'headers', labels: { text: '${event.data}' } };
