@@ -14,7 +14,7 @@ import { type Config, loadConfig, SHARED_NAMES, settings } from '../../base/proc
 import { UNSUBSCRIBED } from '../../base/redis/channels.js';
 import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
 import type { LogSink } from '../../base/telemetry/log-sink.js';
-import { isTracing } from '../../base/telemetry/tracing.js';
+import { isTracing, limitHostSample } from '../../base/telemetry/tracing.js';
 import { type Cancel, systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -182,6 +182,8 @@ export async function openPorts(
   const metrics = registry && (await import('../telemetry/app-registry.js')).registerMetrics(registry, systemClock);
   const { mode, reason, isMistake } = traceExport(config);
   if (isMistake) warnOnce(`Muster exports no spans with OTLP, because ${reason}`);
+  const sample = chosenSample(config);
+  if (sample !== undefined) limitHostSample(mode === 'none' && sample < 1 ? sample : undefined);
   const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
   const level = logLevelOf(config);
   const loki = level === 'silent' ? undefined : await openSink(config, component);

@@ -6,14 +6,16 @@ import https from 'node:https';
 import { isDeepStrictEqual } from 'node:util';
 import { context, propagation, trace } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
-import type { Sampler, SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
+import type { Sampler, SpanExporter } from '@opentelemetry/sdk-trace-base';
 import { Closed } from '../../base/errors/errors.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { fromEnvironment, wholeEnvironment } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetry/tracing.js';
+import { registrations } from '../../base/telemetry/untraced.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { besideHost, hostExportsTo, type ProviderConfig } from './host-provider.js';
+import { batching, counted, type Losses } from './span-losses.js';
 import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
@@ -104,7 +106,7 @@ function use(shared: Exporting): Tracing {
   return { shutdown: () => (leaving ??= leave()), lost: () => (isFirst ? shared.lost() : 0) };
 }
 
-/** Undefined if the host's SDK already does what the settings ask for. */
+/** Undefined if the host's SDK already does what the settings ask for, or if no SDK can be registered. */
 function startExporting(
   options: TracingOptions,
   settings: OtelSettings,
@@ -122,11 +124,10 @@ function startExporting(
   const exporters = (isSameCollector ? collectors : missing).map(({ kind, url }) =>
     counted(kind === 'otlp' ? otlpExporter(settings, agents) : jaegerExporter(url), losses),
   );
-  const { BatchSpanProcessor } = load().trace;
-  const spanProcessors = exporters.map((exporter): SpanProcessor => new BatchSpanProcessor(exporter));
+  const spanProcessors = exporters.map((exporter) => batching(load().trace, exporter, losses));
   const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanProcessors };
-  if (host === undefined) register(config, sampling);
-  else shareTracer(besideHost(host, load().trace, config, isSameCollector));
+  if (host !== undefined) shareTracer(besideHost(host, load().trace, config, isSameCollector));
+  else if (!register(config, sampling)) return undefined;
 
   // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.
   const withEach = (call: 'forceFlush' | 'shutdown'): Promise<void> =>
@@ -156,7 +157,8 @@ function overrulesHost({ sampleRatio }: TracingOptions, settings: OtelSettings):
   );
 }
 
-function register(config: ProviderConfig, sampling: Sampling): void {
+/** Returns false if the API refuses, because another version of it has registered something. */
+function register(config: ProviderConfig, sampling: Sampling): boolean {
   new (load().node.NodeSDK)({
     ...config,
     autoDetectResources: false,
@@ -165,7 +167,15 @@ function register(config: ProviderConfig, sampling: Sampling): void {
     logRecordProcessors: [],
     instrumentations: [],
   }).start();
+  if (activeTracer() === undefined) {
+    warnOnce(
+      `No spans are exported, because the application uses another copy of @opentelemetry/api, version ${registrations()?.version}. ` +
+        "Next: install one version from 1.8 on, and run 'npm dedupe'",
+    );
+    return false;
+  }
   sampledByIdAlone(sampling.parent !== 'nothing');
+  return true;
 }
 
 function unregister(): void {
@@ -313,57 +323,4 @@ function withoutRetries(agent: http.Agent): http.Agent {
     destroy();
   };
   return agent;
-}
-
-interface Losses {
-  failed: number;
-  /** Spans in pending exports, which are lost if the exporter is stopped. */
-  pending: number;
-}
-
-interface CountedExporter extends SpanExporter {
-  /** Like shutdown(), without waiting for pending exports. */
-  close(): Promise<void>;
-}
-
-/** Wraps an exporter: counts lost spans, and calls back exactly once for every export. */
-function counted(inner: SpanExporter, losses: Losses): CountedExporter {
-  let stopped: Promise<void> | undefined;
-  const close = (): Promise<void> => {
-    stopped ??= inner.shutdown().catch(() => {});
-    return stopped;
-  };
-  let inFlight = 0;
-  let onIdle: (() => void) | undefined;
-  return {
-    export(spans, done) {
-      let finished = false;
-      inFlight += 1;
-      losses.pending += spans.length;
-      const finish: typeof done = (result) => {
-        if (finished) return;
-        finished = true;
-        losses.pending -= spans.length;
-        if (result.code !== 0) losses.failed += spans.length;
-        done(result);
-        inFlight -= 1;
-        if (inFlight === 0) onIdle?.();
-      };
-      try {
-        inner.export(spans, finish);
-      } catch (error) {
-        finish({ code: 1, error: error instanceof Error ? error : new Error(String(error)) });
-      }
-    },
-    async shutdown() {
-      // Jaeger's exporter would abort an export that began before.
-      if (inFlight > 0)
-        await new Promise<void>((resolve) => {
-          onIdle = resolve;
-        });
-      await close();
-    },
-    close,
-    forceFlush: async () => inner.forceFlush?.().catch(() => {}),
-  };
 }

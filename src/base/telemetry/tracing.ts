@@ -9,11 +9,11 @@ import type {
   Span,
   SpanContext,
   SpanOptions as StartOptions,
-  Tracer,
   TracerProvider,
 } from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
 import type { Random } from '../time/clock.js';
+import { withinSample } from './host-sample.js';
 import { redactError } from './redact.js';
 import { extrasIn, type TraceExtras } from './trace-extras.js';
 import { REGISTERED } from './untraced.js';
@@ -37,7 +37,8 @@ const attributesNow = (attributes: SpanAttributes): Attributes =>
   typeof attributes === 'function' ? attributes() : attributes;
 
 let knownProvider: TracerProvider | undefined;
-let knownTracer: Tracer | undefined;
+let knownTracer: SpanStarter | undefined;
+let hostSample: number | undefined;
 /** Set while the registered SDK is ours; see sampledByIdAlone(). */
 let ownTracer: SpanStarter | undefined;
 let sharedTracer: SharedTracer | undefined;
@@ -57,6 +58,12 @@ export function shareTracer(tracer: SharedTracer | undefined): void {
   sharedTracer = tracer;
 }
 
+/** Limits the traces that the application's provider records, also if it is registered later. Undefined: no limit. */
+export function limitHostSample(ratio: number | undefined): void {
+  hostSample = ratio;
+  knownProvider = undefined;
+}
+
 /** The tracer of the registered SDK; undefined if there is none. */
 export function activeTracer(): SpanStarter | undefined {
   if (ownTracer !== undefined) return ownTracer;
@@ -71,6 +78,7 @@ export function activeTracer(): SpanStarter | undefined {
     knownProvider = actual;
     const { version } = require('../../../package.json') as { version: string };
     knownTracer = proxied ? provider.getDelegateTracer('muster', version) : provider.getTracer('muster', version);
+    if (knownTracer !== undefined && hostSample !== undefined) knownTracer = withinSample(api, knownTracer, hostSample);
   }
   return knownTracer;
 }
@@ -108,8 +116,7 @@ export function currentExtras(given: TraceExtras | undefined): TraceExtras | und
     .getActiveBaggage()
     ?.getAllEntries()
     .map(([key, { value, metadata }]) => `${key}=${percentEncode(value)}${metadata ? `;${metadata}` : ''}`);
-  const active = extrasIn({ tracestate, baggage: members?.join(',') });
-  return active === undefined ? given : { ...given, ...active };
+  return extrasIn({ tracestate: tracestate || given?.tracestate, baggage: members?.join(',') ?? given?.baggage });
 }
 
 /** The round trip through UTF-8 replaces lone surrogates, which encodeURIComponent() rejects. */
@@ -319,18 +326,17 @@ const isSampled = ({ traceFlags }: SpanContext): boolean => (traceFlags & api.Tr
 function parentContext(remote: SpanContext | undefined, detached: boolean, extras?: TraceExtras): Context {
   const { tracestate, baggage } = extrasIn(extras) ?? {};
   let parent = detached ? api.ROOT_CONTEXT : api.context.active();
-  if (baggage !== undefined) parent = withBaggage(parent, baggage);
+  // A handler may have removed entries from the baggage that it was given.
+  if (baggage !== undefined && api.propagation.getBaggage(parent) === undefined) parent = withBaggage(parent, baggage);
   if (remote === undefined) return parent;
   const traceState = tracestate === undefined ? undefined : api.createTraceState(tracestate);
   return api.trace.setSpanContext(parent, traceState === undefined ? remote : { ...remote, traceState });
 }
 
-/** An entry that the context already has keeps its value. */
 function withBaggage(context: Context, header: string): Context {
-  let baggage = api.propagation.getBaggage(context) ?? api.propagation.createBaggage();
+  let baggage = api.propagation.createBaggage();
   for (const member of header.split(',')) {
     const [, key = '', value = '', properties] = /^([^ =]+) *=([^;]*)(?:;(.+))?/.exec(member) ?? [];
-    if (baggage.getEntry(key) !== undefined) continue;
     const metadata = properties === undefined ? undefined : api.baggageEntryMetadataFromString(properties);
     baggage = baggage.setEntry(key, { value: percentDecode(value.trim()), ...(metadata && { metadata }) });
   }

@@ -132,7 +132,8 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
     } else {
       const ids = new Set(outlines.map(({ id }) => id));
       await instance.dispatcher.waitForCapacity();
-      await changeHeld(job, await waitlists.store(found.filter(({ outline }) => ids.has(outline.id))));
+      const taken = found.filter(({ outline }) => ids.has(outline.id));
+      await changeHeld(job, await waitlists.store(taken, { holds: true }));
     }
     tally.advance(read);
     if (tally.isAborted) break;

@@ -272,6 +272,13 @@ it('waits for a running export at shutdown', async () => {
   expect(tracing.lost()).toBe(0);
 });
 
+it('counts the spans that do not fit into the queue of the exporter', async () => {
+  const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: jaegerEndpoint() });
+  for (let n = 0; n < 3000; n++) withSpan('internal', 'burst', undefined, {}, () => {});
+  expect(tracing.lost()).toBe(3000 - 2048 - 512);
+  await tracing.shutdown();
+});
+
 it('counts what a collector rejects', async () => {
   const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: `${collector.url}/broken` });
   withSpan('internal', 'here', undefined, {}, () => {});

@@ -151,6 +151,21 @@ describe("with the application's SDK", () => {
     expect(await resultOf('t1')).toMatchObject({ baggage: `${extras.baggage},seen=gold%20plus` });
   });
 
+  it.each([
+    [['user'], 'plan=gold%20plus;ttl=5'],
+    [['user', 'plan'], undefined],
+  ])('lets a handler keep the baggage %j from its children', async (keys, expected) => {
+    const removes = capability('removes').handle((_, own) => {
+      const less = propagation.getActiveBaggage()!.removeEntries(...keys);
+      return context.with(propagation.setBaggage(context.active(), less), async () =>
+        own.client.result(await own.client.submit('headers')),
+      );
+    });
+    await fleet.until(agent('bob', removes).start(await fleet.connect('bob')));
+    await publishTask({ id: 't1', capability: 'removes' });
+    expect(((await resultOf('t1')) as { baggage?: string }).baggage).toBe(expected);
+  });
+
   it('names an attempt that came through an inbox like any other', async () => {
     await publishTask({ id: 't1', capability: 'headers', assigned_to: 'ann' });
     await resultOf('t1');

@@ -32,6 +32,14 @@ describe('beside Sentry', () => {
     expect(sentrySpans(collector)).toEqual([]);
   });
 
+  it.each([
+    ['0', 0],
+    ['0.999999', 1],
+  ])('MUSTER_TRACE_SAMPLE=%s limits what Sentry records, without any collector', async (sample, expected) => {
+    await run('sentry', {}, { SENTRY_TRACES_SAMPLE_RATE: '1', MUSTER_TRACES: 'none', MUSTER_TRACE_SAMPLE: sample });
+    expect(attempts(sentrySpans(collector))).toHaveLength(expected);
+  });
+
   it('Sentry keeps the traces that the collector does not sample', async () => {
     await run('sentry', {}, { SENTRY_TRACES_SAMPLE_RATE: '1', MUSTER_TRACE_SAMPLE: '0' });
     expect(collector.otlpSpans()).toEqual([]);

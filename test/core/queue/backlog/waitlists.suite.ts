@@ -151,7 +151,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
         await publish(app, ['held']);
         await until(operator, () => waitlisted(operator));
         const held = await HeldWaitlists.open(operator.instance, { capability: 'job' });
-        for await (const { found } of held.matches(10)) await held.store(found);
+        for await (const { found } of held.matches(10)) await held.store(found, { holds: true });
         held.close();
         await publish(app, ['held']);
         expect([await finish(), ran.includes('held')]).toEqual([[], false]);

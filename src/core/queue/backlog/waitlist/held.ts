@@ -92,17 +92,20 @@ export class HeldWaitlists {
   }
 
   /**
-   * Stores tasks regardless of their caps, and omits those that were merged into others or cannot be stored. A task
-   * that could start is delayed instead, and the caller must end that delay.
+   * Stores tasks regardless of their caps, and omits those that were merged into others or cannot be stored. With
+   * `holds`, a task that could start is delayed instead, and the caller must end that delay.
    */
-  async store(tasks: readonly Waitlisted[]): Promise<Stored[]> {
-    const heldUntil = (await this.#instance.ports.schedules.now()) + HOLD_MS;
+  async store(tasks: readonly Waitlisted[], { holds }: { readonly holds: boolean }): Promise<Stored[]> {
+    const heldUntil = holds ? (await this.#instance.ports.schedules.now()) + HOLD_MS : undefined;
     const stored = await waitForAll(tasks.map((task) => this.#storeOne(task, heldUntil)));
     return stored.filter((task) => task !== undefined);
   }
 
-  async #storeOne({ outline, entry, delivery }: Waitlisted, heldUntil: number): Promise<Stored | undefined> {
-    const isHeld = outline.status === 'ready';
+  async #storeOne(
+    { outline, entry, delivery }: Waitlisted,
+    heldUntil: number | undefined,
+  ): Promise<Stored | undefined> {
+    const isHeld = heldUntil !== undefined && outline.status === 'ready';
     try {
       const terms = { isUncapped: true, heldUntil: isHeld ? heldUntil : undefined };
       const stored = await admit(this.#instance, entry, terms);

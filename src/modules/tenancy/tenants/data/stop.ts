@@ -1,6 +1,5 @@
 // The first stages of a walk: everything that would create further data of the tenant.
 
-import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { ApiKeys } from '../../../../core/queue/access/api-keys.js';
@@ -70,12 +69,15 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
   return status !== 'dead' || attempt === 0 || reason === 'deadline';
 }
 
-/** Stores the tenant's waitlisted tasks without letting them start, so that the next stage cancels them. */
+/**
+ * Stores the tenant's waitlisted tasks without dispatching them, so that the next stage cancels them. They are not
+ * held, because mayBeQueued() would then overlook their original messages.
+ */
 export async function visitWaitlisted({ instance, tenant, found, problem }: Visit): Promise<void> {
   const waitlists = await HeldWaitlists.open(instance, { tenant });
   try {
     for await (const { found: own } of waitlists.matches(CANCEL_BATCH_SIZE))
-      await found('messages', { count: own.length, erase: () => waitlists.store(own) });
+      await found('messages', { count: own.length, erase: () => waitlists.store(own, { holds: false }) });
     const missed = await waitlists.missed();
     if (missed > 0)
       problem({
