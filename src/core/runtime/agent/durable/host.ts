@@ -69,6 +69,7 @@ export interface Host {
     | 'retry'
     | 'tenant'
     | 'trace_extras'
+    | 'workflow_type'
   >;
   /** The trace context of the task's submission. */
   readonly submitTraceparent: string;
