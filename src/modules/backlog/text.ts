@@ -22,7 +22,7 @@ export function reportLines(report: RepairReport, done: string): string[] {
   if (left > 0) lines.push(`${count(left, 'task')} left. Repeat this for the rest.`);
   if (report.unstored !== undefined)
     lines.push(
-      `This does not reach about ${count(report.unstored, 'published task')} in RabbitMQ, which may match. Check 'muster status', and repeat this once a manager has stored them.`,
+      `This has not reached about ${count(report.unstored, 'published task')} in RabbitMQ, which may match. Repeat this, and check 'muster status' if they remain.`,
     );
   for (const name of report.schedules)
     lines.push(`The schedule '${name}' will submit more. To stop it: muster schedule pause ${name}`);

@@ -77,7 +77,7 @@ async function repair<In>(
       report = await run(false);
     }
     output.redactedResult(report, (shown) => reportLines(shown, done));
-    if (report.left > 0) output.note(`To keep the cutoff, add --until ${report.until}`);
+    if (report.left > 0 || interruption.isRequested) output.note(`To keep the cutoff, add --until ${report.until}`);
     if (interruption.isRequested) return EXITS.interrupted.code;
     return (report.refused > 0 && !isDryRun ? EXITS.conflict : EXITS.ok).code;
   });

@@ -263,9 +263,18 @@ export async function cancelById(output: Output, word: string, options: Options)
       return EXITS.ok.code;
     }
     if (isWholeRun) throw InvalidInput('The id', `'${id}' is a run of several tasks; add --run to cancel all of them`);
-    if (options.tree === true)
-      return reportCancelled(output, await perform(cancelTree, cliCaller(client), { task_id: id }));
-    return reportCancelled(output, await perform(cancelTask, cliCaller(client), { task_id: id }));
+    try {
+      if (options.tree === true)
+        return reportCancelled(output, await perform(cancelTree, cliCaller(client), { task_id: id }));
+      return reportCancelled(output, await perform(cancelTask, cliCaller(client), { task_id: id }));
+    } catch (error) {
+      const isUnknown = propertyOf(error, 'code') === 'TASK_NOT_FOUND';
+      if (isUnknown && (await client.instance.ports.tasks.waitlists()).size > 0)
+        output.note(
+          `A cap may keep this task in RabbitMQ. To cancel it there, run 'muster task cancel --id ${id} --yes'.`,
+        );
+      throw error;
+    }
   });
 }
 

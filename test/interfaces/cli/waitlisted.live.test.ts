@@ -1,0 +1,24 @@
+// What `muster task cancel` says about the published tasks that a cap keeps in RabbitMQ.
+
+import { publish, until, waitlisted } from '../../core/queue/backlog/waitlists.suite.js';
+import { world } from '../../support/world.js';
+import { environmentOf, muster } from './terminal.js';
+
+it('names the command that cancels a waitlisted task by its id', async () => {
+  const w = await world();
+  try {
+    w.note('ann', ['job']);
+    await w.client.instance.ports.tasks.setCap('capability:job', 1);
+    await w.client.submit('job', {}, { delayMs: 3_600_000 });
+    await w.manager();
+    await publish(w.client, ['late']);
+    await until(w.client, () => waitlisted(w.client));
+
+    const { code, err } = await muster(['task', 'cancel', 'late'], environmentOf(w));
+    expect([code, err]).toEqual([3, expect.stringContaining("run 'muster task cancel --id late --yes'")]);
+    expect((await muster(['task', 'cancel', '--id', 'late', '--yes'], environmentOf(w))).code).toBe(0);
+    expect(await w.client.task('late')).toMatchObject({ status: 'cancelled' });
+  } finally {
+    await w.close();
+  }
+}, 90_000);
