@@ -22,6 +22,10 @@ it.each([
   expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
 });
 
+it('lets no virtual time pass between the assignment of a task and its start', async () => {
+  expect(judge(await simulated(drawScenario(747484)))).toEqual([]);
+});
+
 const jobs = (count: number, fields: Partial<Job> = {}): Job[] =>
   Array.from({ length: count }, (_, n) => ({
     at: 500,

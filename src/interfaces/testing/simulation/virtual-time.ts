@@ -1,6 +1,6 @@
 // Virtual time: it jumps from one timer to the next. Timers that are due at the same time fire in the order in which
 // they were set.
-import { nextTick } from '../../../base/async/event-loop.js';
+import { afterMicrotasks, nextTick } from '../../../base/async/event-loop.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 
 interface Timer {
@@ -89,8 +89,9 @@ function isBefore(a: Timer, b: Timer): boolean {
 
 /**
  * Resolves when all promises that can continue have done so. Works only if it is called inside a microtask: Node then
- * runs the next tick after all other microtasks.
+ * runs the next tick after all other microtasks. The second tick waits for the work that those microtasks have deferred
+ * to the first, such as the delivery of assigned tasks.
  */
 export function drained(): Promise<void> {
-  return new Promise((resolve) => nextTick(resolve));
+  return new Promise((resolve) => nextTick(() => afterMicrotasks(resolve)));
 }
