@@ -43,7 +43,7 @@ const BARE_ERRORS = [
   'base/bus/socket.ts',
   'base/redis/cluster.ts',
   'base/redis/stall-tolerant-redis.ts',
-  'app/telemetry/tracing-sdk.ts',
+  'app/telemetry/span-losses.ts',
   // The AI SDK passes their text to the model as the result of a tool.
   'integrations/ai/stand-ins.ts',
   'integrations/ai/tool-calls.ts',

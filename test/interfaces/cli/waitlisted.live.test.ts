@@ -1,4 +1,5 @@
 // What `muster task cancel` says about the published tasks that a cap keeps in RabbitMQ.
+// As an administrator: the test sets the cap in the store. The suite of waitlists uses the shipped logins.
 
 import { publish, until, waitlisted } from '../../core/queue/backlog/waitlists.suite.js';
 import { world } from '../../support/world.js';

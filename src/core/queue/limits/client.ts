@@ -2,6 +2,7 @@
 
 import { limitKey, limitKeyOrPattern } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
+import { isDenied } from '../../../base/redis/store-errors.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { tenantLimitKey } from '../../ports/tenants/contract.js';
@@ -78,6 +79,10 @@ export class Limits {
     const { ports, emitter } = this.#instance;
     const left = await ports.limits.pause(validate(limitKey, key, 'The limit'), validate(pauseMs, ms, 'The pause'));
     emitter.emit('limit.paused', { limit: key, ms: left });
+    // An agent may pause a limit without permission to read tenants.
+    await this.#warnIfNoTenant(key).catch((error) => {
+      if (!isDenied(error)) throw error;
+    });
     return left;
   }
 

@@ -50,6 +50,14 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     expect(await client.outcome(task)).toMatchObject({ status: 'completed' });
   });
 
+  it('warns that the pause of a tenant that was never created stops none of its tasks', async () => {
+    await start(pay);
+    const warned: unknown[] = [];
+    client.instance.emitter.on((record) => void (record.event === 'limit.without_tenant' && warned.push(record.limit)));
+    await client.limits.pause(`tenant:${tenant}`, 3_600_000);
+    expect(warned).toEqual([`tenant:${tenant}`]);
+  });
+
   it('stops a spent tenant before its handlers, explains that, and continues after a raise', async () => {
     await start(pay);
     // Usage counts even before the tenant is created.
