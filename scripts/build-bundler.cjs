@@ -2,7 +2,7 @@
 // remove unused CommonJS, so these small ES modules let them omit what a program does not import.
 const { mkdirSync, readdirSync, readFileSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
-const { gzipSync } = require('node:zlib');
+const { brotliCompressSync } = require('node:zlib');
 const { transformSync } = require('esbuild');
 
 /** Namespaces that contain zod's translations, which make up half of its size. */
@@ -29,8 +29,8 @@ exports.buildForBundlers = function buildForBundlers(src, dist) {
   write('zod.mjs', `import * as zod from 'zod';\nexport const z = {\n${fields}};\n`);
 
   // The Lua scripts are the largest file, and no minifier looks into them.
-  const packed = gzipSync(JSON.stringify(require(join(dist, 'base/redis/lua.js')).TEXTS)).toString('base64');
-  const texts = `JSON.parse(require('node:zlib').gunzipSync(Buffer.from('${packed}', 'base64')))`;
+  const packed = brotliCompressSync(JSON.stringify(require(join(dist, 'base/redis/lua.js')).TEXTS)).toString('base64');
+  const texts = `JSON.parse(require('node:zlib').brotliDecompressSync(Buffer.from('${packed}', 'base64')))`;
   write('lua.js', `const TEXTS = ${texts};\nexports.luaText = (path) => TEXTS[path];\n`);
 
   for (const file of readdirSync(dist, { recursive: true }))

@@ -76,6 +76,7 @@ it('is one trace, with retry, death and replay under the original submission', a
   await w.until('run.finished', { status: 'completed' }, 60_000);
   const expected = [
     'client: submit muster.task [task.ready]',
+    '  ann: fail muster.task.work.p2 deploy#0 failed(dependency_failed)',
     '  ann: process muster.task.work.p2 build#1 [task.started task.completed]',
     '  ann: process muster.task.work.p2 deploy#1 [task.started task.completed]',
     '  ann: process muster.task.work.p2 test#1 failed(attempt_failed) [task.started task.retrying]',
@@ -153,7 +154,7 @@ it("of a published task has a span for each attempt of a bus-only agent, in the 
     body: Buffer.from(JSON.stringify({ id: 'mail-1', capability: 'mail', order_key: 'k', retry: { base_ms: 1 } })),
   });
   const spans = await eventually(
-    () => collector.jaegerSpans().filter(({ name }) => name === 'process mail'),
+    () => collector.jaegerSpans().filter(({ name }) => name === `process ${w.queueOf('mail')}`),
     (seen) => seen.length === 2,
   );
   await bob.stop();

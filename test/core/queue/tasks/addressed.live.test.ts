@@ -114,6 +114,8 @@ describe.each([
     await w.manager();
     await (await join('cid')).stop();
     const letters = await (await w.amqp()).createChannel();
+    // Only the first message of a queue can expire, and earlier tests leave spare ones.
+    await letters.purgeQueue(w.queueOf('print'));
     const { queue } = await letters.assertQueue('', { exclusive: true });
     await letters.bindQueue(queue, `${w.prefix}.${exchange === 'task' ? 'dlx' : 'rescue'}`, '#');
     await publish(exchange, key, { id, delay_ms: 6000 }, { expiration: 3000 });

@@ -130,7 +130,7 @@ describe('the reply', () => {
   });
 
   it('reports an expired message', async () => {
-    await shop.publish('late', LATER, { expiration: 500 });
+    await shop.publish('late', { ...TASK, constraints: { requires_approval: true } }, { expiration: 500 });
     expect((await shop.reply('late')).body).toMatchObject({ status: 'dead', error: { code: 'EXPIRED' } });
   });
 
