@@ -112,15 +112,20 @@ describe.each([
   it('runs a delayed task whose message has expired in its queue', async () => {
     const id = `${exchange}-outlived`;
     await w.manager();
-    await (await join('cid')).stop();
+    // A queue of its own: after earlier expirations, RabbitMQ 3.10 may expire a message only when it is fetched.
+    const post = capability('post').handle(() => 'sent');
+    await (await w.join('cid', post)).stop();
     const letters = await (await w.amqp()).createChannel();
-    // Only the first message of a queue can expire, and earlier tests leave spare ones.
-    await letters.purgeQueue(w.queueOf('print'));
     const { queue } = await letters.assertQueue('', { exclusive: true });
     await letters.bindQueue(queue, `${w.prefix}.${exchange === 'task' ? 'dlx' : 'rescue'}`, '#');
-    await publish(exchange, key, { id, delay_ms: 6000 }, { expiration: 3000 });
+    await publish(
+      exchange,
+      key.replace('print', 'post'),
+      { id, capability: 'post', delay_ms: 6000 },
+      { expiration: 3000 },
+    );
     await new Promise((resolve) => letters.consume(queue, resolve));
-    await join('cid');
+    await w.join('cid', post);
     expect(await reaches(id, 'completed')).toMatchObject({ attempt: 1 });
     await letters.close();
   });
