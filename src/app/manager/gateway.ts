@@ -7,28 +7,27 @@
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
-import { REPLY_HEADER, replyExchange } from '../../base/bus/names.js';
-import type { Delivery, Subscription } from '../../base/bus/port.js';
+import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
+import { enlist, runEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { publishedIn } from '../../core/queue/dead-letters/letter.js';
 import { areAllLazy } from '../../core/queue/registry/contract.js';
 import { AgentNotFound } from '../../core/queue/registry/errors.js';
 import { deadLetterMalformed } from '../../core/queue/tasks/attempts/dead-letter.js';
 import type { SettleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
-import { hasNoRoom } from '../../core/queue/tasks/attempts/store-message.js';
+import { hasNoRoom, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
 import type { ReportResponse, StartRequest } from '../../core/queue/tasks/bus-only/contract.js';
 import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
+import type { RunSpec } from '../../core/queue/tasks/contract.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
-import { asksForReply } from '../../core/queue/tasks/replies/request.js';
-import { submitSpan } from '../../core/spans.js';
+import { respond, submitPublishedRun } from '../../core/queue/tasks/submit/published-run.js';
 import type { Instance } from '../instance.js';
 import { answerStart } from './on-behalf/start.js';
 import { rescueMessage } from './rescue-message.js';
@@ -152,31 +151,35 @@ class Gateway implements Service {
   }
 
   async #submit(delivery: Delivery): Promise<void> {
-    const { taskCommands, random } = this.#deps;
     const { message } = delivery;
-    let isOrdered = false;
+    let run: RunSpec | undefined;
     try {
-      const spec = decodeRun(message);
-      if (asksForReply(message))
-        throw InvalidInput('The run', `only a single task can ask for its outcome; omit the header ${REPLY_HEADER}`);
-      isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
-      const header = message.headers.traceparent;
-      const given = spec.traceparent ?? (typeof header === 'string' ? header : undefined);
-      // The message id serves as the idempotency key, so that a message that is published twice makes one run.
-      const key = spec.idempotency_key ?? (spec.id === undefined ? message.messageId : undefined);
-      const submit = (traceparent: string) =>
-        taskCommands.submissions.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
-          traceparent,
-          traceExtras: extrasIn(message.headers),
-        });
-      const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
-      const accepted = await (given === undefined ? submitSpan(about, random, submit) : submit(given));
-      this.#replyAccepted(delivery, accepted);
+      run = decodeRun(message);
+      await submitPublishedRun(this.#instance, run, message);
     } catch (error) {
       // The children of accepted tasks may be behind this run.
-      if (hasNoRoom(error) && !isOrdered) return this.#defer(delivery, 'submit', message.routingKey);
+      if (hasNoRoom(error) && run?.tasks.every(({ order_key }) => order_key === undefined)) {
+        if (await this.#waitlist(run, message, error)) return;
+        return this.#defer(delivery, 'submit', message.routingKey);
+      }
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
       throw error;
+    }
+  }
+
+  /** Resolves to false if no cap has refused the run, or if this manager may not declare the waitlist. */
+  async #waitlist(run: RunSpec, message: IncomingMessage, refusal: unknown): Promise<boolean> {
+    const { ports, emitter } = this.#instance;
+    const list = waitlistFor({ run }, refusal);
+    if (list === undefined) return false;
+    try {
+      const entry = runEntry(run, message, await ports.schedules.now(), ports.names.name(22));
+      await enlist(this.#instance, list, entry, 'dropped');
+      return true;
+    } catch (error) {
+      if (isWorthRetrying(error)) throw error;
+      reportFailure(emitter, 'waitlist', error);
+      return false;
     }
   }
 
@@ -187,27 +190,8 @@ class Gateway implements Service {
     if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, exchange), routingKey));
   }
 
-  #replyAccepted(delivery: Delivery, { run, tasks }: { run: string; tasks: readonly string[] }): void {
-    const reply = { status: 'accepted', run, tasks };
-    // Omit the task ids of a very large run, or RabbitMQ would refuse the reply even though the run is stored.
-    const isLarge = JSON.stringify(tasks).length > this.#deps.limits.maxPayload;
-    this.#reply(delivery, isLarge ? { ...reply, tasks: [], omitted_tasks: tasks.length } : reply);
-  }
-
-  /** Publishes a reply with the sender's `reply_to` as the routing key. It is dropped if no queue is bound. */
-  #reply(delivery: Delivery, body: object, type = 'run_response'): void {
-    const { bus, prefix, emitter } = this.#deps;
-    const { replyTo, correlationId, messageId } = delivery.message;
-    if (replyTo === undefined) return;
-    const reply = {
-      exchange: replyExchange(prefix, replyTo),
-      routingKey: replyTo,
-      body: Buffer.from(JSON.stringify(body)),
-      persistent: false,
-      type,
-      correlationId: correlationId ?? messageId,
-    };
-    bus.send(reply, (error) => error && reportFailure(emitter, 'reply', error));
+  #reply({ message }: Delivery, body: object, type?: string): void {
+    respond(this.#instance, message, body, type);
   }
 
   async stop(): Promise<void> {

@@ -11,7 +11,7 @@ import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { isEager } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { enlist, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
+import { enlist, taskEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { ticketOf } from '../../core/queue/backlog/waitlist/store.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
@@ -148,7 +148,7 @@ class Ingest implements Service {
   /** Rejects with `refusal` unless it is that of a cap. */
   async #waitlist(task: TaskToClaim, message: IncomingMessage, refusal: unknown): Promise<void> {
     const { ports, emitter } = this.#instance;
-    const list = waitlistFor(task, refusal);
+    const list = waitlistFor({ task }, refusal);
     if (list === undefined) throw refusal;
     if (await this.#hasEagerAgent(task.message, message)) return ports.tasks.addOverflow(task.message.capability);
     const [known, since] = await Promise.all([
@@ -156,7 +156,7 @@ class Ingest implements Service {
       ports.schedules.now(),
     ]);
     if (known !== undefined) return;
-    await enlist(this.#instance, list, { task, message, since }, 'queued').catch((error) => {
+    await enlist(this.#instance, list, taskEntry(task, message, since), 'queued').catch((error) => {
       if (isWorthRetrying(error)) throw error;
       reportFailure(emitter, 'waitlist', error);
       return ports.tasks.addOverflow(task.message.capability);

@@ -1,4 +1,4 @@
-// Stores waitlisted tasks as their caps get room. core/queue/backlog/waitlist/store.ts explains the waitlists.
+// Stores waitlisted tasks and runs as their caps get room. core/queue/backlog/waitlist/store.ts explains the waitlists.
 
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
@@ -6,8 +6,9 @@ import type { Delivery } from '../../base/bus/port.js';
 import { refusedTopology } from '../../base/bus/topology.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { fromWaitlist, queueOf } from '../../core/queue/backlog/waitlist/message.js';
-import { capOf, classOf, ticketOf } from '../../core/queue/backlog/waitlist/store.js';
+import { capOf, classOf } from '../../core/queue/backlog/waitlist/store.js';
 import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
+import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Instance } from '../instance.js';
 
 /** The interval doubles from the first to the second while no task finds room, so a small cap keeps its agents busy. */
@@ -21,9 +22,13 @@ export function waitlistKeeper(instance: Instance): Service {
   const { ports, config, emitter } = instance;
   let waitMs = MAX_WAIT_MS;
   let isTapped = false;
+  /** By cap. Its tasks and its runs of one class take turns. */
+  const lastServed = new Map<string, string>();
+  const wasLast = (list: string): number => Number(lastServed.get(capOf(list)) === list);
   const turn = async (signal: AbortSignal): Promise<number> => {
     const [waitlists, caps] = await Promise.all([ports.tasks.waitlists(), ports.tasks.caps()]);
-    const lists = [...waitlists.keys()].sort((a, b) => classOf(a) - classOf(b));
+    const lists = [...waitlists.keys()].sort((a, b) => classOf(a) - classOf(b) || wasLast(a) - wasLast(b));
+    if (lists.length === 0) lastServed.clear();
     let taken = 0;
     /** The caps whose room belongs to a more urgent waitlist. */
     const reserved = new Set<string>();
@@ -31,6 +36,7 @@ export function waitlistKeeper(instance: Instance): Service {
       if (signal.aborted || reserved.has(capOf(list))) continue;
       const drained = await drain(instance, list);
       taken += drained.taken;
+      if (drained.taken > 0) lastServed.set(capOf(list), list);
       if (!drained.isEmpty) reserved.add(capOf(list));
     }
     if (caps.length > 0 && !isTapped) {
@@ -81,10 +87,10 @@ async function take(instance: Instance, delivery: Delivery, list: string | undef
   let entry: Entry | undefined;
   try {
     entry = readEntry(instance, delivery.message);
-    const ready = (await admit(instance, entry))?.ready;
-    if (ready !== undefined) instance.dispatcher.dispatch([ready]);
+    for (const { ready } of await admit(instance, entry))
+      if (ready !== undefined) instance.dispatcher.dispatch([ready]);
   } catch (error) {
-    const refusedBy = entry && waitlistFor(entry.task, error);
+    const refusedBy = entry && waitlistFor(entry, error);
     if (refusedBy === undefined && isWorthRetrying(error)) throw error;
     if (refusedBy === undefined) return refuse(instance, delivery, entry, error);
     if (refusedBy === list) return false;
@@ -96,7 +102,10 @@ async function take(instance: Instance, delivery: Delivery, list: string | undef
 
 /** Makes a dead letter of a task that can never be stored, unless the agent that takes its original will. */
 async function refuse(instance: Instance, delivery: Delivery, entry: Entry | undefined, error: unknown): Promise<true> {
-  const original = entry && (await instance.ports.tasks.changeTicket(ticketOf(entry.task), { kind: 'remove' }));
+  // The gateway refuses a run again, and then responds to its publisher.
+  if (entry !== undefined && 'run' in entry)
+    await instance.ports.bus.publish(copyOf(entry, entry.message.exchange, entry.message.routingKey));
+  const original = entry && (await instance.ports.tasks.changeTicket(entry.ticket, { kind: 'remove' }));
   const published: Delivery = {
     message: fromWaitlist(instance.config.MUSTER_PREFIX, delivery.message).message,
     ack: () => delivery.ack(),
@@ -105,7 +114,7 @@ async function refuse(instance: Instance, delivery: Delivery, entry: Entry | und
     lighten: () => delivery.lighten(),
     lost: delivery.lost,
   };
-  if (original === 'queued') delivery.ack();
+  if (original === 'queued' || (entry !== undefined && 'run' in entry)) delivery.ack();
   else await deadLetter(instance, published, error);
   return true;
 }

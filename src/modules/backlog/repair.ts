@@ -5,7 +5,8 @@
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { CoreInstance } from '../../core/instance.js';
-import { HeldWaitlists, type Stored } from '../../core/queue/backlog/waitlist/held.js';
+import type { Admitted } from '../../core/queue/backlog/waitlist/entry.js';
+import { HeldWaitlists, type Waitlisted } from '../../core/queue/backlog/waitlist/held.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
 import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
@@ -123,17 +124,21 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
 async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
   const { instance, isDryRun, tally } = job;
   for await (const { found, read } of waitlists.matches(BATCH)) {
-    const outlines = tally.unselected(found.map(({ outline }) => outline));
-    const surplus = outlines.splice(Math.min(tally.room, outlines.length));
-    tally.select(surplus);
-    if (isDryRun) {
-      tally.select(outlines);
-      tally.add(outlines, Array(outlines.length).fill('changed'));
-    } else {
-      const ids = new Set(outlines.map(({ id }) => id));
+    const taken: Waitlisted[] = [];
+    let { room } = tally;
+    for (const message of found) {
+      const outlines = tally.unselected(message.outlines);
+      // A run is stored whole, so it stays waitlisted unless the limit allows all of its changes.
+      const fits = outlines.length <= room;
+      if (fits) room -= outlines.length;
+      if (isDryRun || !fits) tally.select(outlines);
+      if (isDryRun && fits) tally.add(outlines, Array(outlines.length).fill('changed'));
+      if (!isDryRun && fits && outlines.length > 0) taken.push(message);
+    }
+    if (taken.length > 0) {
       await instance.dispatcher.waitForCapacity();
-      const taken = found.filter(({ outline }) => ids.has(outline.id));
-      await changeHeld(job, await waitlists.store(taken, { holds: true }));
+      const heldUntil = await waitlists.holdingTime();
+      await changeHeld(job, await waitlists.store(taken, heldUntil), heldUntil);
     }
     tally.advance(read);
     if (tally.isAborted) break;
@@ -141,17 +146,21 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
 }
 
 /** Changes the tasks that were just stored from a waitlist, and then lets them start. */
-async function changeHeld(job: Job, stored: readonly Stored[]): Promise<void> {
-  const { instance, tally } = job;
+async function changeHeld(job: Job, stored: readonly Admitted[], heldUntil: number): Promise<void> {
+  const { instance, change, tally } = job;
   const { tasks } = instance.ports;
-  const held = new Set(stored.filter(({ isHeld }) => isHeld).map(({ id }) => id));
-  const filter = { ...job.filter, states: [...new Set([...job.filter.states, 'scheduled'])] };
-  const records = await waitForAll(stored.map(({ id }) => tasks.find(id)));
-  const batch = tally.unselected(records.filter((task): task is Task => !!task && isWantedTask(task, filter)));
-  const asSelected = batch.map(({ id, status }) => ({ id, status: held.has(id) ? 'ready' : status }));
-  tally.select(asSelected);
-  tally.add(asSelected, await changeBatch({ ...job, filter }, batch));
-  const resumed = await waitForAll([...held].map((id) => tasks.runNow(id, { backlogStates: ['scheduled'] })));
+  const records = (await waitForAll(stored.map(({ id }) => tasks.find(id)))).filter((task) => task !== undefined);
+  const isHeld = ({ due_at = '' }: Task): boolean => Date.parse(due_at) === heldUntil;
+  const asSelected = (task: Task): Task => (isHeld(task) ? { ...task, status: 'ready' } : task);
+  // A run counts as submitted now, and its message has passed the cutoff already.
+  const filter = { ...job.filter, since: undefined, until: undefined };
+  const matching = tally.unselected(records.filter((task) => isWantedTask(asSelected(task), filter)));
+  const batch = (await change.order?.(matching)) ?? matching;
+  tally.select(batch);
+  const states = [...new Set([...filter.states, 'scheduled'])];
+  tally.add(batch.map(asSelected), await changeBatch({ ...job, filter: { ...filter, states } }, batch));
+  const resume = ({ id }: Task) => tasks.runNow(id, { backlogStates: ['scheduled'] });
+  const resumed = await waitForAll(records.filter(isHeld).map(resume));
   instance.taskCommands.release(resumed.flatMap(({ ready }) => ready));
   instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
 }

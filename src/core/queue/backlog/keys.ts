@@ -12,10 +12,13 @@ export const backlogKeys = {
     'waiters:#overflows',
     'hash; capability -> the estimated number of its published tasks that a cap has left in RabbitMQ; until its queues are empty',
   ),
-  waitlists: key('waiters:#waitlists', 'set; "<name of a cap>.p<class>" of each waitlist that has tickets'),
+  waitlists: key(
+    'waiters:#waitlists',
+    'set; "<name of a cap>.p<class>", or ".r<class>" for runs, of each waitlist that has tickets',
+  ),
   waitlist: key(
     (list: string) => `waiters:#waitlist:${list}`,
-    'hash per waitlist; digest of a published task -> whether its original message is "queued" or "dropped"; until the task is stored',
+    'hash per waitlist; digest of a published task or run -> whether its original message is "queued" or "dropped"; until the task is stored',
   ),
   backlogCaps: key(
     'waiters:#caps',

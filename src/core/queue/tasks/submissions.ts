@@ -43,10 +43,10 @@ export class Submissions {
 
   /**
    * Stores all tasks of a run or none. With `appendTo`, adds up to 500 tasks to an existing run, and `spec.labels`
-   * applies only to them.
+   * applies only to them. With `heldUntil`, the tasks that could start immediately are delayed until then.
    */
-  submitRun(spec: RunSpec, caller: Origin, appendTo?: string): Promise<SubmittedRun> {
-    return submit(this.#deps, new RunSubmission(this.#writer, spec, appendTo), caller);
+  submitRun(spec: RunSpec, caller: Origin, appendTo?: string, heldUntil?: number): Promise<SubmittedRun> {
+    return submit(this.#deps, new RunSubmission(this.#writer, spec, appendTo, heldUntil), caller);
   }
 
   /** Stores the task of a message, without dispatching it. */

@@ -106,6 +106,76 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
       it(title, () => tell((stage) => story(stage, cap, to)), 90_000);
   });
 
+  describe('runs over a cap', () => {
+    const tasks = [
+      { key: 'a', capability: 'job' },
+      { key: 'b', capability: 'parent' },
+      { key: 'c', capability: 'job', after: ['a'] },
+    ];
+    /** Fills the cap, and publishes the runs. One without an id has no message id either. */
+    async function flood(stage: Stage, runs: object[]) {
+      const filled = await fill(stage, 'capability:job');
+      const { ports, config } = stage.app.instance;
+      for (const run of runs) {
+        const body = Buffer.from(JSON.stringify({ tasks, ...run }));
+        await ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.submit`, routingKey: 'run', body });
+      }
+      await until(stage.operator, async () => (await waitlisted(stage.operator)) === runs.length);
+      return filled;
+    }
+
+    it(
+      'are counted, and a cancellation reaches their tasks before they can start',
+      () =>
+        tell(async (stage) => {
+          const { operator } = stage;
+          const labels = { batch: 'bad' };
+          const { finish } = await flood(stage, [{ labels }, { labels }, { id: 'bad', labels }, { id: 'good' }]);
+          const { needs } = overviewOf(await new FleetReader().read(storeReader(operator.instance)));
+          expect(needs.map(({ title }) => title)).toContain(
+            'The cap on capability:job keeps 4 published runs in RabbitMQ',
+          );
+
+          const preview = await operator.backlog.cancel({ labels }, { dryRun: true });
+          expect(preview).toMatchObject({ selected: 9, changed: 9, states: { ready: 6, blocked: 3 } });
+          const filter = { labels, until: new Date(preview.until) };
+          expect(await operator.backlog.cancel(filter, { limit: 4 })).toMatchObject({ changed: 3, left: 6 });
+          expect(await operator.backlog.cancel(filter)).toMatchObject({ changed: 6, states: { ready: 4 }, left: 0 });
+          expect(await operator.task('bad.c')).toMatchObject({ status: 'cancelled' });
+          expect((await finish()).sort()).toEqual(['good.a', 'good.b as parent', 'good.c']);
+        }),
+      90_000,
+    );
+
+    it(
+      'take turns with waitlisted tasks',
+      () =>
+        tell(async (stage) => {
+          const { operator, app } = stage;
+          const single = (id: string) => ({ id, tasks: [{ key: 'a', capability: 'job' }] });
+          const { ran, finish } = await flood(stage, ids('run', 10).map(single));
+          await publish(app, ids('task', 10));
+          await until(operator, async () => (await waitlisted(operator)) === 20);
+          await operator.instance.ports.tasks.setCap('capability:job', 3);
+          await until(operator, () => ran.length >= 10);
+          expect(new Set(ran.slice(0, 10).map((id) => id.split('-')[0])).size).toBe(2);
+          expect(await finish()).toHaveLength(20);
+        }),
+      90_000,
+    );
+
+    it(
+      'are reached by the capability of any task, and their other tasks run',
+      () =>
+        tell(async (stage) => {
+          const { finish } = await flood(stage, [{ id: 'r' }]);
+          expect(await stage.operator.backlog.cancel({ capability: 'parent' })).toMatchObject({ changed: 1 });
+          expect((await finish()).sort()).toEqual(['r.a', 'r.c']);
+        }),
+      90_000,
+    );
+  });
+
   it(
     'moves waitlisted tasks before they can start',
     () =>
@@ -151,7 +221,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
         await publish(app, ['held']);
         await until(operator, () => waitlisted(operator));
         const held = await HeldWaitlists.open(operator.instance, { capability: 'job' });
-        for await (const { found } of held.matches(10)) await held.store(found, { holds: true });
+        for await (const { found } of held.matches(10)) await held.store(found, await held.holdingTime());
         held.close();
         await publish(app, ['held']);
         expect([await finish(), ran.includes('held')]).toEqual([[], false]);

@@ -1,46 +1,75 @@
-// Puts a published task on a waitlist, and stores it from there. store.ts explains the waitlists.
+// Puts a published task or run on a waitlist, and stores it from there. store.ts explains the waitlists.
 
 import type { Bus, IncomingMessage } from '../../../../base/bus/port.js';
 import { waitlistTopology } from '../../../../base/bus/topology.js';
 import { propertyOf } from '../../../../base/errors/record.js';
-import { toClass } from '../../../../base/priority.js';
+import { type PriorityClass, toClass } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
 import { type TaskToClaim, toClaim } from '../../tasks/attempts/claim.js';
 import { isInWrongQueue, storeCopy } from '../../tasks/attempts/store-copy.js';
 import { storeTask } from '../../tasks/attempts/store-message.js';
-import { decodeTask } from '../../tasks/dispatch/read-message.js';
+import type { RunSpec } from '../../tasks/contract.js';
+import { decodeRun, decodeTask } from '../../tasks/dispatch/read-message.js';
 import type { FromWaitlist, ReadyTask } from '../../tasks/store-types.js';
-import { fromWaitlist, queueOf, toWaitlist } from './message.js';
-import { type Original, ticketOf, waitlistOf } from './store.js';
+import { submitPublishedRun } from '../../tasks/submit/published-run.js';
+import { capsOver } from '../caps.js';
+import { fromWaitlist, queueOf, RUN_HEADER, toWaitlist } from './message.js';
+import { type Original, runWaitlistOf, type Ticket, ticketOf, waitlistOf } from './store.js';
 
-export interface Entry {
-  readonly task: TaskToClaim;
+interface Listed {
+  readonly ticket: Ticket;
   /** As it was published. */
   readonly message: IncomingMessage;
   /** When a cap first refused it. This becomes the time of its submission, so that the cutoff of a repair covers it. */
   readonly since: number;
 }
 
-/** Throws for a message that is not a valid task. */
+export type Entry = Listed & ({ readonly task: TaskToClaim } | { readonly run: RunSpec });
+
+export const taskEntry = (task: TaskToClaim, message: IncomingMessage, since: number): Entry => ({
+  task,
+  ticket: ticketOf(task),
+  message,
+  since,
+});
+
+export function runEntry(run: RunSpec, published: IncomingMessage, since: number, digest: string): Entry {
+  const caps = new Set(run.tasks.flatMap(capsOver));
+  const lists = [...caps].map((cap) => runWaitlistOf(cap, classOfRun(run)));
+  const message = { ...published, headers: { ...published.headers, [RUN_HEADER]: digest } };
+  return { run, ticket: { id: digest, digest, lists }, message, since };
+}
+
+const classOfRun = ({ tasks }: RunSpec): PriorityClass => toClass(tasks[0]!.priority);
+
+/** Throws for a message that is not a valid task or run. */
 export function readEntry(instance: CoreInstance, listed: IncomingMessage): Entry {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = instance.config;
   const { message, since } = fromWaitlist(prefix, listed);
-  return { task: toClaim(instance, message, decodeTask(message, { maxPayload })), message, since };
+  const digest = message.headers[RUN_HEADER];
+  if (digest !== undefined) return runEntry(decodeRun(message), message, since, String(digest));
+  return taskEntry(toClaim(instance, message, decodeTask(message, { maxPayload })), message, since);
 }
 
-/** The waitlist for a task that `error` has refused, or undefined if that was no cap. */
-export function waitlistFor({ message }: TaskToClaim, error: unknown): string | undefined {
+/** The waitlist for work that `error` has refused, or undefined if that was no cap. */
+export function waitlistFor(
+  work: { readonly task: TaskToClaim } | { readonly run: RunSpec },
+  error: unknown,
+): string | undefined {
   const cap = propertyOf(error, 'code') === 'BACKLOG_FULL' && propertyOf(propertyOf(error, 'details'), 'cap');
-  return typeof cap === 'string' ? waitlistOf(cap, toClass(message.priority)) : undefined;
+  if (typeof cap !== 'string') return undefined;
+  return 'run' in work
+    ? runWaitlistOf(cap, classOfRun(work.run))
+    : waitlistOf(cap, toClass(work.task.message.priority));
 }
 
 const withExchange = new WeakSet<Bus>();
 
-/** Appends a task to a waitlist. `original` counts only if the task has no ticket yet. */
+/** Appends an entry to a waitlist. `original` counts only if it has no ticket yet. */
 export async function enlist(
   { ports, config }: CoreInstance,
   list: string,
-  { task, message, since }: Entry,
+  { ticket, message, since }: Entry,
   original: Original,
 ): Promise<void> {
   const { MUSTER_PREFIX: prefix } = config;
@@ -54,28 +83,37 @@ export async function enlist(
     await ports.bus.declare(topology, 'once');
     await ports.bus.publish(listed);
   });
-  await ports.tasks.changeTicket(ticketOf(task), { kind: 'add', list, original });
+  await ports.tasks.changeTicket(ticket, { kind: 'add', list, original });
 }
 
-/**
- * Stores the task of an entry, and removes its ticket. Resolves to the task as stored, with `ready` if the caller must
- * dispatch it, or to undefined if another task holds its unique key.
- */
+export interface Admitted {
+  readonly id: string;
+  /** Set if the caller must dispatch the task. */
+  readonly ready?: ReadyTask | undefined;
+}
+
+/** Stores the tasks of an entry, and removes its ticket. Omits a task whose unique key another task holds. */
 export async function admit(
   instance: CoreInstance,
-  { task, message, since }: Entry,
+  entry: Entry,
   terms: Omit<FromWaitlist, 'since'> = {},
-): Promise<{ readonly id: string; readonly ready: ReadyTask | undefined } | undefined> {
+): Promise<Admitted[]> {
   const { tasks } = instance.ports;
-  const ticket = ticketOf(task);
+  const { ticket, message, since } = entry;
+  if ('run' in entry) {
+    const submitted = await submitPublishedRun(instance, entry.run, message, terms);
+    await tasks.changeTicket(ticket, { kind: 'remove' });
+    return submitted.tasks.map((id) => ({ id }));
+  }
+  const { task } = entry;
   // Without a ticket, Redis has lost its data, and the original may be gone.
   const isQueued = (await tasks.changeTicket(ticket, { kind: 'read' })) === 'queued';
   const store = isQueued ? storeCopy : storeTask;
   const stored = await store(instance, { ...task, waitlisted: { since, ...terms } }, message);
   // An agent may have dropped the original meanwhile.
   const isStillQueued = (await tasks.changeTicket(ticket, { kind: 'remove' })) === 'queued';
-  if (stored === undefined) return undefined;
+  if (stored === undefined) return [];
   const needsMessage = !isQueued || !isStillQueued || isInWrongQueue(task.message, message);
   const ready = needsMessage && stored.ready !== undefined ? { ...stored.ready, hasMessage: false } : undefined;
-  return { id: stored.task.id, ready };
+  return [{ id: stored.task.id, ready }];
 }

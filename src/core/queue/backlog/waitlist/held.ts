@@ -9,27 +9,21 @@ import { isStoreFull } from '../../../../base/redis/memory.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import { isWorthRetrying } from '../../tasks/attempts/store-message.js';
-import type { TaskState } from '../../tasks/contract.js';
 import { type FilteredTask, isWantedTask } from '../../tasks/records.js';
-import type { PageFilter, ReadyTask } from '../../tasks/store-types.js';
+import type { PageFilter } from '../../tasks/store-types.js';
 import { subjectOf } from '../caps.js';
-import { admit, type Entry, readEntry } from './entry.js';
+import { type Admitted, admit, type Entry, readEntry } from './entry.js';
 import { queueOf } from './message.js';
-import { capOf } from './store.js';
+import { outlinesOf } from './outline.js';
+import { capOf, hasRuns } from './store.js';
 
 type Filter = Omit<PageFilter, 'limit'>;
 
 export interface Waitlisted {
-  readonly outline: FilteredTask;
+  /** Its tasks that match the filter: at least one. */
+  readonly outlines: readonly FilteredTask[];
   readonly entry: Entry;
   readonly delivery: Delivery;
-}
-
-export interface Stored {
-  readonly id: string;
-  readonly isHeld: boolean;
-  /** Set if a short delay of its own has ended. The caller must dispatch it. */
-  readonly ready: ReadyTask | undefined;
 }
 
 /** If a repair is killed after it has stored a task, the task starts after this time. */
@@ -92,29 +86,29 @@ export class HeldWaitlists {
   }
 
   /**
-   * Stores tasks regardless of their caps, and omits those that were merged into others or cannot be stored. With
-   * `holds`, a task that could start is delayed instead, and the caller must end that delay.
+   * Stores messages regardless of their caps, and omits the tasks that were merged into others or cannot be stored.
+   * With `heldUntil`, a task that could start is delayed until then, and the caller must end that delay.
    */
-  async store(tasks: readonly Waitlisted[], { holds }: { readonly holds: boolean }): Promise<Stored[]> {
-    const heldUntil = holds ? (await this.#instance.ports.schedules.now()) + HOLD_MS : undefined;
-    const stored = await waitForAll(tasks.map((task) => this.#storeOne(task, heldUntil)));
-    return stored.filter((task) => task !== undefined);
+  async store(messages: readonly Waitlisted[], heldUntil?: number): Promise<Admitted[]> {
+    return (await waitForAll(messages.map((message) => this.#storeOne(message, heldUntil)))).flat();
   }
 
-  async #storeOne(
-    { outline, entry, delivery }: Waitlisted,
-    heldUntil: number | undefined,
-  ): Promise<Stored | undefined> {
-    const isHeld = heldUntil !== undefined && outline.status === 'ready';
+  /** The time until which to hold the tasks that are stored now. */
+  async holdingTime(): Promise<number> {
+    return (await this.#instance.ports.schedules.now()) + HOLD_MS;
+  }
+
+  async #storeOne({ outlines, entry, delivery }: Waitlisted, heldUntil: number | undefined): Promise<Admitted[]> {
+    const mayStart = 'run' in entry || outlines[0]!.status === 'ready';
     try {
-      const terms = { isUncapped: true, heldUntil: isHeld ? heldUntil : undefined };
+      const terms = { isUncapped: true, heldUntil: mayStart ? heldUntil : undefined };
       const stored = await admit(this.#instance, entry, terms);
       delivery.ack();
-      return stored && { ...stored, isHeld };
+      return stored;
     } catch (error) {
       if (isWorthRetrying(error) && !isStoreFull(error)) throw error;
-      this.#unstorable += 1;
-      return undefined;
+      this.#unstorable += outlines.length;
+      return [];
     }
   }
 
@@ -157,23 +151,15 @@ export class HeldWaitlists {
 
   #match(delivery: Delivery): Waitlisted | undefined {
     const entry = readEntry(this.#instance, delivery.message);
-    const outline = outlineOf(entry, this.#instance.ports.clock.now());
-    return isWantedTask(outline, this.#filter) ? { outline, entry, delivery } : undefined;
+    const all = outlinesOf(entry, this.#instance.ports.clock.now());
+    const outlines = all.filter((outline) => isWantedTask(outline, this.#filter));
+    return outlines.length > 0 ? { outlines, entry, delivery } : undefined;
   }
 }
 
 function mayMatch(list: string, { capability, tenant }: Filter): boolean {
+  if (hasRuns(list)) return true;
   const subject = subjectOf(capOf(list));
   if ('tenant' in subject) return (tenant ?? subject.tenant) === subject.tenant;
   return (capability ?? subject.capability) === subject.capability;
-}
-
-/** The task as it would be stored. */
-function outlineOf({ task: { id, root, message }, since }: Entry, now: number): FilteredTask {
-  const { capability, tenant, labels, requires, assigned_to, constraints, not_before = '' } = message;
-  const isDelayed = Date.parse(not_before) > now || ((message as { delay_ms?: number }).delay_ms ?? 0) > 0;
-  let status: TaskState = isDelayed ? 'scheduled' : 'ready';
-  if (constraints?.requires_approval === true) status = 'blocked';
-  const submitted_at = new Date(since).toISOString();
-  return { id, root, status, capability, tenant, labels, requires, assigned_to, submitted_at };
 }

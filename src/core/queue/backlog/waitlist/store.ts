@@ -4,6 +4,9 @@
 // RabbitMQ delivers a published task twice: the original to its task queue, and a copy to the managers. A manager moves
 // a refused copy to the waitlist, and then records its ticket. An agent drops a refused original if it finds the ticket.
 //
+// A published run has only one message, and one ticket. Runs have waitlists of their own, because their tasks need not
+// belong to the cap that has refused them.
+//
 // Invariant: while a waitlist has tickets, its cap accepts published tasks of that class or a lower one only from a
 // waitlist. An original therefore cannot start ahead of its copy, even after a repair has made room.
 import { hash } from 'node:crypto';
@@ -30,7 +33,7 @@ export type TicketChange =
   | { readonly kind: 'add'; readonly list: string; readonly original: Original };
 
 export interface WaitlistStore {
-  /** By waitlist: the number of its tasks. */
+  /** By waitlist: the number of its tasks or runs. */
   waitlists(): Promise<ReadonlyMap<string, number>>;
   /** Resolves to the state before the change. 'add' and 'drop' treat a stored task as one without a ticket. */
   changeTicket(ticket: Ticket, change: TicketChange): Promise<Original | undefined>;
@@ -39,6 +42,8 @@ export interface WaitlistStore {
 }
 
 export const waitlistOf = (cap: string, priority: PriorityClass): string => `${cap}.p${priority}`;
+export const runWaitlistOf = (cap: string, priority: PriorityClass): string => `${cap}.r${priority}`;
+export const hasRuns = (list: string): boolean => list.at(-2) === 'r';
 export const capOf = (list: string): string => list.slice(0, list.lastIndexOf('.'));
 export const classOf = (list: string): PriorityClass => CLASSES[Number(list.at(-1))]!;
 

@@ -1,7 +1,14 @@
 // The tickets of waitlisted tasks. The model of backlog/waitlist/ticket.lua.
 
 import { type Capped, capsOver } from '../../backlog/caps.js';
-import { capOf, classOf, type Original, type Ticket, type TicketChange } from '../../backlog/waitlist/store.js';
+import {
+  capOf,
+  classOf,
+  hasRuns,
+  type Original,
+  type Ticket,
+  type TicketChange,
+} from '../../backlog/waitlist/store.js';
 import type { NewTask } from '../store-types.js';
 import type { TaskModel } from './model.js';
 
@@ -24,7 +31,7 @@ export function changeTicket(
 
 /** The model of refusal_behind() in caps.lua. */
 export function refusalBehind({ caps, waitlists }: TaskModel, task: NewTask): Capped | undefined {
-  const ahead = [...waitlists.keys()].filter((list) => classOf(list) <= task.priority).map(capOf);
+  const ahead = [...waitlists.keys()].filter((list) => !hasRuns(list) && classOf(list) <= task.priority).map(capOf);
   const name = capsOver(task).find((cap) => ahead.includes(cap));
   return name === undefined ? undefined : { outcome: 'capped', cap: { name, max: caps.get(name) ?? 0 } };
 }

@@ -48,14 +48,16 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
   readonly request: SubmitRequest;
   readonly #writer: TaskWriter;
   readonly #spec: RunSpec;
+  readonly #heldUntil: number | undefined;
   #digest = '';
   #joined: JoinedRun | undefined;
 
-  constructor(writer: TaskWriter, spec: RunSpec, appendTo: string | undefined) {
+  constructor(writer: TaskWriter, spec: RunSpec, appendTo: string | undefined, heldUntil?: number) {
     const { tasks, id } = spec;
     this.request = { tasks, terms: spec, id, key: id === undefined ? spec.idempotency_key : undefined, appendTo };
     this.#writer = writer;
     this.#spec = spec;
+    this.#heldUntil = heldUntil;
   }
 
   async admit(caller: Origin): Promise<Origin> {
@@ -98,7 +100,14 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     );
     if (isRepeatable(this.request))
       this.#digest = digestOf({ ...spec, tasks: spec.tasks.map(withoutStep), traceparent: undefined });
-    return records;
+    return this.#heldUntil === undefined ? records : this.#held(records, this.#heldUntil);
+  }
+
+  async #held(records: readonly NewTask[], until: number): Promise<NewTask[]> {
+    const now = await this.#writer.deps.storeTime();
+    const mayStart = ({ dependencies, requiresApproval, notBefore = 0 }: NewTask): boolean =>
+      dependencies.length === 0 && !requiresApproval && notBefore <= now;
+    return records.map((record) => (mayStart(record) ? { ...record, notBefore: until } : record));
   }
 
   store({ id, origin }: Placed, records: readonly NewTask[], { watermark }: Entrance): Promise<Answer> {

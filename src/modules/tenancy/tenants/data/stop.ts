@@ -1,9 +1,10 @@
 // The first stages of a walk: everything that would create further data of the tenant.
 
+import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { ApiKeys } from '../../../../core/queue/access/api-keys.js';
-import { HeldWaitlists } from '../../../../core/queue/backlog/waitlist/held.js';
+import { HeldWaitlists, type Waitlisted } from '../../../../core/queue/backlog/waitlist/held.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
@@ -70,14 +71,16 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
 }
 
 /**
- * Stores the tenant's waitlisted tasks without dispatching them, so that the next stage cancels them. They are not
- * held, because mayBeQueued() would then overlook their original messages.
+ * Stores the tenant's waitlisted tasks without dispatching them, so that the next stage cancels them. Only runs are
+ * held, because mayBeQueued() would overlook the original message of a held task.
  */
 export async function visitWaitlisted({ instance, tenant, found, problem }: Visit): Promise<void> {
   const waitlists = await HeldWaitlists.open(instance, { tenant });
   try {
+    const store = async (message: Waitlisted) =>
+      waitlists.store([message], 'run' in message.entry ? await waitlists.holdingTime() : undefined);
     for await (const { found: own } of waitlists.matches(CANCEL_BATCH_SIZE))
-      await found('messages', { count: own.length, erase: () => waitlists.store(own, { holds: false }) });
+      await found('messages', { count: own.length, erase: () => waitForAll(own.map(store)) });
     const missed = await waitlists.missed();
     if (missed > 0)
       problem({
