@@ -29,7 +29,7 @@ else
     end
   end
   for _, task in ipairs(tasks) do
-    for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do
+    for ticket in string.gmatch(declared_by(task), '%S+') do
       tickets[#tickets + 1] = ticket
     end
     for _, ticket in ipairs(owned_by(task)) do

@@ -524,6 +524,18 @@ local function owned_by(task)
   return tickets
 end
 
+-- The limit of lockNames in tasks/contract.ts.
+local MAX_TASK_LOCKS = 100
+
+-- The tickets for the locks that a task needs to start, separated by spaces. Any of them may have been force-released.
+local function declared_by(task)
+  for n = 1, MAX_TASK_LOCKS do
+    local together = redis.call('HGET', ticket_key(task .. '#' .. n), TICKET.together)
+    if together then return together end
+  end
+  return ''
+end
+
 -- Marks the locks that a task took before it was dispatched as kept across its attempts.
 local function keep_task_locks(task)
   for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do

@@ -63,7 +63,7 @@ end
 -- The same for a task whose record may be gone.
 local function leave_remaining(id)
   release_owned(id, owned_by(id))
-  leave(id, (string.gsub(redis.call('HGET', ticket_key(id .. '#1'), TICKET.together) or '', ' ', '\n')))
+  leave(id, (string.gsub(declared_by(id), ' ', '\n')))
 end
 
 local function tickets_of(id, names)

@@ -133,8 +133,11 @@ async function stateOf({ locks, store }: KeptWorld) {
   };
 }
 
-/** The last one frees a lock without waiters before any call has detected a restart. */
-const SEEDS = [...testSeeds(6), 541_302];
+/**
+ * The first fixed seed frees a lock without waiters before any call has detected a restart. The second force-releases
+ * the locks of a task that has already lost its first one.
+ */
+const SEEDS = [...testSeeds(6), 541_302, 879_621];
 
 it.each(SEEDS)('matches the memory stores, and never has conflicting holders (seed %i)', async (seed) => {
   const chance = new Chance(seed);
