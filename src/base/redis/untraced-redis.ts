@@ -1,6 +1,6 @@
 // The base of every Redis connection: an application's instrumentation sees none of its commands.
-import { Redis } from 'ioredis';
-import { emitTraceable, untraced } from '../telemetry/untraced.js';
+import { type Command, Redis } from 'ioredis';
+import { emitTraceable, registrations, untraced } from '../telemetry/untraced.js';
 
 export class UntracedRedis extends Redis {
   /** Also hides the connections to Sentinels, which ioredis opens from here. */
@@ -9,7 +9,8 @@ export class UntracedRedis extends Redis {
     return untraced(() => super.connect(...args));
   }
 
-  override sendCommand(...[command, stream]: Parameters<Redis['sendCommand']>): unknown {
+  override sendCommand(command: Command, stream?: Parameters<Redis['sendCommand']>[1]): unknown {
+    if (registrations() === undefined) return super.sendCommand(command, stream);
     return untraced(() => super.sendCommand(command, stream));
   }
 }

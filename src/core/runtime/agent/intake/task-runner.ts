@@ -326,7 +326,7 @@ export class TaskRunner {
     work.attempt = attempt;
     tasks.set(work, 'running');
     try {
-      const ended = await this.#callInSpan(executor, task);
+      const ended = await (isTracing() ? this.#callInSpan(executor, task) : executor.call());
       const isUnknown = ended.answer === 'abandoned' ? work.isLost : ended.answer.outcome === 'unknown';
       if (isUnknown || (executor.isForgotten && work.delivery === undefined))
         executor.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
@@ -366,7 +366,7 @@ export class TaskRunner {
       // The handler does not wait for the read, but the span must not end before it.
       return described === undefined ? executor.call() : executor.call().finally(() => described);
     };
-    const series = isTracing() && executor.isWorkflow ? new SpanSeries() : undefined;
+    const series = executor.isWorkflow ? new SpanSeries() : undefined;
     if (series !== undefined)
       executor.cachedSpans = {
         end: () => series.end(),
