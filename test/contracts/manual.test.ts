@@ -30,6 +30,13 @@ describe('docs/start/concepts.md', () => {
   });
 });
 
+const { zod } = require('../../package.json').dependencies;
+
+// The types of two minor versions are incompatible, so a range would break a new project when zod has a release.
+it.each(['worker', 'chat'])("the template %s has Muster's version of zod", (name) => {
+  expect(require(`../../templates/${name}/package.json`).dependencies.zod).toBe(zod);
+});
+
 it('every page of the reading path links to the next one', () => {
   const path = captures(read('README.md'), /^- \[\d+\. [^\]]+\]\(([^)]+)\)/gm);
   const next = path.slice(0, -1).map((page) => {
@@ -42,7 +49,7 @@ it('every page of the reading path links to the next one', () => {
 
 it('the pages, the Python package and the images name the version of package.json', () => {
   const { version } = JSON.parse(read('../package.json')) as { version: string };
-  expect(read('start/install.md')).toContain(`npm install ../muster/muster-${version}.tgz zod\n`);
+  expect(read('start/install.md')).toContain(`npm install ../muster/muster-${version}.tgz --save-exact zod@${zod}\n`);
   expect(read('../README.md')).toContain(`version ${version}.`);
   expect(captures(read('../CHANGELOG.md'), /^## (\S+)/gm)[0]).toBe(version);
   expect(read('../clients/python/pyproject.toml')).toContain(`version = "${version.replace('-dev', '.dev0')}"`);

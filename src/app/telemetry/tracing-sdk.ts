@@ -119,14 +119,15 @@ function startExporting(
   if (isSameCollector && !overrulesHost(options, settings)) return undefined;
   if (sampling.problem !== undefined) warnOnce(`${sampling.problem}, so all traces are recorded`);
 
+  const sdk = load().trace;
   const agents: http.Agent[] = [];
   const losses: Losses = { failed: 0, pending: 0 };
   const exporters = (isSameCollector ? collectors : missing).map(({ kind, url }) =>
     counted(kind === 'otlp' ? otlpExporter(settings, agents) : jaegerExporter(url), losses),
   );
-  const spanProcessors = exporters.map((exporter) => batching(load().trace, exporter, losses));
+  const spanProcessors = exporters.map((exporter) => batching(sdk, exporter, losses));
   const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanProcessors };
-  if (host !== undefined) shareTracer(besideHost(host, load().trace, config, isSameCollector));
+  if (host !== undefined) shareTracer(besideHost(host, sdk, config, isSameCollector));
   else if (!register(config, sampling)) return undefined;
 
   // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.

@@ -17,6 +17,8 @@ export function realModel() {
   const model = createOpenAICompatible({
     name: 'local',
     baseURL: baseURL!,
+    // llama.cpp closes a connection after a stream. A request that raced with that would be charged as interrupted.
+    headers: { connection: 'close' },
     includeUsage: true,
     supportsStructuredOutputs: true,
     async fetch(url, init) {
