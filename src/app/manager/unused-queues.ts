@@ -6,7 +6,14 @@
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
-import { agentAddress, deadLetterQueue, exchangeName, inboxQueue, plainKey } from '../../base/bus/topology.js';
+import {
+  agentAddress,
+  deadLetterQueue,
+  exchangeName,
+  inboxQueue,
+  malformedQueue,
+  plainKey,
+} from '../../base/bus/topology.js';
 import { sleep } from '../../base/time/clock.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import type { UnneededQueues } from '../../core/queue/registry/store.js';
@@ -169,6 +176,8 @@ export class UnusedQueues {
     const letters = deadLetterQueue(prefix, capability);
     const usage: Usage = { existing: [], missing: [], used: 0, lettersMs: 0 };
     for (const queue of topologiesOf(prefix, capability).flatMap((part) => part.queues.map(({ name }) => name))) {
+      // The capability 'unknown' shares its dead-letter queue with malformed messages, and every process needs that.
+      if (queue === malformedQueue(prefix)) continue;
       const state = skipped.includes(queue) ? undefined : await bus.inspect(queue);
       if (state === undefined) usage.missing.push(queue);
       else if (queue === letters && state.messages > 0) usage.lettersMs = DEAD_LETTERS_RECHECK_MS;

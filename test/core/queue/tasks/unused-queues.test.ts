@@ -7,6 +7,7 @@ import {
   baseTopology,
   capabilityTopology,
   exchangeName,
+  malformedQueue,
   taskKey,
   taskQueue,
 } from '../../../../src/base/bus/topology.js';
@@ -19,7 +20,7 @@ import { aCapability, aCard } from '../registry/store-world.js';
 const PREFIX = 'unused';
 const QUEUE = taskQueue(PREFIX, 'build', 2);
 
-function stage(kept: readonly string[] = []) {
+function stage(kept: readonly string[] = [], known = 'build') {
   const clock = new ManualClock();
   const world = new MemoryWorld({ clock });
   const ports = portsOf(world);
@@ -33,7 +34,7 @@ function stage(kept: readonly string[] = []) {
     isOffered,
     prefix: PREFIX,
     idleMs: 0,
-    known: async () => ['build'],
+    known: async () => [known],
     kept,
   }).service();
   /** Advances the clock until the condition holds. */
@@ -48,6 +49,18 @@ function stage(kept: readonly string[] = []) {
     );
   return { world, ports, unused, told, until };
 }
+
+it("keeps the queue of malformed messages when it removes those of the capability 'unknown'", async () => {
+  const { ports, unused, told, until } = stage([], 'unknown');
+  const { bus } = ports;
+  await bus.declare(baseTopology(PREFIX));
+  await bus.declare(capabilityTopology(PREFIX, 'unknown'));
+  unused.start();
+  await until(() => told.some(({ event }) => event === 'queue.removed'));
+  await until(async () => (await bus.inspect(taskQueue(PREFIX, 'unknown', 3))) === undefined);
+  await unused.stop();
+  expect(await bus.inspect(malformedQueue(PREFIX))).toBeDefined();
+});
 
 it('requeues messages that it cannot republish, and keeps the queue', async () => {
   const { world, ports, unused, told, until } = stage();
