@@ -456,6 +456,22 @@ describe('the chart', () => {
     );
   });
 
+  withHelm('stretches every probe and deadline by probeTimeFactor', () => {
+    const seconds = (all: Resource[]): number[] => [
+      ...podsOf(all)
+        .flatMap(({ spec }) => spec.containers as Values[])
+        .flatMap(({ startupProbe: startup, livenessProbe, readinessProbe }) => [
+          ...[startup, livenessProbe, readinessProbe].filter(Boolean).map((probe) => probe.timeoutSeconds ?? 1),
+          ...(startup ? [startup.periodSeconds * startup.failureThreshold] : []),
+        ]),
+      ...all.filter(({ kind }) => kind === 'Job' || kind === 'Pod').map(({ spec }) => spec.activeDeadlineSeconds),
+    ];
+    const jaeger = { enabled: true };
+    const slow = render({ jaeger, probeTimeFactor: 10 });
+    expect(seconds(slow)).toEqual(seconds(render({ jaeger })).map((usual) => usual * 10));
+    expect(JSON.stringify(slow)).toMatch(/muster health [^\\]* --timeout 30s/);
+  });
+
   withHelm('lets pods without keys for the bucket reach the agent of EKS Pod Identity', () => {
     const reaches = (existingSecret: string) =>
       JSON.stringify(render({ ...production(), blobs: { url: 's3://a', existingSecret } })).includes('169.254.170.23');

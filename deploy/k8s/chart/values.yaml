@@ -117,6 +117,9 @@ nodeSelector: {}
 tolerations: []
 # Omits the ids of users and groups, as OpenShift requires.
 platformAssignsUsers: false
+# For slow nodes: multiplies the timeouts of all probes, the time that a pod may take to start, and the deadlines of the
+# setup Job and of `helm test`.
+probeTimeFactor: 1
 
 serviceAccount:
   annotations: {}

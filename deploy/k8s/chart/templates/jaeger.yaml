@@ -30,7 +30,7 @@ spec:
             - { name: otlp-grpc, containerPort: 4317 }
             - { name: otlp-http, containerPort: 4318 }
             - { name: ui, containerPort: 16686 }
-          readinessProbe: { tcpSocket: { port: otlp-http } }
+          readinessProbe: { tcpSocket: { port: otlp-http }{{ if gt (int $.Values.probeTimeFactor) 1 }}, timeoutSeconds: {{ int $.Values.probeTimeFactor }}{{ end }} }
           volumeMounts:
             - { name: config, mountPath: /etc/jaeger }
       volumes:

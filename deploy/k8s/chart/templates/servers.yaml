@@ -62,8 +62,9 @@ spec:
       {{- if eq $kind "rabbitmq" }}
           {{- /* RabbitMQ stores its data by node name, so the name must be stable. */}}
           {{- include "muster.env" (dict "root" $ "env" (dict "RABBITMQ_DEFAULT_USER" .user "RABBITMQ_DEFAULT_PASS" .password "RABBITMQ_NODENAME" "rabbit@localhost")) | nindent 10 }}
-          startupProbe: { exec: { command: [rabbitmq-diagnostics, -q, check_port_connectivity] }, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 30 }
-          readinessProbe: { exec: { command: [rabbitmq-diagnostics, -q, check_port_connectivity] }, periodSeconds: 30, timeoutSeconds: 15 }
+          {{- /* RabbitMQ opens this port last. Its CLI would start an Erlang VM for each probe. */}}
+          startupProbe: { tcpSocket: { port: amqp }, periodSeconds: 5, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }}, failureThreshold: {{ mul 120 $.Values.probeTimeFactor }} }
+          readinessProbe: { tcpSocket: { port: amqp }, periodSeconds: 10, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }} }
           volumeMounts:
             {{- /* Erlang rejects a cookie that others can read, so it is not on the volume. */}}
             - { name: home, mountPath: /var/lib/rabbitmq }
@@ -79,7 +80,7 @@ spec:
       {{- else if eq $kind "redis" }}
           command: [sh, /usr/local/etc/redis/start.sh]
           {{- include "muster.env" (dict "root" $ "env" (dict "REDISCLI_AUTH" .password "REDIS_MEMORY_MB" (int $values.memoryMi | toString))) | nindent 10 }}
-          readinessProbe: { exec: { command: [sh, -c, 'test "$(redis-cli ping)" = PONG'] }, periodSeconds: 10, timeoutSeconds: 5 }
+          readinessProbe: { exec: { command: [sh, -c, 'test "$(redis-cli ping)" = PONG'] }, periodSeconds: 10, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }} }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: files, mountPath: /usr/local/etc/redis, readOnly: true }
@@ -88,7 +89,7 @@ spec:
       {{- else }}
           {{- /* PostgreSQL must own its directory, and the root of a volume belongs to root. */}}
           {{- include "muster.env" (dict "root" $ "env" (dict "POSTGRES_USER" .user "POSTGRES_PASSWORD" .password "PGDATA" "/var/lib/postgresql/data/muster")) | nindent 10 }}
-          readinessProbe: { exec: { command: [pg_isready, -h, 127.0.0.1, -U, muster] }, periodSeconds: 10, timeoutSeconds: 5 }
+          readinessProbe: { exec: { command: [pg_isready, -h, 127.0.0.1, -U, muster] }, periodSeconds: 10, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }} }
           volumeMounts:
             - { name: data, mountPath: /var/lib/postgresql/data }
             - { name: run, mountPath: /var/run/postgresql }

@@ -42,7 +42,7 @@ data:
 {{- include "muster.volumes" (dict "root" $root "into" $pod "connects" true) }}
 spec:
   backoffLimit: 3
-  activeDeadlineSeconds: 1800
+  activeDeadlineSeconds: {{ mul 1800 $root.Values.probeTimeFactor }}
   ttlSecondsAfterFinished: 86400
   template:
     metadata:

@@ -2,9 +2,16 @@
 {{- include "muster.model" . }}
 {{- $model := .model }}
 {{- $name := print $model.name "-test" }}
-{{- $commands := list (printf "muster health --ready --url http://%s-api:8009" $model.name) "muster doctor" }}
+{{- $health := printf "muster health --ready --url http://%s-api:8009" $model.name }}
+{{- $greet := `muster submit greet --input '{"name": "Helm"}' --wait` }}
+{{- $factor := int .Values.probeTimeFactor }}
+{{- if gt $factor 1 }}
+  {{- $health = printf "%s --timeout %ds" $health (mul 3 $factor) }}
+  {{- $greet = printf "%s --wait-timeout %dm" $greet (mul 5 $factor) }}
+{{- end }}
+{{- $commands := list $health "muster doctor" }}
 {{- range .Values.pools }}
-  {{- if eq (.sample | default "") "greeter" }}{{ $commands = append $commands `muster submit greet --input '{"name": "Helm"}' --wait` }}{{ end }}
+  {{- if eq (.sample | default "") "greeter" }}{{ $commands = append $commands $greet }}{{ end }}
 {{- end }}
 {{- $env := dict }}
 {{- include "muster.blobs" (dict "root" . "env" $env) }}
@@ -20,7 +27,7 @@ spec:
   {{- include "muster.pod" (dict "root" .) | nindent 2 }}
   serviceAccountName: {{ $model.name }}
   restartPolicy: Never
-  activeDeadlineSeconds: 240
+  activeDeadlineSeconds: {{ mul 240 .Values.probeTimeFactor }}
   {{- with $pod.affinity }}
   affinity: {{ toJson . }}
   {{- end }}

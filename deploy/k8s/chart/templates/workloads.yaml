@@ -103,10 +103,10 @@ spec:
           lifecycle: { preStop: { exec: { command: [sleep, '10'] } } }
             {{- end }}
           {{- /* A server's outage must not restart the fleet, and the API must stay reachable while RabbitMQ is down. */}}
-          startupProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 2, failureThreshold: 60 }
+          startupProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 2{{ if gt (int $.Values.probeTimeFactor) 1 }}, timeoutSeconds: {{ int $.Values.probeTimeFactor }}{{ end }}, failureThreshold: {{ mul 60 $.Values.probeTimeFactor }} }
           {{- /* A synchronous step blocks the probe, and may take as long as a drain. */}}
-          livenessProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: {{ divf $drain 15 | ceil | add 2 | max 4 }} }
-          readinessProbe: { httpGet: { path: '/readyz{{ if $isApi }}?needs=store{{ end }}', port: {{ $port }} }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
+          livenessProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 15, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }}, failureThreshold: {{ divf $drain 15 | ceil | add 2 | max 4 }} }
+          readinessProbe: { httpGet: { path: '/readyz{{ if $isApi }}?needs=store{{ end }}', port: {{ $port }} }, periodSeconds: 10, timeoutSeconds: {{ mul 3 $.Values.probeTimeFactor }}, failureThreshold: 2 }
           {{- end }}
           volumeMounts: {{ toJson $pod.mounts }}
       volumes: {{ toJson $pod.volumes }}

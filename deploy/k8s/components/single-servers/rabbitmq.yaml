@@ -51,8 +51,9 @@ spec:
           resources:
             requests: { cpu: 250m, memory: 1Gi }
             limits: { memory: 1Gi }
-          startupProbe: { exec: { command: [rabbitmq-diagnostics, -q, check_port_connectivity] }, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 30 }
-          readinessProbe: { exec: { command: [rabbitmq-diagnostics, -q, check_port_connectivity] }, periodSeconds: 30, timeoutSeconds: 15 }
+          # RabbitMQ opens this port last. Its CLI would start an Erlang VM for each probe.
+          startupProbe: { tcpSocket: { port: amqp }, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 120 }
+          readinessProbe: { tcpSocket: { port: amqp }, periodSeconds: 10, timeoutSeconds: 5 }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

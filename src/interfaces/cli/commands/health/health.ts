@@ -3,18 +3,19 @@
 import { localUrl } from '../../../../app/telemetry/prometheus.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { loadConfig } from '../../../../base/process/config.js';
-import { quote } from '../../input/option-values.js';
+import { quote, readDuration } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 
 /** Below the usual probe timeout in Compose or Kubernetes, so that this command can still print the reason. */
-const TIMEOUT_MS = 3000;
+const DEFAULT_TIMEOUT = '3s';
 
 export async function health(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
   const path = options.ready === true ? '/readyz' : '/healthz';
   const url = new URL(path, addressOf(text(options, 'url')));
-  const { ok, report } = await fetchHealth(url);
+  const timeoutMs = readDuration(text(options, 'timeout') ?? DEFAULT_TIMEOUT, '--timeout');
+  const { ok, report } = await fetchHealth(url, timeoutMs);
   output.result({ ok, url: url.href, report }, () => `${ok ? 'ok' : 'not ok'}: ${JSON.stringify(report)}`);
   return (ok ? EXITS.ok : EXITS.failed).code;
 }
@@ -35,9 +36,9 @@ function addressOf(given: string | undefined): string {
   return localUrl(host, port);
 }
 
-async function fetchHealth(url: URL): Promise<{ readonly ok: boolean; readonly report: unknown }> {
+async function fetchHealth(url: URL, timeoutMs: number): Promise<{ readonly ok: boolean; readonly report: unknown }> {
   try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS), redirect: 'error' });
+    const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), redirect: 'error' });
     const body = await response.text();
     return { ok: response.ok, report: parsed(body) };
   } catch (error) {
