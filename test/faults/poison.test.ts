@@ -27,6 +27,9 @@ it('is dead-lettered after losing the maximum number of agents, and other tasks 
       (task) => task?.status === 'dead' || (task?.lost_attempts ?? 0) >= agents,
       { withinMs: 60_000 },
     );
+    // It waits for a process now, since its only agent is dead.
+    const crashing = await fleet.client.instance.ports.overviews.crashing(2);
+    expect(crashing.map(({ id }) => id)).toEqual(agents === 4 || agents === 5 ? [deadly.id] : []);
   }
   const { letter } = await fleet.until('letter.kept', {}, 60_000);
   expect(await fleet.client.instance.ports.letters.find(letter)).toMatchObject({

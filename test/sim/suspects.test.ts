@@ -42,6 +42,7 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
   const byName = new Map(jobs.flatMap((one) => [one, one.child ?? []].flat()).map((one) => [one.name, one]));
   const names = new Map<string, string>();
   const completedAt = new Map<string, number>();
+  const crashedAt: number[] = [];
   const submit = async (client: Client, { name, capability, options }: Job): Promise<string> => {
     const { id } = await client.submit(capability, name, { ...options, idempotencyKey: name });
     names.set(id, name);
@@ -60,7 +61,10 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
             capability(offered).handle(async (name, { client }) => {
               const { ms, crashes, child, polls } = byName.get(name as string)!;
               await self.sleep(ms);
-              if (crashes) await self.crash();
+              if (crashes) {
+                crashedAt.push(self.process.clock.monotonic());
+                await self.crash();
+              }
               for (const one of [child ?? []].flat()) await client.outcome(await submit(client, one));
               while (polls !== undefined && !completedAt.has(polls)) await self.sleep(500);
               completedAt.set(name as string, self.process.clock.monotonic());
@@ -93,7 +97,7 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
   expect(completedAt.size).toBe(byName.size - guilty.length);
   // Each loss leaves one stale message. More refusals would mean that suspects bounce between RabbitMQ and agents.
   expect(refusedClaims).toBeLessThanOrEqual(losses + 5);
-  return { completedAt, endedAt: Math.max(...completedAt.values()) };
+  return { completedAt, crashedAt, endedAt: Math.max(...completedAt.values()) };
 }
 
 function drawScenario(seed: number): Scenario {
@@ -185,6 +189,19 @@ describe('only the task that crashes its agent dies', () => {
     });
   });
 });
+
+it.each(['P0', 'P2', 'P3'] as const)(
+  'healthy suspects complete before the fourth crash of a task at %s',
+  async (priority) => {
+    const jobs = [
+      killer('killer', { at: 400, ms: 1500, options: { priority } }),
+      ...many(3, 'healthy', () => ({ ms: 20_000 })),
+    ];
+    const { crashedAt, endedAt } = await play({ agents: 1, slots: 4, jobs });
+    expect(crashedAt).toHaveLength(6);
+    expect(endedAt).toBeLessThan(crashedAt[3]!);
+  },
+);
 
 it('a suspect starts beside the suspect parent that waits for it', async () => {
   const parent = job('parent', { ms: 10, child: job('child', { options: { priority: 'P3' } }) });

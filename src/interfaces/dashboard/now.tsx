@@ -38,6 +38,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   stalled: 'alert',
   agents_unavailable: 'alert',
   hung: 'alert',
+  crashing: 'alert',
   backlog_full: 'alert',
   server_degraded: 'alert',
   breaker_open: 'alert',
@@ -166,6 +167,13 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'agents_unavailable':
     case 'hung':
       return <ViewLink to={urlOfTasks(need)} />;
+    case 'crashing':
+      return (
+        <>
+          <ViewLink to={at(['runs', task])} label="View the task" />
+          <Action label="Cancel the task" confirm run={doing(`/api/v1/tasks/${encodeURIComponent(task)}/cancel`)} />
+        </>
+      );
     case 'workflow_mismatch':
     case 'workflow_held':
     case 'version_missing':

@@ -145,19 +145,11 @@ local function is_below_probe(task, gate)
   return false
 end
 
--- A task that was lost as a suspect precedes all other suspects, and the latest to start is the likeliest cause. It then
--- reaches the limit of losses before a long task or a parent beside which it started.
--- -> the class of a task's list at a gate, and its position there
-local function place_at(gate, task)
-  if gate ~= SUSPECTS then return task.priority, task.ready_at * 1000 - (is_below_probe(task, gate) and AHEAD or 0) end
-  if (tonumber(task.lost_attempts) or 0) > SUSPECT_LOSSES then return 0, -1000 * task.started_at end
-  return task.priority, task.ready_at * 1000
-end
-
 -- Idempotent. `task.ready_at` must be set.
 local function withhold(id, task, gate)
-  local class, first = place_at(gate, task)
-  local list = list_key(gate, class)
+  local is_ahead = gate ~= SUSPECTS and is_below_probe(task, gate)
+  local first = task.ready_at * 1000 - (is_ahead and AHEAD or 0)
+  local list = list_key(gate, task.priority)
   local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
   give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate
@@ -236,31 +228,38 @@ local function release_probe(gate, budget, ready)
   return budget
 end
 
+-- The entries at the gate SUSPECTS, in the order of their turns. -> { { id, task, class, entry, position }, ... }
+local function waiting_suspects()
+  local found = {}
+  for class = 0, 3 do
+    for _, entry in ipairs(redis.call('ZRANGE', list_key(SUSPECTS, class), 0, MAX_CANDIDATES - 1)) do
+      local id = string.match(entry, '^%S+')
+      found[#found + 1] = { id = id, task = read_task(id), class = class, entry = entry, position = #found }
+    end
+  end
+  table.sort(found, suspects().goes_before)
+  return found
+end
+
 -- Releases the suspects for which a process has room. -> the remaining budget
 local function release_suspects(budget, ready)
   -- Suspects with the same needs find the same processes.
   local has_no_room = {}
-  for class = 0, 3 do
-    for _, entry in ipairs(redis.call('ZRANGE', list_key(SUSPECTS, class), 0, MAX_CANDIDATES - 1)) do
-      if budget <= 0 then return budget end
-      local id = string.match(entry, '^%S+')
-      local task = read_task(id)
-      local needs = table.concat({
-        task.state and route_for(id, task) or task.capability or '',
-        task.assigned_to or '',
-        task.parent or '',
-        task.lost_attempts or '',
-      }, ' ')
-      if
-        task.state ~= 'ready'
-        or task.withheld_by ~= SUSPECTS
-        or not has_no_room[needs] and suspects().may_publish(id, task)
-      then
-        release(SUSPECTS, class, entry, ready)
-        budget = budget - 1
-      else
-        has_no_room[needs] = true
-      end
+  for _, waiting in ipairs(waiting_suspects()) do
+    if budget <= 0 then return budget end
+    local id, task = waiting.id, waiting.task
+    local needs = table.concat({
+      task.state and route_for(id, task) or task.capability or '',
+      task.assigned_to or '',
+      task.parent or '',
+      task.lost_attempts or '',
+    }, ' ')
+    local is_stale = task.state ~= 'ready' or task.withheld_by ~= SUSPECTS
+    if is_stale or not has_no_room[needs] and suspects().may_publish(id, task) then
+      release(SUSPECTS, waiting.class, waiting.entry, ready)
+      budget = budget - 1
+    else
+      has_no_room[needs] = true
     end
   end
   return budget

@@ -124,6 +124,18 @@ local function choose(id, task)
   end)
 end
 
+-- Orders the suspects at the gate, each given as { task, position in the lists of the gate }.
+-- A supervisor such as Kubernetes waits longer after each crash, so the suspect with the fewest losses goes first, and
+-- healthy tasks finish before the next crash. Of two that were lost as suspects equally often, the later to start is the
+-- likelier cause. It goes first, so that it reaches the limit of losses before a long task or a parent does.
+local function goes_before(a, b)
+  local lost_a, lost_b = tonumber(a.task.lost_attempts) or 0, tonumber(b.task.lost_attempts) or 0
+  if lost_a ~= lost_b then return lost_a < lost_b end
+  local started_a, started_b = tonumber(a.task.started_at) or 0, tonumber(b.task.started_at) or 0
+  if lost_a > SUSPECT_LOSSES and started_a ~= started_b then return started_a > started_b end
+  return a.position < b.position
+end
+
 local function may_publish(id, task) return not runs_apart(task) or choose(id, task) ~= nil end
 
 -- Seats a suspect that is about to be published, or withholds it.
@@ -246,6 +258,7 @@ local function review()
 end
 
 return {
+  goes_before = goes_before,
   may_publish = may_publish,
   invite = invite,
   may_start = may_start,

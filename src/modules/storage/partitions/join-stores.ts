@@ -210,6 +210,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
         isMore: answers.some(({ isMore }) => isMore),
       };
     },
+    crashing: async (...args) => (await router.all((store) => store.crashing(...args))).flat(),
     async running(...args) {
       const all = await router.all((store) => store.running(...args));
       return {

@@ -87,6 +87,6 @@ export const backlogApproximate = gauge(
 export const tasksStuck = gauge(
   'muster_tasks_stuck',
   'Tasks that make no progress, with the kind of the item that `muster status` shows for them.',
-  { capability, kind: ['no_agent', 'tags_missing', 'agents_unavailable', 'stalled', 'hung'] },
+  { capability, kind: ['no_agent', 'tags_missing', 'agents_unavailable', 'stalled', 'hung', 'crashing'] },
   read('stuck', (needs) => needs.map((need) => [{ capability: need.capability!, kind: need.kind }, need.count]), SUMS),
 );

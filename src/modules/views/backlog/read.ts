@@ -3,12 +3,15 @@
 import { readBacklog } from '../../../core/queue/backlog/store.js';
 import { type BrokerState, withAlarm } from '../../../core/runtime/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
-import type { Running } from '../overview/store.js';
+import type { CrashingTask, Running } from '../overview/store.js';
 import { type Hung, HungAttempts, MIN_QUIET_MS } from './hung.js';
 import { type Situation, type Wait, waitsOf } from './waits.js';
 
 /** Longer than a failover or a reconnect takes. */
 export const STALL_MS = 30_000;
+
+/** One loss as the only suspect may be a coincidence, such as a failed node. */
+const CRASHING_LOSSES = 2;
 
 export interface Load extends Situation {
   readonly waits: readonly Wait[];
@@ -22,6 +25,7 @@ export interface Work extends Load {
   /** The approximate time of the latest completed task, by capability. */
   readonly successes: ReadonlyMap<string, string>;
   readonly hung: readonly Hung[];
+  readonly crashing: readonly CrashingTask[];
 }
 
 /** `now`: the time of the store, if it is known. */
@@ -50,16 +54,18 @@ export class WorkReader {
   async read(stores: OverviewStores, connection: BrokerState, load: Load): Promise<Work> {
     const idle = load.waits.filter(({ kind, idleMs }) => kind === 'ready' && idleMs >= STALL_MS);
     const capabilities = [...new Set(idle.map(({ capability }) => capability))];
-    const [broker, successes, hung, reserved] = await Promise.all([
+    const [broker, successes, hung, crashing, reserved] = await Promise.all([
       withAlarm(connection, stores.alarms),
       stores.letters.successes(),
       this.#hung.find(stores, load),
+      stores.overviews.crashing(CRASHING_LOSSES),
       Promise.all(capabilities.map((capability) => stores.overviews.reservedSlots(capability))),
     ]);
     return {
       ...load,
       broker,
       hung,
+      crashing,
       reserved: new Map(reserved.flatMap((agents) => [...agents])),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
     };

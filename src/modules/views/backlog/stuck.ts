@@ -16,6 +16,7 @@ import { readTags } from '../../../core/queue/routes/names.js';
 import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
 import { stateName } from '../../../core/queue/tasks/rules/state-names.js';
 import type { Need } from '../overview/contract.js';
+import type { CrashingTask } from '../overview/store.js';
 import type { Hung } from './hung.js';
 import { STALL_MS, type Work } from './read.js';
 import { isGated, type Wait } from './waits.js';
@@ -43,7 +44,7 @@ export function stuckNeeds(work: Work): Need[] {
     );
     return withoutIncluded(needs, work);
   });
-  return [...waiting, ...work.hung.map((hung) => hungNeed(hung, work))];
+  return [...waiting, ...work.hung.map((hung) => hungNeed(hung, work)), ...work.crashing.map(crashingNeed)];
 }
 
 const queuedIn = (waits: Waits): number => waits.reduce((sum, { queued }) => sum + queued, 0);
@@ -230,5 +231,18 @@ function hungNeed({ capability, attempts, heldUp }: Hung, work: Work): Need {
     task,
     filter,
     command: cancelCommand(filter),
+  };
+}
+
+function crashingNeed({ id, capability, lost, lostAlone }: CrashingTask): Need {
+  return {
+    kind: 'crashing',
+    title: `Task ${id} of ${capability} probably crashes its agents`,
+    note: `${lost} agents vanished while running it, and in ${lostAlone} of these attempts it was the only suspect. A task that exhausts memory does this: check the agent's log and memory limit, and whether its pod was OOMKilled. Each crash interrupts other tasks, until this one is cancelled or becomes a dead letter.`,
+    count: 1,
+    capability,
+    task: id,
+    filter: { id: [id] },
+    command: `muster task cancel ${shellQuote(id)}`,
   };
 }

@@ -1,12 +1,14 @@
 // The OverviewStore in memory.
 
+import { isSuspect } from '../../../core/queue/admission/memory/suspects.js';
 import type { MemoryLetterWorld } from '../../../core/queue/dead-letters/memory-store.js';
 import type { MemoryTaskWorld } from '../../../core/queue/tasks/memory/store.js';
 import { waitingForApproval } from '../../../core/queue/tasks/memory/views.js';
+import { SUSPECTS } from '../../../core/queue/tasks/rules/suspects.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
 import { WAIT_NOTE } from '../../../core/queue/tasks/rules/wait-note.js';
 import { type Deferred, type DeferredGroup, joinGroups } from './deferred.js';
-import type { LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
+import type { CrashingTask, LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
 
 export class MemoryOverviewStore implements OverviewStore {
   readonly #tasks: MemoryTaskWorld;
@@ -61,6 +63,16 @@ export class MemoryOverviewStore implements OverviewStore {
         quiet.push({ id, capability: task.capability, instance: holder!, since });
     }
     return { counts, held: new Map(instances.map((instance) => [instance, held.get(instance)?.size ?? 0])), quiet };
+  }
+
+  async crashing(minLostAlone: number): Promise<readonly CrashingTask[]> {
+    this.#tasks.checkAvailable();
+    const { tasks, seats } = this.#tasks.model;
+    const seated = new Set([...seats.values()].flat());
+    return [...tasks.values()]
+      .filter(({ task, withheldBy }) => withheldBy === SUSPECTS || seated.has(task.id))
+      .filter((record) => record.finishedAt === undefined && isSuspect(record) && record.lostAlone! >= minLostAlone)
+      .map(({ task, lost, lostAlone = 0 }) => ({ id: task.id, capability: task.capability, lost, lostAlone }));
   }
 
   async reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {

@@ -1,21 +1,24 @@
 // The OverviewStore on Redis. Scripts do the counting, since fetching each task would take ten times as long.
 
 import type { Redis } from 'ioredis';
+import { CLASSES } from '../../../base/bus/names.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { EPOCH } from '../../../core/queue/tasks/keys.js';
+import { SUSPECTS } from '../../../core/queue/tasks/rules/suspects.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { OverviewKeys } from './keys.js';
-import type { LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
+import type { CrashingTask, LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
 
 const script = (name: string) => loadScript('modules/views/overview', name);
 const scripts = {
   countDeferred: script('count-deferred'),
   countRunning: script('count-running'),
+  findCrashing: script('find-crashing'),
 };
 
 const scriptInfo = loadScript('modules/views/overview', 'script-info');
@@ -28,6 +31,9 @@ const RECORD_TTL_MS = 30_000;
 
 /** Instances per script call. Kept small because an agent may run thousands of tasks. */
 const BATCH = 50;
+
+/** For each priority: how many of the most recently lost suspects are checked for crashes. */
+const MAX_SUSPECTS = 500;
 
 type Count = [name: string, tasks: number];
 
@@ -114,6 +120,13 @@ export class RedisOverviewStore implements OverviewStore {
       for (const [id, capability, instance, since] of attempts) quiet.push({ id, capability, instance, since });
     }
     return { counts, held, quiet };
+  }
+
+  async crashing(minLostAlone: number): Promise<readonly CrashingTask[]> {
+    const lists = CLASSES.map((priority) => this.#keys.withheld(priority, SUSPECTS));
+    const reply = await this.#run('findCrashing', [minLostAlone, MAX_SUSPECTS, this.#keys.seats, ...lists]);
+    const rows = reply as [string, string, number, number][];
+    return rows.map(([id, capability, lost, lostAlone]) => ({ id, capability, lost, lostAlone }));
   }
 
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {

@@ -171,6 +171,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   stalled: 2,
   agents_unavailable: 2,
   hung: 1,
+  crashing: 1,
   backlog_full: 2,
   server_degraded: 2,
   breaker_open: 2,

@@ -19,6 +19,15 @@ export interface QuietAttempt {
   readonly since: number;
 }
 
+/** An unfinished task that probably crashes its agents. */
+export interface CrashingTask {
+  readonly id: string;
+  readonly capability: string;
+  /** The attempts whose agent was lost, and those of them in which it was the only suspect of its process. */
+  readonly lost: number;
+  readonly lostAlone: number;
+}
+
 export interface Running {
   readonly counts: TaskCounts;
   /** By instance. Unlike the `in_flight` of an agent, it excludes slots that are only reserved. */
@@ -43,6 +52,8 @@ export interface OverviewStore {
   countDeferred(): Promise<Deferred>;
   /** Counts the tasks that these instances run, and lists those that have been quiet since `before` or longer. */
   running(instances: readonly string[], before: number): Promise<Running>;
+  /** The tasks that were lost at least `minLostAlone` times as the only suspect, and run or wait for a process. */
+  crashing(minLostAlone: number): Promise<readonly CrashingTask[]>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>>;
   /** The label of an API key. undefined if there is no such key, or if this Redis user may not read keys. */

@@ -3,6 +3,8 @@ import { storeReader } from '../../../../src/app/stores.js';
 import { agentOf } from '../../../../src/base/instances.js';
 import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
 import { agent, capability } from '../../../../src/index.js';
+import { FleetReader } from '../../../../src/modules/views/overview/read.js';
+import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
 import { CAPABILITY, Fleet, KINDS, type TestAgent, type Work } from '../../../support/three-agents.js';
 
@@ -54,15 +56,39 @@ describe.each(KINDS.filter((kind) => kind !== 'with RabbitMQ alone'))('an agent 
     for (const work of [fresh, second]) await fleet.until(work.complete(null));
   });
 
-  it('loses only the guilty task, whose error says why', async () => {
+  it('starts the suspect with fewer losses first, and loses only the guilty task', async () => {
     const guilty = await next();
     await lose(guilty);
+    const healthy = await next();
+    expect(healthy.id).not.toBe(guilty.id);
+    expect(await fleet.until(healthy.complete(null))).toBe('counts');
     for (let loss = 0; loss < 3; loss++) await lose(await next());
     expect(await stored(guilty.id)).toMatchObject({
       reason: 'agents_lost',
       error: { message: expect.stringMatching(/^6 agents vanished .* In 4 of these attempts it was the only suspect/) },
     });
-    expect(await fleet.until((await next()).complete(null))).toBe('counts');
+  });
+
+  it('has its task reported from the second loss as the only suspect until it ends', async () => {
+    const reported = async () => {
+      const { needs } = overviewOf(await fleet.until(new FleetReader().read(storeReader(fleet.client.instance))));
+      return needs.filter(({ kind }) => kind === 'crashing');
+    };
+    await fleet.until((await next()).complete(null));
+    await lose(await next());
+    const guilty = await next();
+    expect(await reported()).toEqual([]);
+    await lose(guilty);
+    const item = {
+      task: guilty.id,
+      note: expect.stringContaining('memory'),
+      command: `muster task cancel ${guilty.id}`,
+    };
+    expect(await reported()).toMatchObject([item]);
+    const again = await next();
+    expect(await reported()).toMatchObject([item]);
+    await fleet.until(again.complete(null));
+    expect(await reported()).toEqual([]);
   });
 });
 

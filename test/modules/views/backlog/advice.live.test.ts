@@ -1,6 +1,7 @@
 // Runs the commands that `muster status` suggests. Each must affect the tasks that its item counts, and no others.
 import { once } from 'node:events';
 import { storeReader } from '../../../../src/app/stores.js';
+import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
 import { type Client, capability, NonRetryableError, type SubmitOptions } from '../../../../src/index.js';
 import type { Need, NeedKind } from '../../../../src/modules/views/overview/contract.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
@@ -74,6 +75,27 @@ it('cancels a hung task, but no task of its batch that started later or reports 
   await reach('running', [...healthy, ...hung]);
   await expectEffect(await itemOf('hung', { capability: 'export', count: 1 }, 2 * HOUR_MS), 'cancelled', hung, healthy);
   for (const id of healthy) await client.cancel(id);
+});
+
+it('cancels a task that crashes its agents, but not its neighbor', async () => {
+  const { ports, taskCommands, emitter } = w.admin.client.instance;
+  const job = capability('convert').handle((_, { signal }) => once(signal, 'abort'));
+  await w.join('bea', [job], { concurrency: 16 });
+  const lose = async (ids: string[]) => {
+    await reach('running', ids);
+    const holder = (await client.task(ids[0]!))!.agent!;
+    await rescueAll({ tasks: ports.tasks, taskCommands, emitter }, holder, 'agent_gone', { own: true });
+  };
+  const guilty = await submit('convert', {});
+  for (let loss = 0; loss < 4; loss++) await lose(guilty);
+  await reach('running', guilty);
+  const running = await itemOf('crashing', { task: guilty[0]! });
+  const others = await submit('convert', {});
+  await lose([...guilty, ...others]);
+  await reach('running', others);
+  await expectEffect(running, 'cancelled', guilty, others);
+  expect(await ports.overviews.crashing(1)).toEqual([]);
+  await client.cancel(others[0]!);
 });
 
 it('cancels the tasks that no agent offers, including those behind a limit, but no delayed one', async () => {

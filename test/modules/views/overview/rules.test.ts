@@ -35,6 +35,7 @@ const QUIET: Fleet = {
   limited: { groups: [], limits: [], isMore: false },
   running: { counts: new Map(), held: new Map(), quiet: [] },
   hung: [],
+  crashing: [],
   ranks: [],
   paused: new Map(),
   breakers: [],

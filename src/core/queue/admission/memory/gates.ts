@@ -12,10 +12,10 @@ import { earliest, type Index, type TaskModel, type TaskRecord } from '../../tas
 import { type Changes, makeReady, moveTo } from '../../tasks/memory/moves.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
 import { DEFERRED_MS, RECHECK_MS } from '../../tasks/rules/outbox.js';
-import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
+import { SUSPECTS } from '../../tasks/rules/suspects.js';
 import type { ClosedGates } from '../../tasks/store-types.js';
 import { giveUp } from './slots.js';
-import { findsSeat, reviewSeats } from './suspects.js';
+import { compareTurns, findsSeat, reviewSeats } from './suspects.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const GATE_CHECK_MS = 5000;
@@ -146,19 +146,13 @@ function isBelowProbe(model: TaskModel, { task: { lineage = {}, capability } }: 
   return ancestors.some((above) => above?.state === 'running' && above.task.capability === capability);
 }
 
-/** The class of a task's list at a gate, and its position there. */
-function placeAt(model: TaskModel, record: TaskRecord, gate: string): [PriorityClass, number] {
-  if (gate === SUSPECTS && record.lost > SUSPECT_LOSSES) return [0, -1000 * Math.floor(record.startedAt!)];
-  const isAhead = gate !== SUSPECTS && isBelowProbe(model, record, gate);
-  return [record.task.priority, Math.floor(record.readyAt!) * 1000 - (isAhead ? AHEAD : 0)];
-}
-
 /** Idempotent. `readyAt` must be set. */
 export function withhold(model: TaskModel, record: TaskRecord, gate: string, from: From = record.state): void {
   const { id, priority, locks } = record.task;
-  const [listed, first] = placeAt(model, record, gate);
-  const list: Index = model.withheld.get(listName(gate, listed)) ?? new Map();
-  model.withheld.set(listName(gate, listed), list);
+  const isAhead = gate !== SUSPECTS && isBelowProbe(model, record, gate);
+  const first = Math.floor(record.readyAt!) * 1000 - (isAhead ? AHEAD : 0);
+  const list: Index = model.withheld.get(listName(gate, priority)) ?? new Map();
+  model.withheld.set(listName(gate, priority), list);
   let position = first;
   for (const other of list.values()) if (other >= first && other <= first + 998) position += 1;
   giveUp(model, record, from, position - first);
@@ -218,15 +212,18 @@ function releaseProbe(model: TaskModel, gate: string, changes: Changes, budget: 
 
 /** Releases the suspects for which a process has room. */
 function releaseSuspects(model: TaskModel, changes: Changes, budget: number): number {
-  let left = budget;
-  for (const priority of CLASSES) {
-    for (const entry of entriesOf(model, SUSPECTS, priority, MAX_CANDIDATES)) {
-      if (left <= 0) return left;
+  const waiting = CLASSES.flatMap((priority) =>
+    entriesOf(model, SUSPECTS, priority, MAX_CANDIDATES).map((entry) => {
       const record = model.tasks.get(entry.slice(0, entry.indexOf(' ')));
-      if (record?.state === 'ready' && record.withheldBy === SUSPECTS && !findsSeat(model, record)) continue;
-      release(model, SUSPECTS, priority, entry, changes);
-      left -= 1;
-    }
+      return { priority, entry, record };
+    }),
+  );
+  let left = budget;
+  for (const { priority, entry, record } of waiting.sort((a, b) => compareTurns(a.record, b.record))) {
+    if (left <= 0) return left;
+    if (record?.state === 'ready' && record.withheldBy === SUSPECTS && !findsSeat(model, record)) continue;
+    release(model, SUSPECTS, priority, entry, changes);
+    left -= 1;
   }
   return left;
 }

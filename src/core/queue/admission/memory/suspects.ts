@@ -77,6 +77,14 @@ function chooseSeat(model: TaskModel, record: TaskRecord): Candidate | undefined
   return best && { ...best.agent, process: view.processOf(best.agent.instance), rank: best.rank };
 }
 
+/** See goes_before in suspects.lua. undefined: the task of a stale entry is gone. */
+export function compareTurns(a: TaskRecord | undefined, b: TaskRecord | undefined): number {
+  const lostA = a?.lost ?? 0;
+  const lostB = b?.lost ?? 0;
+  if (lostA !== lostB || lostA <= SUSPECT_LOSSES) return lostA - lostB;
+  return Math.floor(b?.startedAt ?? 0) - Math.floor(a?.startedAt ?? 0);
+}
+
 export const findsSeat = (model: TaskModel, record: TaskRecord): boolean =>
   !runsApart(model, record) || chooseSeat(model, record) !== undefined;
 
