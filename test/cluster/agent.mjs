@@ -1,11 +1,13 @@
 // The agent of the cluster test. It runs in a pod, on Muster's image.
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { agent, capability } from 'muster';
+import { agent, capability, NonRetryableError } from 'muster';
 
 /** The attempts in which the leaking task and its neighbors run together. All of them are suspects afterwards. */
 const SHARED_ATTEMPTS = 2;
 const CHUNK_BYTES = 32 * 2 ** 20;
+/** Twice the pod's limit. A leak without a bound would harm a node that enforces no limits. */
+const MAX_CHUNKS = 32;
 
 let runningNeighbors = 0;
 
@@ -23,7 +25,8 @@ const BEHAVIORS = {
   },
   async leak({ neighbors }, attempt) {
     if (attempt <= SHARED_ATTEMPTS) await until(() => runningNeighbors >= neighbors);
-    for (const chunks = []; ; ) chunks.push(Buffer.alloc(CHUNK_BYTES, 1));
+    const chunks = Array.from({ length: MAX_CHUNKS }, () => Buffer.alloc(CHUNK_BYTES, 1));
+    throw new NonRetryableError(`The pod survived ${chunks.length * CHUNK_BYTES} bytes, so its memory is not limited.`);
   },
 };
 

@@ -19,8 +19,9 @@ local function consider(id)
   found[#found + 1] = { id, task.capability, tonumber(task.lost_attempts), tonumber(task.lost_alone) }
 end
 
-for _, ids in ipairs(redis.call('HVALS', seats)) do
-  for id in string.gmatch(ids, '%S+') do
+local seated = redis.call('HGETALL', seats)
+for value = 2, #seated, 2 do
+  for id in string.gmatch(seated[value], '%S+') do
     consider(id)
   end
 end

@@ -94,7 +94,7 @@ it('cancels a task that crashes its agents, but not its neighbor', async () => {
   await lose([...guilty, ...others]);
   await reach('running', others);
   await expectEffect(running, 'cancelled', guilty, others);
-  expect(await ports.overviews.crashing(1)).toEqual([]);
+  expect(await client.instance.ports.overviews.crashing(1)).toEqual([]);
   await client.cancel(others[0]!);
 });
 
