@@ -281,6 +281,28 @@ describe('for any values', () => {
     }
   });
 
+  holds(
+    'every process waits for its servers, logs JSON, and is probed for life on a port that is open meanwhile',
+    (site) => {
+      for (const pod of ['manager', 'api', 'agents', 'setup'].flatMap((name) => site.component(name)))
+        for (const container of containersOf(pod.spec)) {
+          const env = site.env(pod, container);
+          expect(env).toMatchObject({ MUSTER_STARTUP: 'wait', MUSTER_LOG_FORMAT: 'json' });
+          for (const probe of [container.startupProbe, container.livenessProbe].flatMap((one) => one ?? []))
+            expect(container.ports).toContainEqual({
+              name: probe.httpGet!.port,
+              containerPort: Number(env.MUSTER_METRICS_PORT),
+            });
+        }
+    },
+  );
+
+  holds("every pod may reach OpenShift's DNS", (site) => {
+    const isDns = ({ namespaceSelector }: Values) =>
+      namespaceSelector?.matchLabels['kubernetes.io/metadata.name'] === 'openshift-dns';
+    for (const pod of site.pods) expect(openPorts(site, pod, 'egress', isDns)).toContain(5353);
+  });
+
   holds('each release of a pool has a Deployment, which KEDA scales on its own tasks', (site) => {
     for (const pool of site.values.pools) {
       const pods = site.component('agents').filter((pod) => site.valuesOf(pod) === pool);
@@ -456,10 +478,22 @@ describe('the chart', () => {
     );
   });
 
+  withHelm('keeps Flux from creating the setup Job again after it has expired', () => {
+    const jobs = render().filter((one) => one.kind === 'Job' && hookOf(one) === undefined);
+    expect(jobs).toMatchObject([
+      { metadata: { annotations: { 'helm.toolkit.fluxcd.io/driftDetection': 'disabled' } } },
+    ]);
+  });
+
+  withHelm('takes a probeTimeFactor of 1 if the values lack it, as with --reuse-values', () => {
+    const passwords = { existingSecret: 'of-all' };
+    expect(render({ passwords, probeTimeFactor: null })).toEqual(render({ passwords }));
+  });
+
   withHelm('stretches every probe and deadline by probeTimeFactor', () => {
     const seconds = (all: Resource[]): number[] => [
       ...podsOf(all)
-        .flatMap(({ spec }) => spec.containers as Values[])
+        .flatMap(({ spec }) => spec.containers as readonly Values[])
         .flatMap(({ startupProbe: startup, livenessProbe, readinessProbe }) => [
           ...[startup, livenessProbe, readinessProbe].filter(Boolean).map((probe) => probe.timeoutSeconds ?? 1),
           ...(startup ? [startup.periodSeconds * startup.failureThreshold] : []),

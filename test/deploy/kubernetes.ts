@@ -269,8 +269,10 @@ function wrongMuster(workload: Resource, pod: PodSpec, container: Container, all
     found.push('it is restarted for something else than itself');
   const readiness = container.args?.[0] === 'api' ? '/readyz?needs=store' : '/readyz';
   if (container.readinessProbe?.httpGet?.path !== readiness) found.push('it is not asked whether it is ready');
-  const served = container.args?.[0] === 'api' ? env.MUSTER_API_PORT : env.MUSTER_METRICS_PORT;
   for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
+    // An API server opens its own port only once it has started.
+    const isApiPort = container.args?.[0] === 'api' && probe === container.readinessProbe;
+    const served = isApiPort ? env.MUSTER_API_PORT : env.MUSTER_METRICS_PORT;
     const port = container.ports?.find(({ name }) => name === probe?.httpGet?.port)?.containerPort;
     if (String(port) !== served) found.push(`it is probed on ${probe?.httpGet?.port}, and listens on ${served}`);
   }

@@ -50,7 +50,7 @@ const BROKER_METRICS = 15692;
  * endpoint; the receivers of notifications; the bucket; the API.
  */
 const BESIDES: readonly (readonly [policy: string, ports: readonly number[]])[] = [
-  ['muster-names', [53]],
+  ['muster-names', [53, 5353]],
   ['muster-rabbitmq', [443, 6443, 4369, 25672]],
   ['muster-access', MANAGEMENT],
   ['muster-notifications', [443]],

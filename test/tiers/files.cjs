@@ -110,6 +110,7 @@ const LONG = [
   'access/templates.live.test.ts',
   'e2e/agent-watch.test.ts',
   'e2e/documented-commands.test.ts',
+  'e2e/first-start.test.ts',
   'e2e/guide-examples.test.ts',
   'e2e/incident.test.ts',
   'e2e/linked-checkout.test.ts',

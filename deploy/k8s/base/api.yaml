@@ -60,8 +60,9 @@ spec:
             requests: { cpu: 100m, memory: 192Mi }
             limits: { memory: 512Mi }
           # Checks only the process: a RabbitMQ or Redis outage must not restart the fleet.
-          startupProbe: { httpGet: { path: /healthz, port: http }, periodSeconds: 2, failureThreshold: 60 }
-          livenessProbe: { httpGet: { path: /healthz, port: http }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 4 }
+          # Only this port is open while the process waits for its servers.
+          startupProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 2, failureThreshold: 60 }
+          livenessProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 4 }
           # Only Redis: while RabbitMQ is down, the API and the dashboard must stay reachable.
           readinessProbe: { httpGet: { path: '/readyz?needs=store', port: http }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
           securityContext:

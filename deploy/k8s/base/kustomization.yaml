@@ -20,6 +20,8 @@ configMapGenerator:
     literals:
       - MUSTER_ENV=kubernetes
       - MUSTER_REQUIRE_SERVERS=true
+      - MUSTER_STARTUP=wait
+      - MUSTER_LOG_FORMAT=json
       - MUSTER_LOG_LEVEL=info
       - MUSTER_METRICS_HOST=0.0.0.0
       - MUSTER_METRICS_PORT=9464

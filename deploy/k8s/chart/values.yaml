@@ -10,10 +10,12 @@ image:
   # Names of Secrets, for all pods.
   pullSecrets: []
 
-# Settings of all processes that connect to the servers (docs/reference/settings.md). HTTP pools get only MUSTER_DEFAULTS.
+# Settings of all processes that connect to the servers (docs/reference/settings.md). HTTP pools get only the first three.
 # An external server requires MUSTER_PREFIX, which must differ between installations. Otherwise it is muster.
 settings:
   MUSTER_DEFAULTS: '0.3'
+  MUSTER_STARTUP: wait
+  MUSTER_LOG_FORMAT: json
   MUSTER_ENV: kubernetes
   MUSTER_LOG_LEVEL: info
 # For settings from Secrets, in the format of Kubernetes.

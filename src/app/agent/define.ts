@@ -10,6 +10,7 @@ import { outsideWork } from '../../core/context/running-work.js';
 import { rosterLoginOf } from '../../core/queue/access/identity.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
+import { requireInboxOrManager } from '../../core/runtime/agent/intake/agent-queues.js';
 import { warnOfOptions } from '../client/arguments.js';
 import type { Client } from '../client/client.js';
 import {
@@ -20,6 +21,7 @@ import {
   TYPO_CHECKED,
   watchOffers,
 } from '../client/connect.js';
+import { waitToStart } from '../client/wait-to-start.js';
 import { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
 
@@ -47,6 +49,7 @@ export function agent(
   const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {
+      if (instance.config.MUSTER_STARTUP === 'wait') await requireInboxOrManager(instance, id);
       let closeMetrics = async (): Promise<void> => {};
       const running = await RunningAgent.start(id, list, options, instance, async () => {
         // Closed last, so that health probes get a response while the agent drains.
@@ -68,11 +71,15 @@ export function agent(
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {
       const { ports, config } = over.instance;
-      const instance = await Instance.open(ports, config, id);
-      return startOn(instance, async () => undefined);
+      return waitToStart({ config, component: 'agent', memory: ports.redis === undefined }, async () =>
+        startOn(await Instance.open(ports, config, id), async () => undefined),
+      );
     }
     checkOptions('start', over, CONNECT_OPTIONS, TYPO_CHECKED);
     const config = configOf(over);
+    return waitToStart({ config, component: 'agent', memory: over.memory }, () => connectAndStart(config, over));
+  };
+  const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
       const instance = await Instance.open(ports, config, id);

@@ -40,6 +40,7 @@ import { openPartitions } from './partitions.js';
 import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { storageUse } from './storage-use.js';
+import { waitToStart } from './wait-to-start.js';
 
 export interface ConnectOptions {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
@@ -61,14 +62,16 @@ export interface ConnectOptions {
 
 /**
  * Connects to RabbitMQ and Redis. Rejects with BROKER_REFUSED / STORE_REFUSED (login), BROKER_UNAVAILABLE /
- * STORE_UNAVAILABLE, or INVALID_CONFIG.
+ * STORE_UNAVAILABLE, or INVALID_CONFIG. With MUSTER_STARTUP=wait, it waits for the servers and the login instead.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options, CONNECT_OPTIONS, TYPO_CHECKED);
-  return connectAs('client', options);
+  const config = configOf(options);
+  const starting = { config, component: 'client', memory: options.memory };
+  return outsideWork(() => waitToStart(starting, () => openClient(config, options)));
 }
 
-/** Like connect(), for a process that is called `usualName` if its login allows that. */
+/** Like connect(), for a process that is called `usualName` if its login allows that. It ignores MUSTER_STARTUP. */
 export async function connectAs(usualName: string, options: ConnectOptions): Promise<Client> {
   return outsideWork(() => openClient(configOf(options), options, usualName));
 }

@@ -3,6 +3,7 @@
 import { isMainThread } from 'node:worker_threads';
 import type { Config } from '../../base/process/config.js';
 import { type EndSignal, exitCodeOf, onSignals } from '../../base/process/signals.js';
+import { statusLine } from '../../base/telemetry/status-line.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { formatDuration } from '../../base/time/duration.js';
 
@@ -63,7 +64,7 @@ async function end(name: EndSignal): Promise<void> {
   if (!endsProcess && ![...hooks].some(({ kind }) => kind === 'agent' || kind === 'manager')) return unlisten();
   isShuttingDown = true;
   if (!endsProcess) setTimeout(unlisten, SAME_MS).unref();
-  process.stderr.write(`${shutdownMessage(name, endsProcess)}\n`);
+  process.stderr.write(statusLine(shutdownMessage(name, endsProcess)));
   // Agents first, since their handlers may still submit through clients while they finish.
   await Promise.all([stopAll('agent'), endsProcess && stopAll('listeners')]);
   if (!endsProcess) await new Promise((resolve) => setTimeout(resolve, CUSTOM_SHUTDOWN_MS).unref());

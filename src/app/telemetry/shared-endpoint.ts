@@ -5,32 +5,45 @@
 import { InvalidConfig } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import type { Config } from '../../base/process/config.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
-import { probesOf } from './health.js';
+import { type Missing, probesOf } from './health.js';
 import { type ProcessMetrics, processMetrics } from './process-metrics.js';
 import { type MetricsServer, type Probes, type Report, servePrometheus } from './prometheus.js';
 import type { SlotsOf } from './slots.js';
 
 interface Member {
-  readonly instance: Instance;
+  readonly config: Config;
+  /** Undefined for a start that has not finished. */
+  readonly instance?: Instance;
+  /** What that start waits for. */
+  readonly missing?: () => Missing | undefined;
   readonly agent?: SlotsOf;
   readonly offs: Cancel[];
 }
 
 /** By host and port. */
 const endpoints = new Map<string, Endpoint>();
-const addressOf = ({ config }: Instance, port: number): string => `${config.MUSTER_METRICS_HOST} ${port}`;
+const addressOf = (config: Config, port: number): string => `${config.MUSTER_METRICS_HOST} ${port}`;
 
 /** Rejects with INVALID_CONFIG if another process has the port. `close()` of the result leaves the endpoint. */
 export const joinAsAgent = (instance: Instance, port: number, agent: SlotsOf): Promise<MetricsServer> =>
-  (endpoints.get(addressOf(instance, port)) ?? new Endpoint()).join({ instance, agent, offs: [] }, port);
+  join({ config: instance.config, instance, agent, offs: [] }, port);
+
+/** Like joinAsAgent(), for an agent, host or client that is still starting. */
+export const joinWhileStarting = (config: Config, port: number, missing: Member['missing']): Promise<MetricsServer> =>
+  join({ config, missing, offs: [] }, port);
+
+const join = (member: Member, port: number): Promise<MetricsServer> =>
+  (endpoints.get(addressOf(member.config, port)) ?? new Endpoint()).join(member, port);
 
 /** Like joinAsAgent(), but also rejects if the port has another host. */
 export function joinAsHost(instance: Instance, port: number, metrics: ProcessMetrics): Promise<MetricsServer> {
-  const known = endpoints.get(addressOf(instance, port));
+  const { config } = instance;
+  const known = endpoints.get(addressOf(config, port));
   const endpoint = known === undefined || known.hasHost ? new Endpoint() : known;
-  return endpoint.join({ instance, offs: [endpoint.useMetrics(metrics)] }, port);
+  return endpoint.join({ config, instance, offs: [endpoint.useMetrics(metrics)] }, port);
 }
 
 class Endpoint {
@@ -53,9 +66,9 @@ class Endpoint {
   }
 
   async join(member: Member, port: number): Promise<MetricsServer> {
-    const { instance, agent, offs } = member;
-    const address = addressOf(instance, port);
-    if (agent !== undefined) this.#ofAgents ??= processMetrics(instance.ports);
+    const { config, instance, agent, offs } = member;
+    const address = addressOf(config, port);
+    if (instance !== undefined && agent !== undefined) this.#ofAgents ??= processMetrics(instance.ports);
     for (const metrics of [this.#ofAgents, this.#ofHost]) countIn(metrics, member);
     this.#members.add(member);
     if (!endpoints.has(address)) endpoints.set(address, this);
@@ -64,8 +77,8 @@ class Endpoint {
       for (const off of offs.splice(0)) off();
       if (this.#members.size === 0 && endpoints.get(address) === this) endpoints.delete(address);
     };
-    const host = instance.config.MUSTER_METRICS_HOST;
-    const expose = (accept?: string) => (this.#ofHost ?? this.#ofAgents)!.expose(accept);
+    const host = config.MUSTER_METRICS_HOST;
+    const expose = async (accept?: string) => (this.#ofHost ?? this.#ofAgents)?.expose(accept) ?? NO_METRICS;
     this.#server ??= servePrometheus({ expose }, { port, host, probes: this.#probes() });
     const server = await this.#server.catch((error) => {
       leave();
@@ -80,10 +93,13 @@ class Endpoint {
 
   #probes(): Probes {
     const ofMembers = (): Probes[] => {
-      const all = [...this.#members].map(({ instance }) => instance);
+      const all = [...this.#members].flatMap(({ instance }) => instance ?? []);
       // A member that has just stopped is no reason to restart the others.
       const open = all.filter(({ closed }) => !closed);
-      return (open.length > 0 ? open : all).map((instance) => probesOf(instance));
+      const started = (open.length > 0 ? open : all).map((instance) => probesOf(instance));
+      const missing = [...this.#members].flatMap((member) => member.missing?.() ?? []);
+      // A start that has not failed yet does not count against the members that work.
+      return missing.length > 0 || started.length === 0 ? [startingProbes(missing), ...started] : started;
     };
     const worst = (reports: Report[]): Report => reports.find(({ ok }) => !ok) ?? reports[0]!;
     return {
@@ -93,8 +109,15 @@ class Endpoint {
   }
 }
 
+const NO_METRICS = { contentType: 'text/plain; version=0.0.4; charset=utf-8', text: '' };
+
+const startingProbes = (missing: readonly Missing[]): Probes => ({
+  alive: () => ({ ok: true, body: { status: 'ok' } }),
+  ready: async () => ({ ok: false, body: { status: 'starting', missing } }),
+});
+
 function countIn(metrics: ProcessMetrics | undefined, { instance, agent, offs }: Member): void {
-  if (metrics !== undefined && agent !== undefined) offs.push(metrics.add(instance, [agent]));
+  if (metrics !== undefined && instance !== undefined && agent !== undefined) offs.push(metrics.add(instance, [agent]));
 }
 
 /** INVALID_CONFIG for a port that cannot be opened. `name`: the setting. */

@@ -103,6 +103,10 @@ export const settings = z.object({
     description:
       'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',
   }),
+  MUSTER_STARTUP: z.enum(['fail', 'wait']).default('fail').meta({
+    description:
+      'wait: `connect()`, agents, managers, API servers, `muster access apply` and `muster topology apply` wait for missing servers, logins and queues instead of failing. Meanwhile the process is alive and not ready.',
+  }),
   MUSTER_POSTGRES_URL: postgresUrl.optional().meta({
     description:
       'PostgreSQL URL for workflow and graph state, the archive of finished work, the journal, and a copy of the configuration. Default: only Redis is used.',
@@ -606,6 +610,10 @@ export const settings = z.object({
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')
     .meta({ description: 'Minimum level of log lines on stderr.' }),
+  MUSTER_LOG_FORMAT: z.enum(['text', 'json']).default('text').meta({
+    description:
+      'json: long-running processes also report their start and end as JSON lines, unless stderr is a terminal. Only the environment can set it.',
+  }),
   MUSTER_TASK_LOG_LEVEL: z
     .enum(['debug', 'info', 'warn', 'error', 'silent'])
     .default('info')

@@ -1,7 +1,8 @@
 // serveApi() runs the HTTP API in this process. The API is stateless, so any number of instances can run or fail.
 
 import { keysFor } from '../../app/catalog.js';
-import { type ConnectOptions, connect } from '../../app/client/connect.js';
+import { type ConnectOptions, configOf, connectAs } from '../../app/client/connect.js';
+import { waitToStart } from '../../app/client/wait-to-start.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import { isLoopback } from '../../base/net/loopback.js';
 import { clientTls } from '../../base/net/tls.js';
@@ -25,7 +26,11 @@ export interface ServedApi {
 export async function serveApi(options: Omit<ConnectOptions, 'name' | 'memory'> = {}): Promise<ServedApi> {
   const missing = missingPackage('The HTTP API');
   if (missing !== undefined) throw missing;
-  const client = await connect({ ...options, name: 'api' });
+  return waitToStart({ config: configOf(options), component: 'api' }, () => start(options));
+}
+
+async function start(options: ConnectOptions): Promise<ServedApi> {
+  const client = await connectAs('api', { ...options, name: 'api' });
   const { config, id, ports } = client.instance;
   const { MUSTER_API_HOST: host, MUSTER_API_PORT: port, MUSTER_PREFIX: prefix, REDIS_URL: url } = config;
   const closeSteps = [() => client.close()];

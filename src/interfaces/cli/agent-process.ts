@@ -22,7 +22,7 @@ export type ChildMessage =
   | { readonly kind: 'failed'; readonly code: string; readonly message: string };
 
 const [file = '', id] = process.argv.slice(2).filter((word) => word !== '--watch');
-let running: readonly RunningAgent[] = [];
+const running: RunningAgent[] = [];
 let stopping: Promise<void> | undefined;
 
 const report = (message: ChildMessage): Promise<void> =>
@@ -32,8 +32,10 @@ const report = (message: ChildMessage): Promise<void> =>
   });
 
 async function start(agents: readonly AgentDefinition[]): Promise<void> {
-  const starting = await Promise.allSettled(agents.map((agent) => agent.start({ signals: false })));
-  running = starting.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+  // Recorded one by one, so that a signal drains those that run while another still waits.
+  const starting = await Promise.allSettled(
+    agents.map(async (agent) => running.push(await agent.start({ signals: false }))),
+  );
   for (const one of starting) if (one.status === 'rejected') throw one.reason;
   for (const agent of running) {
     void agent.ended.then((how) => {

@@ -35,6 +35,7 @@ from ._time import Duration, seconds
 from ._transport import Transport, log
 from ._untrusted import Guard
 from ._worker import MAX_HELD, Invoke, Offer, Worker
+from .errors import Forbidden, MusterError, Unauthenticated
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -43,6 +44,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 Exposure = list[Literal["a2a", "mcp"]] | dict[str, Any]
 
 _STARTUP_RETRY = 30
+_STARTUP_PAUSE = 2
 
 
 def _record(
@@ -338,13 +340,13 @@ class Agent(Listeners):
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
         card = {**self._card, **present(defaults=chosen_level(self._defaults)), "process_id": _process_id(os.getpid())}
-        transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
+        waits = os.environ.get("MUSTER_STARTUP") == "wait"
+        transport = Transport(find_endpoint(self._url, self._api_key), 0 if waits else _STARTUP_RETRY, self.id)
         card = {**card, "capacity": self._concurrency, "capabilities": capabilities}
         session = Session(transport, card, tuple(self._middleware))
         try:
             await self._processes.start(transport.endpoint, self.id)
-            await self._subscribe(session)
-            await session.register()
+            await self._join(session, waits)
         except BaseException:
             await self._processes.close()
             await transport.close()
@@ -353,6 +355,21 @@ class Agent(Listeners):
         self._transport, self._pid = transport, os.getpid()
         self._stopping, self._hurry = asyncio.Event(), asyncio.Event()
         self._serving = asyncio.create_task(self._serve(session))
+
+    async def _join(self, session: Session, waits: bool) -> None:
+        """If it `waits`, it also outlasts a refused API key, which may not exist yet. It logs each cause once."""
+        logged: set[str] = set()
+        while True:
+            try:
+                await self._subscribe(session)
+                return await session.register()
+            except MusterError as error:
+                if not (waits and (error.retryable or isinstance(error, Unauthenticated | Forbidden))):
+                    raise
+                if str(error) not in logged:
+                    log.warning("Waiting to start. %s", error)
+                logged.add(str(error))
+            await asyncio.sleep(_STARTUP_PAUSE)
 
     async def stop(self) -> None:
         """Drains and deregisters the agent. Raises the error that stopped it earlier, such as AgentReplaced."""

@@ -2,6 +2,9 @@
 
 import json
 import logging
+import os
+import sys
+from datetime import datetime, timezone
 
 from ._attempt import current_attempt
 
@@ -11,7 +14,19 @@ _MAX_CHARACTERS = 8000
 
 def log_to_stderr(level: int) -> None:
     """Has no effect if the application has configured logging."""
-    logging.basicConfig(level=level, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    handler = logging.StreamHandler()
+    if os.environ.get("MUSTER_LOG_FORMAT") == "json" and not sys.stderr.isatty():
+        handler.setFormatter(_JsonLines())
+    logging.basicConfig(level=level, format="%(asctime)s %(levelname)s %(name)s: %(message)s", handlers=[handler])
+
+
+class _JsonLines(logging.Formatter):
+    """The format of the log of Muster's other processes."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        time = datetime.fromtimestamp(record.created, timezone.utc).isoformat(timespec="milliseconds")
+        message = super().format(record)
+        return json.dumps({"level": _level(record.levelno), "time": time, "component": record.name, "msg": message})
 
 
 class TaskLogHandler(logging.Handler):

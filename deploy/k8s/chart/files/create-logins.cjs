@@ -1,12 +1,14 @@
 // Runs `muster access apply` in the setup Job. Kubernetes cannot percent-encode a Secret, so the administrators' logins
 // are added to the URLs here.
-const { spawnSync } = require('node:child_process');
+const { spawn } = require('node:child_process');
+const { once } = require('node:events');
 const { writeFileSync } = require('node:fs');
 const { connect } = require('node:net');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const { env } = process;
 const ownServers = JSON.parse(env.SETUP_WAIT_FOR);
+const log = (level, msg) => console.error(JSON.stringify({ level, time: new Date(), component: 'setup', msg }));
 
 function addLogin(setting, server) {
   const login = ['_ADMIN_USER', '_ADMIN_PASSWORD'].map((part) => env[server + part]);
@@ -29,7 +31,7 @@ const listens = (host, port) =>
 
 async function main() {
   for (const address of ownServers) {
-    console.log(`Waiting for ${address}`);
+    log('info', `Waiting for ${address}`);
     while (!(await listens(...address.split(':')))) await sleep(2000);
   }
   addLogin('MUSTER_MANAGEMENT_URL', 'RABBITMQ');
@@ -37,10 +39,11 @@ async function main() {
   addLogin('MUSTER_POSTGRES_URL', 'POSTGRES');
   const args = process.argv.slice(1);
   writeFileSync(args[args.indexOf('--agents') + 1], env.SETUP_ROSTER);
-  const { status, error } = spawnSync('muster', args, { stdio: 'inherit' });
-  if (error !== undefined) throw error;
-  if (status === 2 && !args.includes('--rotate')) console.error('In the chart, the value passwords.rotate adds --rotate.');
+  const [status] = await once(spawn('muster', args, { stdio: 'inherit' }), 'exit');
+  if (status === 2 && !args.includes('--rotate')) log('error', 'In the chart, the value passwords.rotate adds --rotate.');
   process.exitCode = status ?? 1;
 }
 
+// This is PID 1, which has no default reaction to signals. Its end also ends the command.
+process.on('SIGTERM', () => process.exit(143));
 main();

@@ -9,7 +9,7 @@ const NEVER_STARTED = 'it was replaced before its first pod started';
 const pools = JSON.parse(process.env.SETUP_POOLS);
 
 function muster(...args) {
-  console.log('muster release', ...args);
+  console.log(JSON.stringify({ level: 'info', time: new Date(), component: 'setup', msg: `muster release ${args.join(' ')}` }));
   const options = { env: { ...process.env, MUSTER_ACTOR: ACTOR }, stdio: ['ignore', 'pipe', 'inherit'] };
   return JSON.parse(execFileSync('muster', ['release', ...args, '--json'], options));
 }

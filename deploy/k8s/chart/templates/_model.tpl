@@ -7,6 +7,8 @@ templates see the same generated passwords.
   {{- $name := include "muster.name" . }}
   {{- $_ := set . "model" (dict "name" $name "secret" (print $name "-passwords") "passwords" dict "keys" dict) }}
   {{- $_ := set .model "prefix" (.Values.settings.MUSTER_PREFIX | default "muster") }}
+  {{- /* `helm upgrade --reuse-values` omits the defaults of new values. */}}
+  {{- $_ := set .Values "probeTimeFactor" (.Values.probeTimeFactor | default 1) }}
   {{- $_ := set .model "stored" dict }}
   {{- if not .Values.passwords.existingSecret }}
     {{- include "muster.model.stored" . }}

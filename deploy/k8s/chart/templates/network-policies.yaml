@@ -12,6 +12,10 @@ spec:
   {{- $rules := dict "ingress" list "egress" list }}
   {{- /* To any address: a node-local or cloud resolver matches no selector. */}}
   {{- $_ := set $rules "egress" (list (dict "ports" (list (dict "protocol" "UDP" "port" 53) (dict "protocol" "TCP" "port" 53)))) }}
+  {{- /* OpenShift's DNS pods listen on 5353, and policies apply after the Service has translated the port. */}}
+  {{- $openShift := list (dict "namespaceSelector" (dict "matchLabels" (dict "kubernetes.io/metadata.name" "openshift-dns"))) }}
+  {{- $ports := list (dict "protocol" "UDP" "port" 5353) (dict "protocol" "TCP" "port" 5353) }}
+  {{- $_ := set $rules "egress" (append $rules.egress (dict "to" $openShift "ports" $ports)) }}
   {{- range $direction, $field := dict "ingress" "from" "egress" "to" }}
     {{- range get $ $direction | default list }}
       {{- $ports := list }}

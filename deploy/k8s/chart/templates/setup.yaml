@@ -88,10 +88,12 @@ spec:
 {{- $spec := include "muster.setup.spec" (dict "root" .) }}
 {{- /* A Job cannot be changed, so another revision or content needs another name. */}}
 {{- $name := printf "%s-setup-%d-%s" $model.name .Release.Revision (sha256sum $spec | trunc 6) }}
+{{- /* Flux would otherwise create the Job again after it has expired, and so undo a manual promotion. */}}
+{{- $annotations := dict "argocd.argoproj.io/hook" "Sync" "helm.toolkit.fluxcd.io/driftDetection" "disabled" }}
 ---
 apiVersion: batch/v1
 kind: Job
-{{ include "muster.metadata" (dict "root" . "name" $name "labels" $labels "wave" 1 "annotations" (dict "argocd.argoproj.io/hook" "Sync")) }}
+{{ include "muster.metadata" (dict "root" . "name" $name "labels" $labels "wave" 1 "annotations" $annotations) }}
 {{- $spec }}
 ---
 {{- /* Argo CD does not compare hooks, so a change to the Job alone would start no sync. */}}

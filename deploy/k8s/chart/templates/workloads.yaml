@@ -33,7 +33,7 @@
   {{- $_ := set $env "AGENT_ID" $workload.id }}
   {{- $_ := set $env "MUSTER_API_URL" (printf "http://%s-api:8009" $model.name) }}
   {{- $_ := set $env "MUSTER_API_KEY" (dict "name" $values.apiKey.existingSecret "key" ($values.apiKey.key | default "MUSTER_API_KEY")) }}
-  {{- with $.Values.settings.MUSTER_DEFAULTS }}{{ $_ := set $env "MUSTER_DEFAULTS" . }}{{ end }}
+  {{- $_ := merge $env (pick $.Values.settings "MUSTER_DEFAULTS" "MUSTER_STARTUP" "MUSTER_LOG_FORMAT") }}
 {{- end }}
 {{- with $values.release }}{{ $_ := set $env "MUSTER_RELEASE" . }}{{ end }}
 {{- range $name, $value := $values.settings }}{{ $_ := set $env $name $value }}{{ end }}
@@ -93,20 +93,20 @@ spec:
           {{- end }}
           {{- include "muster.env" (dict "root" $ "env" $env "extras" $extras) | nindent 10 }}
           {{- if $hasProbes }}
-          {{- $portName := $connects | ternary "metrics" "probes" }}
-          {{- $port := $isApi | ternary "http" $portName }}
+          {{- $port := $connects | ternary "metrics" "probes" }}
           ports:
-            - { name: {{ $portName }}, containerPort: 9464 }
+            - { name: {{ $port }}, containerPort: 9464 }
             {{- if $isApi }}
             - { name: http, containerPort: 8009 }
           {{- /* Keeps serving until Services and ingresses have stopped sending requests to this pod. */}}
           lifecycle: { preStop: { exec: { command: [sleep, '10'] } } }
             {{- end }}
           {{- /* A server's outage must not restart the fleet, and the API must stay reachable while RabbitMQ is down. */}}
+          {{- /* Only this port is open while a process waits for its servers. */}}
           startupProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 2{{ if gt (int $.Values.probeTimeFactor) 1 }}, timeoutSeconds: {{ int $.Values.probeTimeFactor }}{{ end }}, failureThreshold: {{ mul 60 $.Values.probeTimeFactor }} }
           {{- /* A synchronous step blocks the probe, and may take as long as a drain. */}}
           livenessProbe: { httpGet: { path: /healthz, port: {{ $port }} }, periodSeconds: 15, timeoutSeconds: {{ mul 5 $.Values.probeTimeFactor }}, failureThreshold: {{ divf $drain 15 | ceil | add 2 | max 4 }} }
-          readinessProbe: { httpGet: { path: '/readyz{{ if $isApi }}?needs=store{{ end }}', port: {{ $port }} }, periodSeconds: 10, timeoutSeconds: {{ mul 3 $.Values.probeTimeFactor }}, failureThreshold: 2 }
+          readinessProbe: { httpGet: { path: '/readyz{{ if $isApi }}?needs=store{{ end }}', port: {{ $isApi | ternary "http" $port }} }, periodSeconds: 10, timeoutSeconds: {{ mul 3 $.Values.probeTimeFactor }}, failureThreshold: 2 }
           {{- end }}
           volumeMounts: {{ toJson $pod.mounts }}
       volumes: {{ toJson $pod.volumes }}

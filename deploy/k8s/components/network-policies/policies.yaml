@@ -14,6 +14,9 @@ spec:
   egress:
     # To any address: a node-local or cloud resolver matches no selector.
     - ports: [{ protocol: UDP, port: 53 }, { protocol: TCP, port: 53 }]
+    # OpenShift's DNS pods listen on 5353, and policies apply after the Service has translated the port.
+    - to: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: openshift-dns } } }]
+      ports: [{ protocol: UDP, port: 5353 }, { protocol: TCP, port: 5353 }]
 ---
 # RabbitMQ and Redis, inside or outside the cluster, with or without TLS; and the trace and log collectors.
 apiVersion: networking.k8s.io/v1

@@ -35,6 +35,8 @@ spec:
             - name: INSTALLED_DEFAULTS
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - { name: MUSTER_API_URL, value: 'http://muster-api:8009' }
+            - { name: MUSTER_STARTUP, value: wait }
+            - { name: MUSTER_LOG_FORMAT, value: json }
           resources:
             requests: { cpu: 50m, memory: 64Mi }
             limits: { memory: 256Mi }

@@ -3,6 +3,10 @@
 import { writeSync } from 'node:fs';
 import colors from 'picocolors';
 import { redactPayload } from '../../../base/telemetry/redact.js';
+import { logsOnlyJson, statusLine } from '../../../base/telemetry/status-line.js';
+
+/** Of the process, because main() prints the error of a command with an Output of its own. */
+let isLog = false;
 
 export class Output {
   readonly json: boolean;
@@ -11,10 +15,26 @@ export class Output {
     this.json = json;
   }
 
+  /** For the main command of a container. With MUSTER_LOG_FORMAT=json, its text becomes JSON lines from now on. */
+  belongsToLog(): void {
+    isLog = !this.json && logsOnlyJson();
+  }
+
+  /** The `url` of a server that listens on `host`. A log is read on other machines, so it names no loopback address. */
+  address(url: string, host: string): string {
+    if (!isLog || (host !== '0.0.0.0' && host !== '::')) return url;
+    return url.replace(new URL(url).hostname, host === '::' ? '[::]' : host);
+  }
+
+  /** Ends the line in which a long-running command reports its start. */
+  get stopHint(): string {
+    return isLog ? '' : '; press Ctrl-C to stop';
+  }
+
   /** The result of the command: `document` with --json, otherwise `text`. */
   result(document: unknown, text: () => string | readonly string[]): void {
     if (this.json) write(1, `${printableJson(document, 2)}\n`);
-    else write(1, `${printable([text()].flat().join('\n'), paint)}\n`);
+    else writeText(1, printable([text()].flat().join('\n'), paint));
   }
 
   /**
@@ -28,11 +48,11 @@ export class Output {
 
   /** One item of a stream. */
   item(document: unknown, text: () => string): void {
-    write(1, `${this.json ? printableJson(document) : printable(text(), paint)}\n`);
+    writeText(1, this.json ? printableJson(document) : printable(text(), paint));
   }
 
   note(text: string): void {
-    write(2, `${printable(text, paintErr)}\n`);
+    writeText(2, printable(text, paintErr));
   }
 
   /** Shows a progress line that the next output replaces. Prints nothing if stderr is not a terminal. */
@@ -47,8 +67,12 @@ export class Output {
   /** With --json the error takes a single line, because the command may be printing a stream. */
   error(text: string, document: unknown): void {
     if (this.json) write(1, `${printableJson({ error: document })}\n`);
-    write(2, `${paintErr.red('error')}: ${printable(text)}\n`);
+    write(2, isLog ? statusLine(text, 'error') : `${paintErr.red('error')}: ${printable(text)}\n`);
   }
+}
+
+function writeText(stream: 1 | 2, text: string): void {
+  write(stream, isLog ? statusLine(text) : `${text}\n`);
 }
 
 let hasProgressLine = false;

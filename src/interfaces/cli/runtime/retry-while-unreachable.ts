@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
-import { loadConfig } from '../../../base/process/config.js';
+import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
 import { formatDuration } from '../../../base/time/duration.js';
 import { checkBroker, checkStore } from './connections.js';
 
@@ -11,11 +11,15 @@ const UNREACHABLE: readonly string[] = ['BROKER_UNAVAILABLE', 'STORE_UNAVAILABLE
 const PAUSE_MS = 1000;
 const LOG_INTERVAL_MS = 60_000;
 
+/** Whether each start already waits, also for its login (app/client/wait-to-start.ts). */
+export const waitsToStart = (): boolean => fromEnvironment('MUSTER_STARTUP') === 'wait';
+
 /**
  * Retries `start` while RabbitMQ or Redis is unreachable. Logs immediately, then every minute, and on recovery. Rejects
  * with any other error, such as a failed login.
  */
 export async function retryWhileUnreachable<T>(start: () => Promise<T>, log: (line: string) => void): Promise<T> {
+  if (waitsToStart()) return start();
   const startedAt = performance.now();
   let loggedAt: number | undefined;
   const logError = (error: unknown): void => {

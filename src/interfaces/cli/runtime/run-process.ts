@@ -7,7 +7,8 @@ import { InvalidConfig } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { loadConfig } from '../../../base/process/config.js';
 import { onSignals } from '../../../base/process/signals.js';
-import { retryWhileUnreachable } from './retry-while-unreachable.js';
+import { statusLine } from '../../../base/telemetry/status-line.js';
+import { retryWhileUnreachable, waitsToStart } from './retry-while-unreachable.js';
 
 /** The stdout line that signals readiness to the parent. */
 export const READY = 'muster: ready';
@@ -25,14 +26,14 @@ export async function runProcess(start: () => Promise<Stoppable>): Promise<void>
   let started: Stoppable | undefined;
   let exitCode: number | undefined;
   /** Still waiting for RabbitMQ or Redis, so there is nothing to stop. */
-  let isWaiting = false;
+  let isWaiting = waitsToStart();
   const end = async (code: number): Promise<void> => {
     const isFirst = exitCode === undefined;
     exitCode = Math.max(exitCode ?? 0, code);
     if (started === undefined && isWaiting) process.exit(exitCode);
     if (!isFirst || started === undefined) return;
     await started.stop().catch((error) => {
-      writeLine(`The process did not stop cleanly: ${errorMessage(error)}`);
+      writeLine(`The process did not stop cleanly: ${errorMessage(error)}`, 'error');
       exitCode = 1;
     });
     process.exit(exitCode);
@@ -55,7 +56,7 @@ export async function runProcess(start: () => Promise<Stoppable>): Promise<void>
       writeLine(line);
     });
   } catch (error) {
-    writeLine(`The process could not start. ${errorMessage(error)}`);
+    writeLine(`The process could not start. ${errorMessage(error)}`, 'error');
     process.exit(1);
   }
   if (exitCode !== undefined) {
@@ -63,7 +64,7 @@ export async function runProcess(start: () => Promise<Stoppable>): Promise<void>
     await started.stop().catch(() => undefined);
     process.exit(exitCode);
   }
-  process.stdout.write(`${READY}\n`);
+  process.stdout.write(statusLine(READY));
 }
 
 /** Without addresses the SDK would run in memory, where no other process can reach it. */
@@ -75,6 +76,6 @@ function requireAddresses(): void {
 }
 
 /** Writes a line to stderr. */
-export function writeLine(line: string): void {
-  process.stderr.write(`${line}\n`);
+export function writeLine(line: string, level?: 'error'): void {
+  process.stderr.write(statusLine(line, level));
 }

@@ -80,6 +80,15 @@ export async function waitForAgentQueues(
   }
 }
 
+/**
+ * Rejects with TOPOLOGY_MISSING if the agent lacks its inbox, and no manager runs that would declare it. An agent that
+ * waits for a manager calls this first, or it would join and leave the fleet with each attempt.
+ */
+export async function requireInboxOrManager({ ports, config }: CoreInstance, agentId: string): Promise<void> {
+  if (config.MUSTER_TOPOLOGY !== 'check' || (await ports.agents.managers()).length > 0) return;
+  await ports.bus.declare(inboxTopology(config.MUSTER_PREFIX, agentId), 'once');
+}
+
 /** With 'once' the queues are those of an HTTP agent, which needs them all. */
 const queuePortsOf = ({ ports: { bus, agents, clock }, config }: CoreInstance, how?: 'once') => ({
   bus,

@@ -73,7 +73,7 @@ function registerUsers(access: Command): void {
       .option('--dry-run', 'print the changes without applying them')
       .option('--prune', 'remove users of agents that are not in the roster')
       .option('--rotate', 'also set the passwords of existing users'),
-    async () => (await module()).accessApply,
+    async () => (await import('../../runtime/setup-step.js')).setupStep((await module()).accessApply),
   );
 }
 

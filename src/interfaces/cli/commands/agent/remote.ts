@@ -21,6 +21,7 @@ export async function agentRemote(
   [url]: readonly (string | undefined)[],
   options: Options,
 ): Promise<number> {
+  output.belongsToLog();
   const as = readName(text(options, 'as') ?? '', '--as');
   // Copies of the command must not replace each other.
   const id = readName(text(options, 'id') ?? `${as.slice(0, 50)}-${randomName(6).toLowerCase()}`, '--id');
@@ -43,7 +44,7 @@ export async function agentRemote(
     ),
     () => undefined,
   );
-  output.result({ agent: id, capability: as }, () => `${paint.bold(id)} offers ${as}; press Ctrl-C to stop`);
+  output.result({ agent: id, capability: as }, () => `${paint.bold(id)} offers ${as}${output.stopHint}`);
   if ((await Promise.race([untilInterrupted(interruption), running.ended])) === 'replaced') throw AgentReplaced(id);
   await running.stop();
   return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;

@@ -12,7 +12,7 @@ import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
-import { checkServers, retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
+import { checkServers, retryWhileUnreachable, waitsToStart } from '../../runtime/retry-while-unreachable.js';
 import { exitedWhileLoading, FILE_NOT_RUN } from './file-not-run.js';
 import { findFile } from './find-file.js';
 import { IMPORTS_FD, type ImportReport } from './report-imports.js';
@@ -24,16 +24,19 @@ export async function agentRun(
   [word]: readonly (string | undefined)[],
   options: Options,
 ): Promise<number> {
+  output.belongsToLog();
   const file = findFile(word ?? '');
   const id = text(options, 'id');
   if (id !== undefined) readName(id, '--id');
   const flags = typescriptFlags(file);
   const interruption = listenForInterrupt();
-  await exitOnInterrupt(
-    interruption,
-    retryWhileUnreachable(checkServers, (line) => output.note(line)),
-    () => undefined,
-  );
+  // The child process waits instead, since it serves the probes.
+  if (!waitsToStart())
+    await exitOnInterrupt(
+      interruption,
+      retryWhileUnreachable(checkServers, (line) => output.note(line)),
+      () => undefined,
+    );
   const isWatching = options.watch === true;
   const load = (): AgentProcess => new AgentProcess(file, id, flags, isWatching);
   const runner = new Runner(load, output);
@@ -101,11 +104,13 @@ class Runner {
     this.#latest = next;
     try {
       await next.receive('loaded');
-      this.#loading = undefined;
+      // A start that waits may never finish either.
+      if (!waitsToStart()) this.#loading = undefined;
       this.#watch?.setUnresolved(false);
       await this.#current?.stop();
       this.#current = next;
       const { agents } = await next.start();
+      this.#loading = undefined;
       this.#printStarted(agents);
       void next.exited.then(() => this.#onExited(next));
     } catch (error) {
@@ -143,7 +148,8 @@ class Runner {
     this.#output.item({ agents }, () =>
       agents
         .map(
-          ({ id, capabilities }) => `${paint.bold(id)} offers ${capabilities.join(', ')}${more}; press Ctrl-C to stop`,
+          ({ id, capabilities }) =>
+            `${paint.bold(id)} offers ${capabilities.join(', ')}${more}${this.#output.stopHint}`,
         )
         .join('\n'),
     );

@@ -12,10 +12,11 @@ import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../run
 import { retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
 
 export async function api(output: Output, _words: readonly (string | undefined)[], options: Options): Promise<number> {
+  output.belongsToLog();
   const [port, host] = [text(options, 'port'), text(options, 'host')];
   if (port !== undefined && !(/^\d{1,5}$/.test(port) && Number(port) <= 65_535))
     throw InvalidInput('--port', `${quote(port)} is not a port; use a number from 0 to 65535`);
-  liveConfig();
+  const config = liveConfig();
   const interruption = listenForInterrupt();
   const start = () =>
     serveApi({
@@ -32,9 +33,11 @@ export async function api(output: Output, _words: readonly (string | undefined)[
   );
   const { url, instance } = served;
   const page = dashboardUrl(url);
+  const at = output.address(url, host ?? config.MUSTER_API_HOST);
   output.result(
     { instance, url, page },
-    () => `${instance} serves ${url}, the dashboard at ${page}, the API reference at ${url}/docs; press Ctrl-C to stop`,
+    () =>
+      `${instance} serves ${at}, the dashboard at ${dashboardUrl(at)}, the API reference at ${at}/docs${output.stopHint}`,
   );
   await untilInterrupted(interruption);
   await served.stop();

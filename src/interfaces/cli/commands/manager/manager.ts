@@ -15,6 +15,7 @@ export async function manager(
   _words: readonly (string | undefined)[],
   options: Options,
 ): Promise<number> {
+  output.belongsToLog();
   const port = text(options, 'metricsPort');
   if (port !== undefined && !(/^\d{1,5}$/.test(port) && Number(port) <= 65_535)) {
     throw InvalidInput('--metrics-port', `${quote(port)} is not a port; use a number from 0 to 65535`);
@@ -29,8 +30,9 @@ export async function manager(
   );
   const metrics = running.metricsUrl;
   output.result({ instance: running.instance.id, metrics_url: metrics ?? null }, () => {
-    const where = metrics === undefined ? '' : `, metrics at ${metrics}`;
-    return `${running.instance.id} is running${where}; press Ctrl-C to stop`;
+    const { id, config } = running.instance;
+    const where = metrics === undefined ? '' : `, metrics at ${output.address(metrics, config.MUSTER_METRICS_HOST)}`;
+    return `${id} is running${where}${output.stopHint}`;
   });
   await untilInterrupted(interruption);
   await running.stop();

@@ -20,6 +20,6 @@ export function registerTopology(program: Command): void {
         '--agents <file>',
         "also declare the queues and inboxes of the agents in this file; see 'muster access apply'",
       ),
-    async () => (await import('./topology.js')).topologyApply,
+    async () => (await import('../../runtime/setup-step.js')).setupStep((await import('./topology.js')).topologyApply),
   );
 }
