@@ -31,7 +31,7 @@ export class HelmRelease {
     this.#resources = render(values).map((resource) => (isUpgrade ? this.#keepPasswords(resource) : resource));
     const before = [...this.#running.values()].map(({ container }) => container);
     if (isUpgrade) for (const job of this.#select('Job', 'pre-upgrade')) await this.#complete(job);
-    // A cluster starts all of these together, and restarts those that are early.
+    // A cluster starts all of these together, and those that are early wait.
     await Promise.all(this.#select('StatefulSet').map((workload) => this.#roll(workload)));
     for (const job of this.#select('Job')) await this.#complete(job);
     await Promise.all(this.#select('Deployment').map((workload) => this.#roll(workload)));

@@ -20,7 +20,7 @@ interface Pod extends Program {
 const CHART = { MUSTER_STARTUP: 'wait', MUSTER_LOG_FORMAT: 'json', MUSTER_LOG_LEVEL: 'info' };
 const MUSTER = join(root, 'bin/muster.cjs');
 const SDK = `const { agent, capability, connect } = require(${JSON.stringify(join(root, 'dist/index.js'))});
-const echo = (id) => agent(id, capability('echo', {}, (input) => input));`;
+const echo = (id) => agent(id, capability('echo').handle((input) => input));`;
 const TIMEOUT_MS = 180_000;
 
 let w: World;
@@ -33,7 +33,7 @@ beforeEach(async () => {
   w = await world({ settings: await postgresSettings() });
   logins = new Logins(w.settings);
   folder = aFolder();
-  writeFileSync(join(folder, 'agent.cjs'), `${SDK} module.exports = { default: echo('file') };`);
+  writeFileSync(join(folder, 'agent.cjs'), `${SDK} module.exports = { default: echo('web-3') };`);
 }, TIMEOUT_MS);
 
 afterEach(async () => {
@@ -104,7 +104,7 @@ it(
     const agents = [
       await pod(['-e', `${SDK} echo('web-1').start();`], ofPool.env),
       await pod(['-e', `${SDK} connect({ name: 'web-2' }).then((client) => echo('web-2').start(client));`], ofPool.env),
-      await pod([MUSTER, 'agent', 'run', 'agent.cjs', '--id', 'web-3'], ofPool.env),
+      await pod([MUSTER, 'agent', 'run', 'agent.cjs'], ofPool.env),
     ];
     for (const id of ['web-1', 'web-2', 'web-3']) w.note(id, ['echo']);
     const expectWaiting = async (waiting: readonly Pod[], cause: string): Promise<void> => {
@@ -161,7 +161,7 @@ it.each([
 it(
   'a process is not ready while one of its agents waits',
   async () => {
-    const settings = JSON.stringify(logins.as('nobody'));
+    const settings = JSON.stringify({ ...logins.as('nobody'), ...CHART });
     const program = `${SDK} echo('good').start().then(() => echo('bad').start({ settings: ${settings} }));`;
     w.note('good', ['echo']);
     const both = await pod(['-e', program], w.settings as Env);
