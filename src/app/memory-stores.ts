@@ -151,11 +151,16 @@ export class MemoryWorld {
       readonly retentionMs?: number;
       readonly threadIdleMs?: number;
       readonly tasks?: MemoryTaskWorld;
+      readonly brokerVersion?: MemoryBroker['version'] | undefined;
     } = {},
   ) {
     this.clock = options.clock ?? systemClock;
     this.random = options.random ?? systemRandom;
-    this.broker = new MemoryBroker({ clock: this.clock, maxPayloadBytes: 1_048_576 + 65_536 });
+    this.broker = new MemoryBroker({
+      clock: this.clock,
+      maxPayloadBytes: 1_048_576 + 65_536,
+      version: options.brokerVersion,
+    });
     const tasksMs = options.retentionMs ?? options.tasks?.model.retentionMs ?? DEFAULT_POLICY.tasksMs;
     this.retention = new MemoryRetentionStore({ ...DEFAULT_POLICY, tasksMs }, (policy) => {
       this.tasks.model.retentionMs = policy.tasksMs;

@@ -4,6 +4,7 @@ import { Client } from '../../src/app/client/client.js';
 import { Instance } from '../../src/app/instance.js';
 import { startManager } from '../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
+import type { BrokerVersion } from '../../src/base/bus/memory/queue.js';
 import { isolatedConfig } from '../../src/base/process/config.js';
 import { type Clock, sleep } from '../../src/base/time/clock.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
@@ -12,9 +13,14 @@ const STEP_MS = 25;
 
 export class VirtualFleet {
   readonly clock = new ManualClock();
-  readonly world = new MemoryWorld({ clock: this.clock });
-  readonly broker = this.world.broker;
+  readonly world: MemoryWorld;
+  readonly broker: MemoryWorld['broker'];
   readonly events: EventRecord[] = [];
+
+  constructor(brokerVersion?: BrokerVersion) {
+    this.world = new MemoryWorld({ clock: this.clock, brokerVersion });
+    this.broker = this.world.broker;
+  }
 
   /** `skewMs`: how far the clock of the process is ahead. */
   async connect(name = 'client', settings: Record<string, string> = {}, skewMs = 0): Promise<Client> {

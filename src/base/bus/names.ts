@@ -67,9 +67,10 @@ export const requestQueue = (prefix: string, instance: string): string => `${pre
 /** The requests that API processes post to HTTP agents. */
 export const pushQueue = (prefix: string): string => `${prefix}.requests`;
 export const subscriptionQueue = (prefix: string, name: string): string => `${prefix}.sub.${name}`;
+export const KEPT_BROADCASTS = '-bcasts';
 /** Named like a subscription of the instance, which its RabbitMQ user may declare. */
 export const keptBroadcastsQueue = (prefix: string, instance: string): string =>
-  subscriptionQueue(prefix, `${instance}-bcasts`);
+  subscriptionQueue(prefix, instance + KEPT_BROADCASTS);
 
 /** The exchange and the queue of one level of the delay ladder. */
 export const delayName = (prefix: string, level: number): string => `${prefix}.delay.${level}`;
@@ -111,6 +112,8 @@ export const instanceOfPushKey = (key: string): string | undefined =>
 /** The key by which retries return to a subscription. One word, so that it matches no other binding. */
 export const subscriptionKey = (name: string): string => `sub:${name.replaceAll('.', ':')}`;
 export const eventKey = (event: string): string => `event.${event}`;
+/** Since 4.3.5, RabbitMQ refuses a binding key with more than two '#'. */
+export const hasTooManyHashes = (key: string): boolean => key.split('#').length - 1 > 2;
 /** The key on the dead-letter exchange for a message that cannot be read. `where`: the kind of queue it came from. */
 export const malformedKey = (where: string): string => `malformed.${where}`;
 

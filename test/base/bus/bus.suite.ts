@@ -1,6 +1,7 @@
 // Contract tests for every Bus, in memory and on RabbitMQ. A world is one broker and the processes connected to it.
 import { consumeOnce } from '../../../src/base/bus/consume-once.js';
 import type { Bus, ConsumeOptions, Delivery, OutgoingMessage, Topology } from '../../../src/base/bus/port.js';
+import { returnsOf } from '../../../src/base/bus/returns.js';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { eventually } from '../../support/eventually.js';
 
@@ -955,6 +956,22 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         expect(dead?.message.headers).toMatchObject({ kept: 1, 'x-first-death-reason': 'rejected' });
         dead?.ack();
         expect(await bus.get(queue)).toBeUndefined();
+      });
+
+      it('counts every return of a message, whether or not it has failed', async () => {
+        const queue = await aQueue();
+        const counts: number[] = [];
+        await bus.consume(queue, { prefetch: 1 }, (delivery) => {
+          counts.push(returnsOf(delivery.message));
+          if (counts.length === 4) delivery.ack();
+          else delivery.requeue(counts.length === 2 ? 'failed' : undefined);
+        });
+        await put(queue, 'A');
+        await eventually(
+          () => counts.length,
+          (length) => length === 4,
+        );
+        expect(counts).toEqual([0, 1, 2, 3]);
       });
 
       it('gives up after the delivery limit, and no sooner', async () => {

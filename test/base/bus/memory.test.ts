@@ -6,21 +6,22 @@ import type { Delivery } from '../../../src/base/bus/port.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import { testBus } from './bus.suite.js';
 
-testBus(
-  'memory',
-  async () => {
-    const broker = new MemoryBroker();
-    return {
-      prefix: 'test',
-      connect: async () => broker.connect(),
-      cut: async (bus) => broker.cut(bus),
-      kill: async (bus) => broker.kill(bus),
-      missed: async () => {},
-      close: async () => {},
-    };
-  },
-  { exactCounts: true },
-);
+for (const version of ['4.2', '4.3'] as const)
+  testBus(
+    `memory, like RabbitMQ ${version}`,
+    async () => {
+      const broker = new MemoryBroker({ version });
+      return {
+        prefix: 'test',
+        connect: async () => broker.connect(),
+        cut: async (bus) => broker.cut(bus),
+        kill: async (bus) => broker.kill(bus),
+        missed: async () => {},
+        close: async () => {},
+      };
+    },
+    { exactCounts: true },
+  );
 
 describe('the in-memory broker', () => {
   const queue = (name: string, settings: Record<string, string | number> = {}) => ({
@@ -28,6 +29,20 @@ describe('the in-memory broker', () => {
     queues: [{ name, kind: 'quorum' as const, arguments: settings }],
     bindings: [],
   });
+
+  it.each([
+    ['4.2', undefined],
+    ['4.3', { 'x-acquired-count': 3, 'x-delivery-count': 1 }],
+  ] as const)(
+    'like RabbitMQ %s, decides whether a plain requeue counts towards the delivery limit',
+    async (version, headers) => {
+      const bus = new MemoryBroker({ clock: new ManualClock(), version }).connect();
+      await bus.declare(queue('limited', { 'x-delivery-limit': 2 }));
+      await bus.publish({ exchange: '', routingKey: 'limited', body: Buffer.from('{}') });
+      for (const why of [undefined, 'failed', undefined] as const) (await bus.get('limited'))!.requeue(why);
+      expect((await bus.get('limited'))?.message.headers).toEqual(headers);
+    },
+  );
 
   it('runs on virtual time', async () => {
     const clock = new ManualClock();

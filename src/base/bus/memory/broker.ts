@@ -5,16 +5,18 @@
 import { InvalidConfig, NotSupported } from '../../errors/errors.js';
 import { type Clock, randomName, systemClock } from '../../time/clock.js';
 import { isDelayQueue } from '../delay-ladder.js';
+import { hasTooManyHashes } from '../names.js';
 import type { Bus, IncomingMessage, Link, Tap, Topology } from '../port.js';
 import { MemoryBus } from './bus.js';
 import { MemoryExchange, type Routable } from './exchange.js';
-import { type DeathReason, MemoryQueue, type Stored } from './queue.js';
+import { type BrokerVersion, type DeathReason, MemoryQueue, type Stored } from './queue.js';
 
 export type Routed = 'taken' | 'unroutable' | 'refused';
 
 export class MemoryBroker {
   readonly clock: Clock;
   readonly maxPayloadBytes: number;
+  readonly version: BrokerVersion;
   readonly #exchanges = new Map<string, MemoryExchange>();
   readonly #queues = new Map<string, MemoryQueue>();
   /** By queue. */
@@ -23,9 +25,16 @@ export class MemoryBroker {
   #isServing = false;
   #blocked: string | undefined;
 
-  constructor(options: { readonly clock?: Clock; readonly maxPayloadBytes?: number } = {}) {
+  constructor(
+    options: {
+      readonly clock?: Clock;
+      readonly maxPayloadBytes?: number;
+      readonly version?: BrokerVersion | undefined;
+    } = {},
+  ) {
     this.clock = options.clock ?? systemClock;
     this.maxPayloadBytes = options.maxPayloadBytes ?? 1024 * 1024;
+    this.version = options.version ?? '4.2';
   }
 
   /** Opens a connection. */
@@ -115,6 +124,8 @@ export class MemoryBroker {
     for (const { exchange, queue, routingKey } of topology.bindings) {
       const from = this.#exchanges.get(exchange);
       if (from === undefined) throw InvalidConfig(`there is no exchange '${exchange}' to bind a queue to`);
+      if (this.version === '4.3' && from.type === 'topic' && hasTooManyHashes(routingKey))
+        throw InvalidConfig(`the binding key '${routingKey}' has too many '#'`);
       this.findQueue(queue, owner, 'bind').used();
       from.bind(queue, routingKey);
     }
@@ -217,7 +228,7 @@ export class MemoryBroker {
       }
       return;
     }
-    const queue = new MemoryQueue(spec, spec.kind === 'instance' ? owner : undefined, this.clock, {
+    const queue = new MemoryQueue(spec, spec.kind === 'instance' ? owner : undefined, this, {
       deadLetter: (from, stored, reason) => this.#deadLetter(from, stored, reason),
       expired: () => this.removeQueue(spec.name),
     });

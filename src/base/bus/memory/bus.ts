@@ -146,9 +146,9 @@ export class MemoryBus implements Bus {
         const delivery = this.#deliver(consumption.queue!, stored, { by: consumption, noAck: options.noAck === true });
         try {
           const result: unknown = this.#inOwnContext(onDelivery, delivery);
-          if (result instanceof Promise) result.catch(() => delivery.requeue());
+          if (result instanceof Promise) result.catch(() => delivery.requeue('failed'));
         } catch {
-          delivery.requeue();
+          delivery.requeue('failed');
         }
       },
     };
@@ -293,7 +293,7 @@ export class MemoryBus implements Bus {
       consumption.unsettled = 0;
     }
     this.#broker.removeQueuesOf(this);
-    for (const { queue, stored } of connection.unsettled) queue.requeue(stored);
+    for (const { queue, stored } of connection.unsettled) queue.requeue(stored, 'failed');
     connection.unsettled.clear();
     this.#broker.serveSoon();
   }

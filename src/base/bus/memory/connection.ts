@@ -32,13 +32,13 @@ export function deliver(
   if (!noAck) connection.unsettled.add(held);
   if (!noAck && by !== undefined) by.unsettled += 1;
   let isSettled = false;
-  const settle = (how: 'ack' | 'requeue' | 'reject'): 'sent' | 'stale' => {
+  const settle = (how: 'ack' | 'requeue' | 'reject', why?: 'failed'): 'sent' | 'stale' => {
     if (isSettled || !connection.isOpen || (noAck && how !== 'ack')) return 'stale';
     isSettled = true;
     if (noAck) return 'sent';
     if (by !== undefined) by.unsettled -= 1;
     if (connection.unsettled.delete(held)) {
-      if (how === 'requeue') queue.requeue(stored);
+      if (how === 'requeue') queue.requeue(stored, why);
       else if (how === 'reject') queue.reject(stored);
     }
     onSettled();
@@ -47,7 +47,7 @@ export function deliver(
   return {
     message: incoming(stored, queue),
     ack: () => settle('ack'),
-    requeue: () => settle('requeue'),
+    requeue: (why) => settle('requeue', why),
     reject: () => settle('reject'),
     lighten: () => undefined,
     get lost() {

@@ -4,11 +4,19 @@
 import type { Cancel, Clock } from '../../time/clock.js';
 import type { IncomingMessage, Topology } from '../port.js';
 
+/**
+ * The RabbitMQ that is imitated. 4.2, like 3.10, counts every return towards the delivery limit. 4.3 counts only
+ * failures, and reports all returns in a second header.
+ */
+export type BrokerVersion = '4.2' | '4.3';
+
 /** A message in a queue. */
 export interface Stored {
   readonly message: Omit<IncomingMessage, 'queue' | 'redelivered'>;
   /** How often it was requeued or lost with its consumer. */
   returns: number;
+  /** The returns that count towards the delivery limit. */
+  failures: number;
   expiresAt: number | undefined;
 }
 
@@ -36,6 +44,7 @@ export class MemoryQueue {
   readonly consumers: QueueConsumer[] = [];
   /** Dead letters that cannot be routed yet. At-least-once dead-lettering retains them. */
   stranded: { stored: Stored; reason: DeathReason }[] = [];
+  readonly version: BrokerVersion;
   readonly #clock: Clock;
   readonly #events: QueueEvents;
   #ready: Stored[] = [];
@@ -43,9 +52,15 @@ export class MemoryQueue {
   #timer: Cancel | undefined;
   #cancelExpiry: Cancel | undefined;
 
-  constructor(spec: Topology['queues'][number], owner: object | undefined, clock: Clock, events: QueueEvents) {
+  constructor(
+    spec: Topology['queues'][number],
+    owner: object | undefined,
+    { clock, version }: { readonly clock: Clock; readonly version: BrokerVersion },
+    events: QueueEvents,
+  ) {
     this.spec = spec;
     this.owner = owner;
+    this.version = version;
     this.#clock = clock;
     this.#events = events;
     this.used();
@@ -70,16 +85,17 @@ export class MemoryQueue {
     }
     const ttl = this.number('x-message-ttl');
     const expiresAt = ttl === undefined ? undefined : this.#clock.monotonic() + ttl;
-    this.#ready.push({ message, returns: 0, expiresAt });
+    this.#ready.push({ message, returns: 0, failures: 0, expiresAt });
     this.#scheduleTtl();
     return true;
   }
 
   /** Puts a delivery behind those returned earlier and ahead of all others, unless it has exceeded the delivery limit. */
-  requeue(stored: Stored): void {
+  requeue(stored: Stored, why?: 'failed'): void {
     stored.returns += 1;
+    if (why === 'failed' || this.version === '4.2') stored.failures += 1;
     const limit = this.number('x-delivery-limit');
-    if (limit !== undefined && stored.returns > limit) {
+    if (limit !== undefined && stored.failures > limit) {
       this.#events.deadLetter(this, stored, 'delivery_limit');
       return;
     }
@@ -161,11 +177,15 @@ export class MemoryQueue {
 
 /** The message as a consumer receives it. */
 export function incoming(stored: Stored, queue: MemoryQueue): IncomingMessage {
-  const { message, returns } = stored;
-  const counted = returns > 0 && queue.spec.kind === 'quorum';
+  const { message, returns, failures } = stored;
+  const headers = { ...message.headers };
+  if (queue.spec.kind === 'quorum') {
+    if (failures > 0) headers['x-delivery-count'] = failures;
+    if (returns > 0 && queue.version === '4.3') headers['x-acquired-count'] = returns;
+  }
   return {
     ...message,
-    headers: counted ? { ...message.headers, 'x-delivery-count': returns } : { ...message.headers },
+    headers,
     queue: queue.spec.name,
     redelivered: returns > 0,
   };

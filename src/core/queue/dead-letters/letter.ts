@@ -280,7 +280,7 @@ export function isNameless({ headers, messageId }: IncomingMessage, { id }: Dead
 
 /** Headers that describe why and where a message was dead-lettered, or that apply only to its first publication. */
 const ADDED_HEADERS =
-  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|expires-at|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
+  /^(x-death|x-first-death-.*|x-last-death-.*|x-(delivery|acquired)-count|CC|BCC|x-muster-(copy|expires-at|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
 
 /** The headers that the original sender set. */
 export function ownHeaders({ headers }: Pick<IncomingMessage, 'headers'>): Headers {

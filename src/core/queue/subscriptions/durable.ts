@@ -8,6 +8,7 @@ import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { inBackground, type Loop, repeat, reportFailure } from '../../../base/async/service.js';
 import { Turns } from '../../../base/async/turns.js';
 import type { Delivery, Subscription, Topology } from '../../../base/bus/port.js';
+import { returnsOf } from '../../../base/bus/returns.js';
 import { within } from '../../../base/bus/within.js';
 import { Closed } from '../../../base/errors/errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
@@ -179,8 +180,7 @@ export class DurableSubscriber implements Listener {
   };
 
   async #deliver(delivery: Delivery): Promise<void> {
-    const isSuspect =
-      this.#leader === undefined && Number(delivery.message.headers['x-delivery-count']) >= SUSPECT_RETURNS;
+    const isSuspect = this.#leader === undefined && returnsOf(delivery.message) >= SUSPECT_RETURNS;
     const isNew = await this.#repeats.once(delivery.message, () =>
       isSuspect ? this.#attemptAlone(delivery) : this.#attempt(delivery),
     );
@@ -208,8 +208,8 @@ export class DurableSubscriber implements Listener {
     const interest = { patterns: this.#options.patterns, isExact: this.#subscriber.topics.length > 0, isOrdered };
     do {
       const taker = await this.#screen.takerOf(this.#queue, interest, delivery.message);
-      const returns = Number(delivery.message.headers['x-delivery-count'] ?? 0);
-      if (taker === 'other' && isOrdered && returns < MAX_HANDOVERS) return this.#handOver(delivery);
+      if (taker === 'other' && isOrdered && returnsOf(delivery.message) < MAX_HANDOVERS)
+        return this.#handOver(delivery);
       if (taker !== 'self') {
         const waitMs = await event.leave(taker, isOrdered);
         // No handler has had the event, so its next delivery is no repeat.

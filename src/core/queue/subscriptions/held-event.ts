@@ -6,6 +6,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue } from '../../../base/bus/port.js';
+import { returnsOf } from '../../../base/bus/returns.js';
 import { ladderEntrance, subscriptionKey } from '../../../base/bus/topology.js';
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { decompressed } from '../../../base/json/body.js';
@@ -55,7 +56,7 @@ export class HeldEvent {
     this.#replayOf = headers[REPLAY_HEADER];
     const stated = headers[ATTEMPT_HEADER];
     this.attempt = Number.isSafeInteger(stated) ? Math.max(1, stated as number) : 1;
-    this.#passes = (Number(headers[PASSES_HEADER]) || 0) + (Number(headers['x-delivery-count']) || 0);
+    this.#passes = (Number(headers[PASSES_HEADER]) || 0) + returnsOf(delivery.message);
     this.#startedAt = instance.ports.clock.now();
   }
 

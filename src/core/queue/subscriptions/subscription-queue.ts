@@ -1,12 +1,14 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
 import { inBackground } from '../../../base/async/service.js';
 import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
+import { eventKey, hasTooManyHashes } from '../../../base/bus/names.js';
 import type { Delivery, Topology } from '../../../base/bus/port.js';
 import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
 import { within } from '../../../base/bus/within.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { RoleRequired } from '../../../base/errors/http-errors.js';
-import { propertyOf } from '../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { warnOnce } from '../../../base/errors/warn-once.js';
 import { isTopicPattern } from '../../../base/names.js';
 import { primaryNamesOf } from '../../../base/wire/events.js';
 import type { CoreInstance } from '../../instance.js';
@@ -35,13 +37,32 @@ export function boundPatterns({ config }: Pick<CoreInstance, 'config'>, patterns
     );
   }
   const aliased = config.MUSTER_EVENT_ALIASES === 'on' ? patterns.flatMap(primaryNamesOf) : [];
-  return [...new Set([...patterns, ...aliased])];
+  return [...new Set([...patterns.map(withFewerHashes), ...aliased])];
 }
 
-/** Declares a subscription's topology, and asks all processes to publish their events. `how`: see Bus.declare. */
+/** Adjacent wildcards need only one '#'. A pattern that every broker accepts keeps the binding that it already has. */
+function withFewerHashes(pattern: string): string {
+  if (!hasTooManyHashes(pattern)) return pattern;
+  return pattern.replace(/#(\.[#*])+/g, (wildcards) => `#${wildcards.slice(1).replaceAll('.#', '')}`);
+}
+
+/**
+ * Declares a subscription's topology, and asks all processes to publish their events. `how`: see Bus.declare. The broker
+ * decides on a pattern with too many '#': this rejects with INVALID_INPUT if it refuses, and otherwise warns.
+ */
 export async function declareSubscription(instance: CoreInstance, topology: Topology, how?: 'once'): Promise<void> {
   const { ports, config } = instance;
-  await ports.bus.declare(topology, how);
+  const key = topology.bindings.find(({ routingKey }) => hasTooManyHashes(routingKey))?.routingKey;
+  const problem =
+    key &&
+    `'${key.slice(eventKey('').length)}' has more than two '#', which RabbitMQ refuses since 4.3.5; ` +
+      "replace one with '*' or with words, or use a wider pattern";
+  try {
+    await ports.bus.declare(topology, how);
+  } catch (error) {
+    throw problem && errorMessage(error).includes(key) ? InvalidInput('The pattern', problem) : error;
+  }
+  if (problem) warnOnce(`The pattern ${problem}`);
   announceSubscriber(ports.bus, config.MUSTER_PREFIX);
   // This process need not wait for its own broadcast.
   instance.feed.wanted();
@@ -186,9 +207,13 @@ export class SubscriptionQueue {
 
   /** The events that are already in the queue stay there. `kept`: the other patterns, which may share a binding. */
   async unbind(patterns: readonly string[], kept: readonly string[]): Promise<void> {
-    const { bus, subscriptions } = this.#instance.ports;
+    const { ports, config } = this.#instance;
+    const { bus, subscriptions } = ports;
     const needed = new Set(this.topology(kept).bindings.map(({ routingKey }) => routingKey));
-    const bindings = this.topology(patterns).bindings.filter(({ routingKey }) => !needed.has(routingKey));
+    // Earlier releases bound every pattern as it was written.
+    const bound = new Set([...boundPatterns(this.#instance, patterns), ...patterns]);
+    const all = subscriptionTopology(config.MUSTER_PREFIX, this.name, [...bound]).bindings;
+    const bindings = all.filter(({ routingKey }) => !needed.has(routingKey));
     await bus.unbind(bindings).catch((error) => {
       if (propertyOf(error, 'code') !== 'BROKER_REFUSED') throw error;
       const next = `As an operator, run 'muster subscription unbind ${this.name} PATTERN'`;

@@ -185,16 +185,16 @@ export class BusLink implements Bus {
 
   #arriving(delivery: Delivery): Delivery {
     let isSettled = false;
-    const settle = (how: 'ack' | 'requeue' | 'reject'): 'sent' | 'stale' => {
+    const settle = (how: 'ack' | 'requeue' | 'reject', why?: 'failed'): 'sent' | 'stale' => {
       if (isSettled || delivery.lost || this.#process.isDead) return 'stale';
       isSettled = true;
-      this.#to.send(() => void delivery[how]());
+      this.#to.send(() => void delivery[how](why));
       return 'sent';
     };
     return {
       message: delivery.message,
       ack: () => settle('ack'),
-      requeue: () => settle('requeue'),
+      requeue: (why) => settle('requeue', why),
       reject: () => settle('reject'),
       lighten: () => delivery.lighten(),
       get lost() {

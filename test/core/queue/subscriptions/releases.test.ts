@@ -1,8 +1,10 @@
 // A deployment that changes the patterns of a durable subscription neither loses nor misdirects an event.
 import fc from 'fast-check';
+import { z } from 'zod';
+import { subscriptionTopology } from '../../../../src/base/bus/topology.js';
 import { matchesTopic } from '../../../../src/core/queue/events/rules.js';
 import { listSubscriptions } from '../../../../src/core/queue/subscriptions/operate.js';
-import type { Client, SubscribeOptions } from '../../../../src/index.js';
+import { type Client, type SubscribeOptions, topic } from '../../../../src/index.js';
 import { caseCount } from '../../../support/seeds.js';
 import { VirtualFleet } from '../../../support/virtual-fleet.js';
 
@@ -110,3 +112,27 @@ it('lets no event of a withdrawn release block an ordered subscription', async (
   await fleet.until(() => heard.length > 0, 140_000);
   expect([heard, deadEvents()]).toEqual([[{ data: 2, isOwn: true }], [0, 1]]);
 });
+
+it.each(['4.2', '4.3'] as const)(
+  'on RabbitMQ %s, lets no event of a pattern without recorded use block an ordered subscription',
+  async (version) => {
+    fleet = new VirtualFleet(version);
+    client = await fleet.connect();
+    // As release 0.4.0 leaves a subscription.
+    const { bus, subscriptions } = client.instance.ports;
+    await bus.declare(subscriptionTopology('muster', 'billing', ['order.refunded']), 'once');
+    await subscriptions.change('billing', { bound: ['order.refunded'] });
+    const paid = topic('order.paid', { data: z.number() });
+    await client.subscribe(paid, ({ data }) => void heard.push({ data, isOwn: true }), {
+      durable: 'billing',
+      concurrency: 1,
+    });
+    for (const [n, name] of ['order.refunded', 'order.paid'].entries()) await client.publish(name, n);
+    for (let minutes = 0; minutes < 30 && heard.length === 0; minutes++)
+      for (let step = 0; step < 60; step++) {
+        fleet.clock.advance(1000);
+        await fleet.pass(0);
+      }
+    expect([heard, deadEvents()]).toEqual([[{ data: 1, isOwn: true }], [0]]);
+  },
+);

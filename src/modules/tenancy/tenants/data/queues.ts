@@ -3,6 +3,7 @@
 import { causeCode } from '../../../../base/bus/amqp-errors.js';
 import { CLASSES, ingestQueue } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
+import { returnsOf } from '../../../../base/bus/returns.js';
 import {
   delayQueues,
   inboxQueue,
@@ -126,8 +127,7 @@ async function siftQueue(
     };
     if (others.length < all.length) await found('messages', { count: all.length - others.length, erase });
     const isLimited = queue.startsWith(`${instance.config.MUSTER_PREFIX}.task.`) || queue.includes('.inbox.');
-    if (!isReplaced && isLimited && Number(message.headers['x-delivery-count']) >= MAX_RETURNS)
-      await keepOnly([message]);
+    if (!isReplaced && isLimited && returnsOf(message) >= MAX_RETURNS) await keepOnly([message]);
     delivery.lighten();
   };
   try {

@@ -15,6 +15,7 @@ import type {
   OutgoingMessage,
   Subscription,
 } from '../../../../../base/bus/port.js';
+import { returnsOf } from '../../../../../base/bus/returns.js';
 import { exchangeName, ladderEntrance, plainKey } from '../../../../../base/bus/topology.js';
 import type { MusterError } from '../../../../../base/errors/muster-error.js';
 import { type Clock, sleep } from '../../../../../base/time/clock.js';
@@ -28,8 +29,7 @@ const MAX_REQUEUES = 10;
 /** For fewer messages, the additional round trips of a consumer outweigh its savings. */
 const MIN_CONSUMED = 16;
 
-export const isNearDeliveryLimit = ({ message }: Delivery): boolean =>
-  Number(message.headers['x-delivery-count']) >= MAX_REQUEUES;
+export const isNearDeliveryLimit = ({ message }: Delivery): boolean => returnsOf(message) >= MAX_REQUEUES;
 
 /** Whether a copy would reach the same queue. Not true for an inbox, or a message that bypassed the task exchange. */
 export function isRoutable({ message: { queue, routingKey } }: Delivery): boolean {
