@@ -172,12 +172,33 @@ describe("an operator's policy", () => {
     ['a pattern that only RabbitMQ understands', '(?i)', 0],
   ])('is not shadowed if it has %s', async (_, flags, priority) => {
     const prefix = newPrefix();
-    await setPolicy('theirs', { pattern: `${flags}^${prefix}`, priority });
+    await setPolicy('theirs', {
+      pattern: `${flags}^${prefix}`,
+      priority,
+      definition: { 'max-length': 1, 'alternate-exchange': 'theirs' },
+    });
     const named = expect.stringContaining("the policy 'theirs'");
     expect(await apply(prefix, '--address-policy', 'always')).toMatchObject({ code: 2, err: named });
     expect(await apply(prefix, '--address-policy', 'if-new')).toMatchObject({ code: 0, out: named });
     expect(await policyOf(prefix)).toBeUndefined();
     await management().delete('/policies/%2F/theirs');
+  });
+
+  it("is outranked if it has only keys for queues, like Amazon MQ's default", async () => {
+    const prefix = newPrefix();
+    const definition = { 'queue-mode': 'lazy', 'max-length': 8_000_000, overflow: 'reject-publish' };
+    const setDefault = (priority: number) => setPolicy('default', { pattern: `^${prefix}`, priority, definition });
+    await setDefault(1);
+    await apply(prefix, '--address-policy', 'if-new');
+    expect(await policyOf(prefix)).toMatchObject({ ...addressPolicy(prefix), priority: 2 });
+    expect((await apply(prefix, '--address-policy', 'always')).out).toContain('Nothing to change.');
+
+    await setDefault(5);
+    await apply(prefix, '--address-policy', 'always');
+    expect(await management().get('/exchanges/%2F')).toContainEqual(
+      expect.objectContaining({ name: `${prefix}.agent`, policy: `${prefix}-address` }),
+    );
+    await management().delete('/policies/%2F/default');
   });
 
   it('is not replaced if it has the same name', async () => {
