@@ -52,6 +52,7 @@ async function start(): Promise<SecureServices> {
   const services = await startServices({
     directory: mkdtempSync(join(tmpdir(), 'muster-locked-')),
     managementPlugin: true,
+    rabbitmqPlugins: ['rabbitmq_auth_mechanism_ssl'],
     saveCpu: true,
     rabbitmqLines: [
       // The tests wait for the management API's statistics. Default: 5 s.
@@ -62,6 +63,10 @@ async function start(): Promise<SecureServices> {
       `ssl_options.keyfile = ${server.key}`,
       'ssl_options.verify = verify_peer',
       'ssl_options.fail_if_no_peer_cert = true',
+      'auth_mechanisms.1 = PLAIN',
+      'auth_mechanisms.2 = AMQPLAIN',
+      'auth_mechanisms.3 = EXTERNAL',
+      'ssl_cert_login_from = common_name',
     ],
     redisLines: [
       `tls-port ${rediss}`,

@@ -7,6 +7,7 @@ import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
 import { isCertificateRefused, withTlsSettings } from '../net/unreachable.js';
 import type { Clock, Random } from '../time/clock.js';
 import { amqpCode, isRefusal, reason, translate } from './amqp-errors.js';
+import { checkCertificateLogin } from './certificate-login.js';
 import { dial } from './dial.js';
 import type { BusState } from './port.js';
 import { channelMax, coalesceWrites, destroySocket, hasEnded, usedChannels, writeDirectly } from './socket.js';
@@ -73,6 +74,7 @@ export class Connection {
     this.#options = options;
     this.#urls = options.urls.map(parseUrl);
     if (this.#urls.length === 0) throw InvalidConfig('AMQP_URL contains no broker address');
+    for (const url of this.#urls) checkCertificateLogin(url, options.tls);
     // A random first broker, so that processes which start together spread over the cluster.
     this.#urlIndex = Math.floor(options.random() * this.#urls.length);
   }

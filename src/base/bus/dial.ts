@@ -3,15 +3,17 @@ import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { type ChannelModel, connect, credentials } from 'amqplib';
 import { emitTraceable, untraced } from '../telemetry/untraced.js';
+import { isCertificateLogin, mechanismRefusal } from './certificate-login.js';
 
 /** The TLS options ca, cert, key, passphrase and servername, and amqplib's own. */
 export type DialSettings = Readonly<Record<string, unknown>> & { readonly timeout: number };
 
-/** Connects and logs in with the user and password of the address. */
+/** Connects and logs in with the user and password of the address, or with the client certificate. */
 export async function dial(url: URL, settings: DialSettings): Promise<ChannelModel> {
   const { user, password } = loginOf(url);
+  const login = isCertificateLogin(url) ? credentials.external() : credentials.plain(user, password);
   try {
-    const options = { ...settings, credentials: credentials.plain(user, password) };
+    const options = { ...settings, credentials: login };
     const model = await untraced(() => withTlsErrorListener(() => connect(url.href, options)));
     // The model only repeats the events of its connection.
     emitTraceable(model.connection as unknown as NodeJS.EventEmitter);
@@ -19,8 +21,8 @@ export async function dial(url: URL, settings: DialSettings): Promise<ChannelMod
   } catch (error) {
     // Any other error already has the broker's reason. In this case amqplib drops it and names only the AMQP method.
     if (!(error instanceof Error && error.message.startsWith('Expected ConnectionOpenOk; got <ConnectionClose')))
-      throw error;
-    const closeText = await untraced(() => readCloseReason(url, settings, user, password)).catch(() => undefined);
+      throw mechanismRefusal(error) ?? error;
+    const closeText = await untraced(() => readCloseReason(url, settings, login)).catch(() => undefined);
     throw closeText === undefined ? error : new Error(closeText, { cause: error });
   }
 }
@@ -68,8 +70,7 @@ const FRAME_END = 0xce;
 function readCloseReason(
   url: URL,
   settings: DialSettings,
-  user: string,
-  password: string,
+  login: { readonly mechanism: string; response(): Buffer },
 ): Promise<string | undefined> {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const isTls = url.protocol === 'amqps:';
@@ -95,7 +96,7 @@ function readCloseReason(
         const payload = received.subarray(7, 7 + size);
         received = received.subarray(size + 8);
         const method = payload.readUInt16BE(2);
-        if (method === START) send(11, long(''), short('PLAIN'), long(`\0${user}\0${password}`), short('en_US'));
+        if (method === START) send(11, long(''), short(login.mechanism), long(login.response()), short('en_US'));
         else if (method === TUNE) {
           // Accept the broker's limits for channels, frame size and heartbeat.
           send(31, payload.subarray(4, 12));
@@ -121,7 +122,7 @@ function short(text: string): Buffer {
   return Buffer.concat([Buffer.from([bytes.length]), bytes]);
 }
 
-function long(text: string): Buffer {
+function long(text: string | Buffer): Buffer {
   const bytes = Buffer.from(text);
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.length);

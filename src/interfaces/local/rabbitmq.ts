@@ -44,6 +44,7 @@ export interface RabbitSettings {
   readonly password: string;
   /** Extra lines for rabbitmq.conf. */
   readonly lines?: readonly string[] | undefined;
+  readonly plugins?: readonly string[] | undefined;
   /** Extra Erlang VM flags. */
   readonly flags?: readonly string[] | undefined;
   /** Set only if the node has no data yet. */
@@ -59,7 +60,8 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
   const importsPolicies = settings.policies.length > 0 && isFirstStart(home);
   if (importsPolicies)
     writeInitialPolicies(home, found.kind === 'binary' ? relative(directory, home) : CONTAINER_HOME, settings);
-  writeFileSync(join(home, 'enabled_plugins'), ports.management ? '[rabbitmq_management].\n' : '[].\n');
+  const plugins = [...(ports.management ? ['rabbitmq_management'] : []), ...(settings.plugins ?? [])];
+  writeFileSync(join(home, 'enabled_plugins'), `[${plugins.join(',')}].\n`);
   const server = createServer({
     title: 'RabbitMQ',
     port: ports.amqp,

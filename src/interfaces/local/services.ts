@@ -37,6 +37,8 @@ export interface ServiceOptions {
   /** Default: false. */
   readonly postgres?: boolean;
   readonly managementPlugin?: boolean;
+  /** Further plugins to enable. */
+  readonly rabbitmqPlugins?: readonly string[];
   /** Lines to add to rabbitmq.conf and redis.conf. Not for servers in containers. */
   readonly rabbitmqLines?: readonly string[];
   readonly redisLines?: readonly string[];
@@ -136,13 +138,14 @@ async function launch(options: LaunchOptions): Promise<Services> {
   const {
     rabbitmqLines: lines,
     rabbitmqFlags: flags,
+    rabbitmqPlugins: plugins,
     initialPolicies: policies = [],
     redisLines,
     saveCpu = false,
   } = options;
   const broker =
     found.rabbitmq &&
-    createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, policies, saveCpu });
+    createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, plugins, policies, saveCpu });
   const redis =
     found.redis &&
     createRedis({ ...shared, found: found.redis, port: ports.redis, password: redisPassword, lines: redisLines });
