@@ -24,8 +24,10 @@ import { LockedWorld } from './locked-world.js';
 // These suites share the servers, each with a separate prefix.
 import './apply.suite.js';
 import './broker-only.suite.js';
+import './certificate-login.suite.js';
 import './doctor.suite.js';
 import './doctor-queues.suite.js';
+import './large-roster.suite.js';
 import './outside.suite.js';
 import './postgres.suite.js';
 import './refused-queue.suite.js';

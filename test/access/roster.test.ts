@@ -1,7 +1,10 @@
 // A roster is rejected if its names would let one participant read another's messages.
 import fc from 'fast-check';
 import { dump } from 'js-yaml';
+import { keptBroadcastsQueue } from '../../src/base/bus/names.js';
+import { ladderEntrance } from '../../src/base/bus/topology.js';
 import { readYaml } from '../../src/base/json/yaml.js';
+import { brokerUsers } from '../../src/modules/tenancy/server-users/broker-users.js';
 import { postgresUsers } from '../../src/modules/tenancy/server-users/postgres-users.js';
 import { connectionNames, readRoster } from '../../src/modules/tenancy/server-users/roster.js';
 
@@ -90,4 +93,55 @@ it('gives reply queues only to publishers', () => {
   expect(() => readRoster({ users: [{ name: 'ops', role: 'operator', replies: true }] })).toThrow(
     /only for publishers/,
   );
+});
+
+describe('a prefix', () => {
+  const prefixes = { capabilities: ['bill-*'], submits: ['pay*', 'ship'], subscriptions: ['web-*'] };
+  const user = brokerUsers('m', readRoster({ agents: [{ id: 'ann', ...prefixes }] }))[0]!;
+  const mayWrite = (exchange: string, key: string): boolean =>
+    new RegExp(user.topics.find((right) => right.exchange === exchange)!.write).test(key);
+
+  it.each(['*', 'a*b', 'a**', 'a.*', '.*', 'a|b*', 'A*', '-*', 'a*\n'])('cannot be %j', (entry) => {
+    for (const field of Object.keys(prefixes))
+      expect(() => readRoster({ agents: [{ ...agents[0], [field]: [entry] }] })).toThrow(
+        /is not a name.*'billing-\*'/s,
+      );
+  });
+
+  it.each([
+    ['m.task.bill-refund.p0', true],
+    ['m.task.bill-.p3', true],
+    ['m.task.bill.p0', false],
+    ['m.task.rebill-x.p0', false],
+    ['m.task.bill-x.y.p0', false],
+    ['m.dlq.bill-x', false],
+    ['m.sub.web-orders', true],
+    ['m.sub.web', false],
+    ['m.sub.web-1.private', false],
+    ['m.sub.web-1/other', false],
+    [keptBroadcastsQueue('m', 'web-1-k3j9x2'), false],
+  ])('decides whether %s may be read: %s', (queue, isGranted) => {
+    expect(new RegExp(user.read).test(queue)).toBe(isGranted);
+  });
+
+  it.each([
+    ['task.pay.p1', true],
+    ['task.payroll.p1', true],
+    ['task.pa.p1', false],
+    ['task.pay.x.p1', false],
+    ['task.shipping.p1', false],
+  ])('decides whether %s may be submitted: %s', (key, isGranted) => {
+    expect(mayWrite('m.task', key)).toBe(isGranted);
+  });
+
+  it.each([
+    ['task.bill-x.p1', true],
+    ['task.bill-x.task.other.p1', false],
+    ['sub:web-orders', true],
+    ['sub:web-1:private', false],
+    ['sub:web-x.task.other.p1', false],
+  ])('decides whether %s may be retried: %s', (key, isGranted) => {
+    const { exchange, routingKey } = ladderEntrance('m', 1000, key);
+    expect(mayWrite(exchange, routingKey)).toBe(isGranted);
+  });
 });

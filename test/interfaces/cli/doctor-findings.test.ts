@@ -55,3 +55,10 @@ it('reports Valkey with its own name and version', () => {
     { check: 'store', level: 'ok', cause: 'Valkey 9.1.0 at redis://cache accepts the login' },
   ]);
 });
+
+it('names Dragonfly as unsupported, although it reports a version of Redis', () => {
+  const info = { redis_version: '7.4.0', dragonfly_version: 'df-v1.30.3' };
+  expect(storeFindings({ where: 'redis://cache', info, skewMs: 0 })).toMatchObject([
+    { level: 'warning', cause: 'Dragonfly df-v1.30.3 at redis://cache is unsupported' },
+  ]);
+});

@@ -120,6 +120,12 @@ it('warns about RabbitMQ 4.2.6 and 4.3.0', () => {
   expect(['4.2.5', '4.2.6', '4.2.7', '4.3.0', '4.3.1'].map(isWarned)).toEqual([false, true, false, true, false]);
 });
 
+it('names LavinMQ as unsupported, instead of taking it for an old RabbitMQ', () => {
+  expect(brokerFindings({ where: 'amqp://mq', product: 'LavinMQ', version: '2.4.0' })).toMatchObject([
+    { level: 'warning', cause: 'LavinMQ 2.4.0 at amqp://mq is unsupported' },
+  ]);
+});
+
 it('has the counts of the manual', () => {
   const manual = readFileSync(join(__dirname, '../../../docs/operations/deployment.md'), 'utf8');
   const [one, more] = [needs, fleetOf(2, 1)];

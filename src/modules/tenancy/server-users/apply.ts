@@ -5,6 +5,7 @@ import { isAgentUser, isPoolUser } from '../../../core/queue/access/identity.js'
 import type { BrokerUser } from './broker-users.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
 import type { Management } from './management.js';
+import { checkPatterns } from './pattern-limit.js';
 
 export interface Change {
   /** The user; for an exchange or a policy, its name. */
@@ -40,7 +41,7 @@ export interface Plan {
   readonly differing: readonly string[];
 }
 
-/** Computes the changes that the broker needs. */
+/** Computes the changes that the broker needs. Rejects with INVALID_INPUT if a pattern is too long for it. */
 export async function planAccess(
   management: Management,
   users: readonly BrokerUser[],
@@ -77,6 +78,7 @@ export async function planAccess(
       ),
     );
   }
+  await checkPatterns(management, users, changes);
   if (!prune) return { changes, differing };
   const wanted = new Set(users.map(({ name }) => name));
   const surplus = [...names.keys()].filter(

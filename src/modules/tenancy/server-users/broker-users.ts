@@ -4,7 +4,7 @@
 //   exchange.
 
 import { LADDER_LEVELS } from '../../../base/bus/delay-ladder.js';
-import { replyQueue } from '../../../base/bus/names.js';
+import { KEPT_BROADCASTS, replyQueue } from '../../../base/bus/names.js';
 import {
   BROADCAST_KEY,
   delayQueues,
@@ -15,7 +15,7 @@ import {
   subscriptionKey,
 } from '../../../base/bus/topology.js';
 import { agentUser, poolUser } from '../../../core/queue/access/identity.js';
-import { connectionNames, type Grants, type Roster, type RosterAgent, type RosterUser } from './roster.js';
+import { connectionNames, type Grants, isPrefix, type Roster, type RosterAgent, type RosterUser } from './roster.js';
 
 export interface TopicRight {
   readonly exchange: string;
@@ -46,6 +46,9 @@ const PATH = `([01]\\.){${LADDER_LEVELS}}`;
 
 const quoted = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[0]! : `(${names.join('|')})`);
+/** Matches names and prefixes of the roster. A prefix extends only within one name, and never across a '.', ':' or '/'. */
+const granted = (entries: readonly string[], unless = ''): string =>
+  oneOf(entries.map((entry) => (isPrefix(entry) ? `${entry.slice(0, -1)}[a-z0-9_-]*${unless}` : entry)));
 const whole = (...patterns: readonly string[]): string =>
   patterns.length === 0 ? NOTHING : `^${patterns.length === 1 ? patterns[0] : `(${patterns.join('|')})`}$`;
 
@@ -74,8 +77,8 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
   const { capabilities, submits } = agent;
   const id = idsOf(agent);
   const own = ownQueues(prefix, [id]);
-  const targets = submits === undefined ? NAME : oneOf(submits.length === 0 ? ['(?!)'] : submits);
-  const retried = oneOf(capabilities);
+  const targets = submits === undefined ? NAME : submits.length === 0 ? '(?!)' : granted(submits);
+  const retried = granted(capabilities);
   return {
     name: agentsUser(prefix, agent),
     configure: whole(own),
@@ -118,7 +121,7 @@ function busAgent(prefix: string, agent: RosterAgent): BrokerUser {
     write: whole(own, exchanges(prefix, 'result', 'reply'), ...submitting),
     read: whole(own, inbox(prefix, id), taskQueues(prefix, capabilities), exchanges(prefix, 'request', 'reply')),
     topics: [
-      ...(submits.length === 0 ? [] : [topic(prefix, 'task', `^task\\.${oneOf(submits)}\\.p[0-3]$`, NOTHING)]),
+      ...(submits.length === 0 ? [] : [topic(prefix, 'task', `^task\\.${granted(submits)}\\.p[0-3]$`, NOTHING)]),
       topic(prefix, 'request', NOTHING, `^(request\\.bus:${id}|${BROADCAST_KEY})?$`),
       topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
       topic(prefix, 'result', '^(agent|task)\\.[a-z]+$', NOTHING),
@@ -186,8 +189,9 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
 /** Lets a user declare and read its durable subscriptions, and retry and dead-letter their events. */
 function withSubscriptions(prefix: string, user: BrokerUser, { subscriptions = [] }: Grants): BrokerUser {
   if (subscriptions.length === 0) return user;
-  const queues = `${quoted(prefix)}\\.sub\\.${oneOf(subscriptions)}`;
-  const keys = oneOf(subscriptions.map(subscriptionKey));
+  // The queues of a process are named like subscriptions. All are exclusive, except for that of its kept broadcasts.
+  const queues = `${quoted(prefix)}\\.sub\\.${granted(subscriptions, `(?<!${SUFFIX}${KEPT_BROADCASTS})`)}`;
+  const keys = granted(subscriptions.map(subscriptionKey));
   const added: TopicRight[] = [
     topic(prefix, 'dlx', '^malformed\\.subscription$', NOTHING),
     ...delayQueues(prefix).map((exchange) => ({ exchange, write: `^${PATH}${keys}$`, read: NOTHING })),
@@ -231,7 +235,7 @@ const ownQueues = (prefix: string, instances: readonly string[]): string =>
   `${quoted(prefix)}\\.(instance\\.${oneOf(instances)}${SUFFIX}|sub\\.${oneOf(instances)}${SUFFIX}${SUFFIX})`;
 const inbox = (prefix: string, id: string): string => `${quoted(prefix)}\\.inbox\\.${id}`;
 const taskQueues = (prefix: string, capabilities: readonly string[]): string =>
-  `${quoted(prefix)}\\.task\\.${oneOf(capabilities)}\\.p[0-3]`;
+  `${quoted(prefix)}\\.task\\.${granted(capabilities)}\\.p[0-3]`;
 const exchanges = (prefix: string, ...kinds: readonly (typeof EXCHANGE_KINDS)[number][]): string =>
   `${quoted(prefix)}\\.${oneOf(kinds)}`;
 const ladder = (prefix: string): string => `${quoted(prefix)}\\.delay\\.\\d+`;

@@ -2,7 +2,7 @@
 // or derived from the registry.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { agentName, foreignQueueName, name } from '../../../base/names.js';
+import { agentName, foreignQueueName, NAME_PATTERN, name } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { isOfPool } from '../../../core/queue/access/identity.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
@@ -13,10 +13,17 @@ import type { AgentRecord } from '../../../core/queue/registry/contract.js';
  */
 export const USER_ROLES = ['manager', 'operator', 'publisher', 'provisioner'] as const;
 
+/** 'billing-*' stands for every name that starts with 'billing-'. */
+export const isPrefix = (entry: string): boolean => entry.endsWith('*');
+const nameOrPrefix = z.string().refine((entry) => NAME_PATTERN.test(isPrefix(entry) ? entry.slice(0, -1) : entry), {
+  error: (issue) =>
+    `${name.safeParse(issue.input).error?.issues[0]?.message}; a prefix ends with '*', as in 'billing-*'`,
+});
+
 /** What an application may manage without an operator's login. */
 const grants = {
   /** The durable subscriptions that it may declare and read. */
-  subscriptions: z.array(name).max(200).optional(),
+  subscriptions: z.array(nameOrPrefix).max(200).optional(),
   /** The names of its schedules. A final `*` matches any ending. */
   schedules: z
     .array(
@@ -33,11 +40,11 @@ const rosterAgent = z.strictObject({
   id: agentName,
   /** One user for any number of agents, whose ids start with this id and a hyphen. */
   pool: z.boolean().default(false),
-  capabilities: z.array(name).min(1).max(200),
+  capabilities: z.array(nameOrPrefix).min(1).max(200),
   /** bus: an agent without Redis, which sends reports. */
   kind: z.enum(['full', 'bus']).default('full'),
   /** The capabilities for which it may submit tasks. Default: all, or none for an agent without Redis. */
-  submits: z.array(name).max(200).optional(),
+  submits: z.array(nameOrPrefix).max(200).optional(),
   ...grants,
 });
 const rosterUser = z.strictObject({
@@ -124,6 +131,10 @@ function refuseGrants(login: string, { subscriptions = [], schedules = [] }: Gra
       `'subscriptions' and 'schedules' are only for agents and publishers that use Redis; remove them from '${login}'`,
     );
 }
+
+/** The capabilities that are known by name, and whose queues can therefore be declared or counted in advance. */
+export const namedCapabilities = (agents: readonly RosterAgent[]): string[] =>
+  agents.flatMap(({ capabilities }) => capabilities).filter((entry) => !isPrefix(entry));
 
 /** The names under which Muster's own processes connect. */
 const STANDARD_NAMES = ['manager', 'api', 'cli', 'client', 'chat', 'mcp', 'demo'];

@@ -14,6 +14,7 @@ import type { RedisChange } from '../../../../modules/tenancy/server-users/apply
 import { type BrokerUser, brokerUsers } from '../../../../modules/tenancy/server-users/broker-users.js';
 import { aclFile, definitions, script } from '../../../../modules/tenancy/server-users/definitions.js';
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
+import { patternWarnings } from '../../../../modules/tenancy/server-users/pattern-limit.js';
 import { type RedisUser, redisUsers } from '../../../../modules/tenancy/server-users/redis-users.js';
 import { type Roster, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
 import { readRosterFile } from '../../input/roster-file.js';
@@ -46,6 +47,7 @@ function render(output: Output, users: Users, format: string, options: Options):
   const { broker, secrets, vhost, config } = users;
   const redis = users.redis(config.REDIS_URL !== undefined && isCluster(config.REDIS_URL));
   const { passwords } = secrets;
+  for (const warning of patternWarnings(broker)) output.note(warning);
   secrets.saveNew();
   const texts = {
     definitions: `${JSON.stringify(definitions(broker, passwords, vhost, config.MUSTER_PREFIX), undefined, 2)}\n`,
@@ -129,7 +131,13 @@ async function apply(output: Output, users: Users, options: Options): Promise<un
         journalNotes.push(...(await addToJournal(config, all, outcome)));
       }
     }
-    const notes = [...policy.notes, ...(redisChanges?.notes ?? []), ...(roles?.notes ?? []), ...journalNotes];
+    const notes = [
+      ...patternWarnings(broker),
+      ...policy.notes,
+      ...(redisChanges?.notes ?? []),
+      ...(roles?.notes ?? []),
+      ...journalNotes,
+    ];
     output.result({ dry_run: dry, changes: all.map(shown), notes }, () => [
       ...all.flatMap(({ what, before, after }) => [
         paint.bold(what),

@@ -22,7 +22,7 @@ import { isOfPool } from '../../../../core/queue/access/identity.js';
 import { RedisKeyStore } from '../../../../core/queue/access/redis-store.js';
 import { type AgentRecord, areAllLazy } from '../../../../core/queue/registry/contract.js';
 import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
-import { type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
+import { namedCapabilities, type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
 import { readWaits, WorkReader } from '../../../../modules/views/backlog/read.js';
 import { stuckNeeds } from '../../../../modules/views/backlog/stuck.js';
 import { countBy, readyTasks } from '../../../../modules/views/backlog/waits.js';
@@ -117,7 +117,7 @@ async function fleetOf(stores: Stores | undefined, planned: readonly RosterAgent
   const offered = records.flatMap(({ capabilities }) => capabilities.map(({ name }) => name));
   return {
     agents: [...online, ...planned.filter((agent) => !isOnline(agent))],
-    capabilities: [...new Set([...offered, ...planned.flatMap(({ capabilities }) => capabilities)])],
+    capabilities: [...new Set([...offered, ...namedCapabilities(planned)])],
     lazy: [...new Set(offered)].filter((name) => isLazy(records, name)),
     managers: (await stores?.agents.managers())?.length ?? 0,
   };
@@ -227,7 +227,10 @@ async function inspectAnyNode(urls: string, where: string, config: Config, repor
   const models = dialed.flatMap((one) => (one.status === 'fulfilled' ? [one.value.on('error', () => undefined)] : []));
   const [model] = models;
   if (model === undefined) throw (dialed[0] as PromiseRejectedResult).reason;
-  const { version = 'of unknown version' } = model.connection.serverProperties as { version?: unknown };
+  const { product, version = 'of unknown version' } = model.connection.serverProperties as {
+    product?: unknown;
+    version?: unknown;
+  };
   const [sizes, trial] = await Promise.all([
     messageSizeFindings(model, config, TIMEOUT_MS),
     brokerTrial(model, config.MUSTER_PREFIX, TRIAL_MS),
@@ -235,7 +238,7 @@ async function inspectAnyNode(urls: string, where: string, config: Config, repor
     // Do not wait: a node with a memory alarm stops reading from connections that have published.
     for (const one of models) one.close().catch(() => undefined);
   });
-  report.record('broker', ...brokerFindings({ where, version: String(version) }), ...sizes, trial);
+  report.record('broker', ...brokerFindings({ where, product, version: String(version) }), ...sizes, trial);
   return { version: String(version), channelMax: channelMax(model) };
 }
 

@@ -27,6 +27,8 @@ export interface Finding {
 
 export interface BrokerInfo {
   readonly where: string;
+  /** What the broker calls itself. */
+  readonly product?: unknown;
   readonly version: string;
 }
 export interface StoreInfo {
@@ -73,7 +75,17 @@ const SKEW_MS = 2000;
 /** A lock wait this long suggests that the holder is stuck. */
 const LONG_WAIT_MS = 600_000;
 
-export function brokerFindings({ where, version }: BrokerInfo): Finding[] {
+export function brokerFindings({ where, product, version }: BrokerInfo): Finding[] {
+  if (product === 'LavinMQ')
+    return [
+      {
+        check: 'broker',
+        level: 'warning',
+        cause: `LavinMQ ${version} at ${where} is unsupported`,
+        effect: 'it refuses a binding that every capability needs, so no agent can start',
+        next: 'set AMQP_URL to a RabbitMQ',
+      },
+    ];
   const [major = 0, minor = 0, patch = 0] = version.split('.').map(Number);
   const found: Finding[] = [];
   const warn = (cause: string, effect: string, next: string): void =>
@@ -82,7 +94,7 @@ export function brokerFindings({ where, version }: BrokerInfo): Finding[] {
     warn(
       `RabbitMQ ${version} is older than 3.10`,
       'its quorum queues may lose dead letters',
-      'install RabbitMQ 3.10 or newer, preferably 4.x',
+      'install a current release of RabbitMQ',
     );
   }
   if (major === 4 && minor === 2 && patch === 6)
@@ -98,9 +110,8 @@ export function brokerFindings({ where, version }: BrokerInfo): Finding[] {
       "install RabbitMQ 4.3.3 or newer, and run 'rabbitmqctl enable_feature_flag all'",
     );
   const advice =
-    major >= 4
-      ? 'for attempts longer than 30 min, raise its consumer_timeout'
-      : 'supported, but its developers maintain only 4.x; for attempts longer than 30 min, raise its consumer_timeout';
+    'its developers maintain a series only for a limited time (rabbitmq.com/release-information); ' +
+    'for attempts longer than 30 min, raise its consumer_timeout';
   return [
     { check: 'broker', level: 'ok', cause: `RabbitMQ ${version} at ${where} accepts the login` },
     ...found,
@@ -143,6 +154,17 @@ export function memoryFindings(memory: MemoryUse | undefined): Finding[] {
 }
 
 export function storeFindings({ where, info, skewMs, shards = [] }: StoreInfo): Finding[] {
+  // Dragonfly also reports a version of Redis.
+  if (info.dragonfly_version !== undefined)
+    return [
+      {
+        check: 'store',
+        level: 'warning',
+        cause: `Dragonfly ${info.dragonfly_version} at ${where} is unsupported`,
+        effect: "by default it refuses scripts that use undeclared keys, as Muster's do",
+        next: 'set REDIS_URL to a Redis 7 or newer, or a Valkey',
+      },
+    ];
   const version = info.redis_version ?? '0';
   // Valkey also reports the version of Redis that it is compatible with.
   const server = info.valkey_version === undefined ? `Redis ${version}` : `Valkey ${info.valkey_version}`;

@@ -21,6 +21,7 @@ import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { count } from '../../../../base/wording.js';
 import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { namedCapabilities } from '../../../../modules/tenancy/server-users/roster.js';
 import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import type { Output } from '../../output/output.js';
@@ -38,8 +39,7 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
     const { bus } = instance.ports;
     const { MUSTER_PREFIX: prefix } = instance.config;
     const offered = (await instance.agents()).all().flatMap((agent) => agent.capabilities.map((one) => one.name));
-    const theirs = expected.flatMap((agent) => agent.capabilities);
-    const capabilities = [...new Set([...offered, ...theirs, ...given])].sort();
+    const capabilities = [...new Set([...offered, ...namedCapabilities(expected), ...given])].sort();
     // The ids of pooled agents are unknown until they join, when a manager declares their inboxes.
     const agents = expected.filter(({ pool }) => !pool).map(({ id }) => id);
     const topologies = [
