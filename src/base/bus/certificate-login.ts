@@ -16,13 +16,13 @@ export function checkCertificateLogin(url: URL, tls: Readonly<Record<string, unk
   if (url.username === '') throw missing("the name of the certificate's user; write amqps://USER@HOST");
 }
 
-/** amqplib's error for a mechanism that the broker does not offer, as a refused login, which is not retried. */
-export function mechanismRefusal(error: unknown): Error | undefined {
+/** If the broker does not offer the mechanism: the reason, worded as a refused login so that it is not retried. */
+export function mechanismRefusal(error: unknown): string | undefined {
   const mechanism = /^SASL mechanism (\w+) is not provided/.exec(error instanceof Error ? error.message : '')?.[1];
   if (mechanism === undefined) return undefined;
   const next =
     mechanism === 'EXTERNAL'
       ? 'enable its plugin rabbitmq_auth_mechanism_ssl, and add EXTERNAL to its auth_mechanisms'
       : 'to log in with a certificate, write amqps://USER@HOST?auth_mechanism=external';
-  return new Error(`ACCESS_REFUSED - the broker does not offer the mechanism ${mechanism}; ${next}`, { cause: error });
+  return `ACCESS_REFUSED - the broker does not offer the mechanism ${mechanism}; ${next}`;
 }

@@ -19,9 +19,11 @@ export async function dial(url: URL, settings: DialSettings): Promise<ChannelMod
     emitTraceable(model.connection as unknown as NodeJS.EventEmitter);
     return model;
   } catch (error) {
+    const refusal = mechanismRefusal(error);
+    if (refusal !== undefined) throw new Error(refusal, { cause: error });
     // Any other error already has the broker's reason. In this case amqplib drops it and names only the AMQP method.
     if (!(error instanceof Error && error.message.startsWith('Expected ConnectionOpenOk; got <ConnectionClose')))
-      throw mechanismRefusal(error) ?? error;
+      throw error;
     const closeText = await untraced(() => readCloseReason(url, settings, login)).catch(() => undefined);
     throw closeText === undefined ? error : new Error(closeText, { cause: error });
   }
