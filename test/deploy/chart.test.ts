@@ -526,6 +526,21 @@ describe('the chart', () => {
     );
   });
 
+  withHelm('passes prefixes to the roster, and only names to KEDA and the managers', () => {
+    const grants = { capabilities: ['greet', 'billing-*'], subscriptions: ['billing-*'] };
+    const autoscaling = { maxReplicas: 2, capabilities: ['billing-refund'] };
+    const oldReleases = [{ release: '1', image: 'shop:1', capabilities: ['legacy-*'] }];
+    const pools = [{ name: 'shop', image: 'shop:2', release: '2', oldReleases, autoscaling, ...grants }];
+    const site = new Rendering({ pools });
+    expect(readRoster(JSON.parse(site.access().SETUP_ROSTER!)).agents).toMatchObject([
+      { ...grants, capabilities: ['greet', 'billing-*', 'legacy-*'] },
+    ]);
+    const scalers = JSON.stringify(site.ofKind('ScaledObject'));
+    expect(scalers).toContain('.task.billing-refund.p0');
+    expect(scalers).not.toMatch(/(billing|legacy)-\*/);
+    expect(site.env(site.component('manager')[0]!).MUSTER_KEEP_QUEUES).toBe('greet,billing-refund');
+  });
+
   withHelm('refuses to scale a subscriber to zero', () => {
     const autoscaling = { minReplicas: 0, maxReplicas: 9 };
     expect(() => render(pool({ subscriptions: ['billing'], autoscaling }))).toThrow(/events do not start a pod/);
@@ -556,6 +571,10 @@ describe('the chart', () => {
     [pool({ kind: 'http' }), /Set its apiKey.existingSecret/],
     [pool({ replicas: 1, autoscaling: { maxReplicas: 2 } }), /Remove its replicas or its autoscaling/],
     [pool({ autoscaling: { maxReplicas: 2, capabilities: ['c'] } }), /cannot scale on 'c'/],
+    [pool({ capabilities: ['b*'], autoscaling: { maxReplicas: 2 } }), /prefix. Name the capabilities/],
+    [pool({ capabilities: ['b*'], autoscaling: { maxReplicas: 2, capabilities: ['b*'] } }), /Replace 'b\*'/],
+    [pool({ capabilities: ['b*'], release: '1' }), /Put a name before the prefixes/],
+    [pool({ capabilities: ['b*'], kind: 'http', apiKey: { existingSecret: 'a' } }), /List its capabilities by name/],
     [pool({ release: '1', oldReleases: [{ release: '1', image: 'a:1' }] }), /list each release once/],
     [pool({ login: { password: 'a', existingSecret: 'b' } }), /both a password and an existingSecret/],
     [{ pools: [...pool({}).pools, ...pool({ name: 'a-b' }).pools] }, /'a' could impersonate one of the pool 'a-b'/],

@@ -23,7 +23,8 @@ env: []
 envFrom: []
 
 # Each pool has its own login, and one Deployment per release.
-#   name, capabilities   Required.
+#   name, capabilities   Required. The capabilities and subscriptions of an SDK pool may include prefixes, such as billing-*.
+#                        A release then needs a name as the first capability, and autoscaling needs its own `capabilities`.
 #   image                Its default command runs the agent. Or `sample`: the name of a sample agent.
 #   command, args        As in Kubernetes.
 #   kind                 sdk (default): connects to the servers. http: connects only to the API, as Python agents do.

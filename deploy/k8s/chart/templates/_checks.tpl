@@ -79,9 +79,26 @@
   {{- if and .autoscaling (hasKey . "replicas") }}
     {{- fail (printf "KEDA sets the size of %s. Remove its replicas or its autoscaling." $path) }}
   {{- end }}
+  {{- /* Only the roster understands a prefix. API keys, releases and KEDA need names. */}}
+  {{- $all := .capabilities }}
+  {{- range .oldReleases }}{{ $all = concat $all (.capabilities | default list) }}{{ end }}
+  {{- if contains "*" (join "," $all) }}
+    {{- if eq (.kind | default "sdk") "http" }}
+      {{- fail (printf "%s connects over HTTP, and its API key cannot have a prefix. List its capabilities by name." $path) }}
+    {{- end }}
+    {{- if and (or .release .oldReleases) (hasSuffix "*" (first .capabilities)) }}
+      {{- fail (printf "The first capability of %s identifies its releases. Put a name before the prefixes." $path) }}
+    {{- end }}
+    {{- if and .autoscaling (not .autoscaling.capabilities) }}
+      {{- fail (printf "KEDA cannot watch a prefix. Name the capabilities that scale %s in its autoscaling.capabilities." $path) }}
+    {{- end }}
+  {{- end }}
   {{- with .autoscaling }}
     {{- range .capabilities }}
-      {{- if not (has . $.pool.capabilities) }}
+      {{- if hasSuffix "*" . }}
+        {{- fail (printf "KEDA cannot watch a prefix. Replace '%s' in %s.autoscaling.capabilities with names." . $path) }}
+      {{- end }}
+      {{- if not (regexMatch (printf "^(%s)$" (join "|" $.pool.capabilities | replace "*" ".*")) .) }}
         {{- fail (printf "%s cannot scale on '%s', which it does not offer. Add it to the pool's capabilities." $path .) }}
       {{- end }}
     {{- end }}

@@ -200,7 +200,11 @@ per release, the current one first.
   {{- else if or .subscriptions .schedules }}
     {{- fail (printf "The HTTP pool '%s' has no login at the servers: its API key decides what it may do. Remove its subscriptions and schedules." .name) }}
   {{- end }}
-  {{- if .autoscaling }}{{ $scaled = concat $scaled .capabilities }}{{ end }}
+  {{- if .autoscaling }}
+    {{- range concat .capabilities (.autoscaling.capabilities | default list) }}
+      {{- if not (hasSuffix "*" .) }}{{ $scaled = append $scaled . }}{{ end }}
+    {{- end }}
+  {{- end }}
   {{- $workloads = append $workloads $workload }}
 {{- end }}
 {{- $publishers := list }}

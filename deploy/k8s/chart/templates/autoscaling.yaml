@@ -57,7 +57,7 @@ spec:
 {{- $capabilities := $autoscaling.capabilities | default .values.capabilities }}
 {{- /* autoscaling.capabilities cannot name those that only an old release has. */}}
 {{- range .values.capabilities }}
-  {{- if not (has . (concat $capabilities $pool.values.capabilities)) }}{{ $capabilities = append $capabilities . }}{{ end }}
+  {{- if not (or (hasSuffix "*" .) (has . (concat $capabilities $pool.values.capabilities))) }}{{ $capabilities = append $capabilities . }}{{ end }}
 {{- end }}
 {{- $min := dig "minReplicas" 1 $autoscaling }}
 {{- /* A release without a ready pod would leave its new work to the others. */}}
