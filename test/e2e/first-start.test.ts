@@ -30,6 +30,7 @@ const proxies: TcpProxy[] = [];
 const pods: Program[] = [];
 
 beforeEach(async () => {
+  // As an administrator: the tests start their own managers, and create the logins only after their processes.
   w = await world({ settings: await postgresSettings() });
   logins = new Logins(w.settings);
   folder = aFolder();
