@@ -6,6 +6,7 @@
 
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure, type Service } from '../../base/async/service.js';
+import { Turns } from '../../base/async/turns.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
@@ -14,7 +15,7 @@ import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
-import { enlist, runEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
+import { enlist, refusalTime, runEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { publishedIn } from '../../core/queue/dead-letters/letter.js';
 import { areAllLazy } from '../../core/queue/registry/contract.js';
 import { AgentNotFound } from '../../core/queue/registry/errors.js';
@@ -26,6 +27,7 @@ import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/que
 import type { RunSpec } from '../../core/queue/tasks/contract.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
+import { BacklogFull } from '../../core/queue/tasks/errors.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import { respond, submitPublishedRun } from '../../core/queue/tasks/submit/published-run.js';
 import type { Instance } from '../instance.js';
@@ -33,6 +35,9 @@ import { answerStart } from './on-behalf/start.js';
 import { rescueMessage } from './rescue-message.js';
 
 const PREFETCH = 64;
+
+const orderKeysOf = (run: RunSpec | undefined): string[] =>
+  run?.tasks.flatMap(({ order_key }) => order_key ?? []) ?? [];
 
 export interface GatewayDeps extends ReportsDeps, ParkedDeps {
   /** The manager's instance id. Dead letters name it. */
@@ -63,6 +68,7 @@ class Gateway implements Service {
   readonly #reports: Reports;
   readonly #parked: ParkedTasks;
   readonly #subscriptions: Subscription[] = [];
+  readonly #turns = new Turns();
   #stopped = false;
 
   constructor(instance: Instance, deps: GatewayDeps) {
@@ -74,23 +80,25 @@ class Gateway implements Service {
 
   async start(): Promise<void> {
     const { bus, prefix } = this.#deps;
-    const consume = async (
-      queue: string,
-      name: string,
-      handle: (delivery: Delivery) => Promise<void>,
-    ): Promise<void> => {
-      const subscription = await bus.consume(
-        queue,
-        { prefetch: PREFETCH },
-        (delivery) => void this.#handle(delivery, name, handle),
-      );
-      this.#subscriptions.push(subscription);
+    const consume = async (queue: string, take: (delivery: Delivery) => Promise<void>): Promise<void> => {
+      this.#subscriptions.push(await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => void take(delivery)));
     };
+    const handling = (name: string, handle: (delivery: Delivery) => Promise<void>) => (delivery: Delivery) =>
+      this.#handle(delivery, name, handle);
     await waitForAll([
-      consume(submitQueue(prefix), 'submit', (delivery) => this.#submit(delivery)),
-      consume(resultQueue(prefix), 'result', (delivery) => this.#report(delivery)),
-      consume(unroutedQueue(prefix), 'unrouted', (delivery) => this.#parked.take(delivery)),
-      consume(rescueQueue(prefix), 'rescue', (delivery) => rescueMessage(this.#instance, delivery)),
+      consume(submitQueue(prefix), (delivery) => this.#takeRun(delivery)),
+      consume(
+        resultQueue(prefix),
+        handling('result', (delivery) => this.#report(delivery)),
+      ),
+      consume(
+        unroutedQueue(prefix),
+        handling('unrouted', (delivery) => this.#parked.take(delivery)),
+      ),
+      consume(
+        rescueQueue(prefix),
+        handling('rescue', (delivery) => rescueMessage(this.#instance, delivery)),
+      ),
     ]);
   }
 
@@ -150,15 +158,30 @@ class Gateway implements Service {
     return answerStart(this.#instance, agent, report.delivery, delivery);
   }
 
-  async #submit(delivery: Delivery): Promise<void> {
-    const { message } = delivery;
+  /** Stores the runs of one order key in their order of arrival, even if one must be retried. */
+  #takeRun(delivery: Delivery): Promise<void> {
     let run: RunSpec | undefined;
     try {
-      run = decodeRun(message);
-      await submitPublishedRun(this.#instance, run, message);
+      run = decodeRun(delivery.message);
+    } catch {
+      // #submit() finds the same error, and reports it.
+    }
+    return this.#turns.run(orderKeysOf(run), () => this.#handle(delivery, 'submit', () => this.#submit(delivery, run)));
+  }
+
+  async #submit(delivery: Delivery, run: RunSpec | undefined): Promise<void> {
+    const { message } = delivery;
+    const isOrdered = orderKeysOf(run).length > 0;
+    try {
+      const spec = run ?? decodeRun(message);
+      await submitPublishedRun(this.#instance, spec, message).catch((error) => {
+        if (!isOrdered || errorRecord(error).code !== BacklogFull.code) throw error;
+        // On a waitlist, it would lose its position. The first attempt has shown that Redis has room.
+        return submitPublishedRun(this.#instance, spec, message, { isUncapped: true });
+      });
     } catch (error) {
       // The children of accepted tasks may be behind this run.
-      if (hasNoRoom(error) && run?.tasks.every(({ order_key }) => order_key === undefined)) {
+      if (hasNoRoom(error) && run !== undefined && !isOrdered) {
         if (await this.#waitlist(run, message, error)) return;
         return this.#defer(delivery, 'submit', message.routingKey);
       }
@@ -173,7 +196,7 @@ class Gateway implements Service {
     const list = waitlistFor({ run }, refusal);
     if (list === undefined) return false;
     try {
-      const entry = runEntry(run, message, await ports.schedules.now(), ports.names.name(22));
+      const entry = runEntry(run, message, await refusalTime(this.#instance), ports.names.name(22));
       await enlist(this.#instance, list, entry, 'dropped');
       return true;
     } catch (error) {

@@ -7,11 +7,11 @@ import { type Loop, repeat, reportFailure, type Service } from '../../base/async
 import { Turns } from '../../base/async/turns.js';
 import { addressOf, plainKey, taskQueue } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
-import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
+import { INGEST_PREFETCH, ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { isEager } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { enlist, taskEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
+import { enlist, refusalTime, taskEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { ticketOf } from '../../core/queue/backlog/waitlist/store.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
@@ -23,7 +23,6 @@ import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
 import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import type { Instance } from '../instance.js';
 
-const PREFETCH = 256;
 /** The interval for checking whether an operator has declared the queue, if this manager may not. */
 const MISSING_MS = 30_000;
 /** Well below RabbitMQ's consumer_timeout. */
@@ -70,7 +69,9 @@ class Ingest implements Service {
     await ports.bus.declare(topology);
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(name)) === undefined)
       throw TopologyMissing(`queue '${name}'`);
-    this.#subscription = await ports.bus.consume(name, { prefetch: PREFETCH }, (delivery) => this.#take(delivery));
+    this.#subscription = await ports.bus.consume(name, { prefetch: INGEST_PREFETCH }, (delivery) =>
+      this.#take(delivery),
+    );
     await (this.#stopped ? this.#subscription.cancel() : this.#opening.stop());
   }
 
@@ -150,11 +151,12 @@ class Ingest implements Service {
     const { ports, emitter } = this.#instance;
     const list = waitlistFor({ task }, refusal);
     if (list === undefined) throw refusal;
-    if (await this.#hasEagerAgent(task.message, message)) return ports.tasks.addOverflow(task.message.capability);
-    const [known, since] = await Promise.all([
+    const [since, hasEagerAgent, known] = await Promise.all([
+      refusalTime(this.#instance),
+      this.#hasEagerAgent(task.message, message),
       ports.tasks.changeTicket(ticketOf(task), { kind: 'read' }),
-      ports.schedules.now(),
     ]);
+    if (hasEagerAgent) return ports.tasks.addOverflow(task.message.capability);
     if (known !== undefined) return;
     await enlist(this.#instance, list, taskEntry(task, message, since), 'queued').catch((error) => {
       if (isWorthRetrying(error)) throw error;

@@ -103,6 +103,8 @@ const REQUESTS_EXPIRE_MS = 5 * 60_000;
 /** How long a request waits for an HTTP agent to claim it. */
 export const UNCLAIMED_MS = 5000;
 const WAITLIST_TTL_MS = 10 * 60_000;
+/** The messages of the ingest queue that a manager works on. The length of the queue omits them. */
+export const INGEST_PREFETCH = 256;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
 const INGEST_TTL_MS = 3_600_000;

@@ -84,10 +84,7 @@ export const runTasksNow = sdkOperation({
   command: 'task run-now',
   summary: 'End the delay of the scheduled and retrying tasks that match a filter',
   input: request,
-  run: (caller, given) =>
-    run('backlog.run_now', caller, given, (filter) =>
-      runningNow(caller.client.instance, filter, given.limit !== undefined),
-    ),
+  run: (caller, given) => run('backlog.run_now', caller, given, () => runningNow(caller.client.instance)),
 });
 
 export const operations = [cancelTasks, moveTasks, runTasksNow];

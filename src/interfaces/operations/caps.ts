@@ -6,7 +6,7 @@ import { gives, page } from '../../base/validation/named-schemas.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { subjectOf } from '../../core/queue/backlog/caps.js';
 import type { BacklogStore } from '../../core/queue/backlog/store.js';
-import { tasksByCap } from '../../core/queue/backlog/waitlist/store.js';
+import { totalsByCap } from '../../core/queue/backlog/waitlist/store.js';
 import { sdkOperation } from './definition.js';
 import type { Change } from './journaled.js';
 
@@ -30,14 +30,16 @@ const cap = gives(
     max,
     waiting: z.int().meta({ description: 'The tasks that count towards it, in the partition that has the most.' }),
     waitlisted: z.int().optional().meta({ description: 'The published tasks that wait in RabbitMQ for room, if any.' }),
+    waitlisted_runs: z.int().optional().meta({ description: 'The published runs that wait in RabbitMQ, if any.' }),
   }),
 );
 
 export async function readCaps(tasks: Pick<BacklogStore, 'capStates' | 'waitlists'>): Promise<z.output<typeof cap>[]> {
-  const [states, waitlisted] = await Promise.all([tasks.capStates(), tasks.waitlists().then(tasksByCap)]);
-  return states.map((state) =>
-    waitlisted.has(state.name) ? { ...state, waitlisted: waitlisted.get(state.name) } : state,
-  );
+  const [states, waitlisted] = await Promise.all([tasks.capStates(), tasks.waitlists().then(totalsByCap)]);
+  return states.map((state) => {
+    const { tasks = 0, runs = 0 } = waitlisted.get(state.name) ?? {};
+    return { ...state, ...(tasks > 0 && { waitlisted: tasks }), ...(runs > 0 && { waitlisted_runs: runs }) };
+  });
 }
 
 const changed = (action: string, object: string): Change => ({

@@ -1,10 +1,11 @@
 // The changes that a repair can apply to a task: cancel it, move it to another capability, or end its delay.
 import { propertyOf } from '../../base/errors/record.js';
+import { splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
 import { isFinal, type Task, type TaskMessage, taskState } from '../../core/queue/tasks/contract.js';
 import { hasUndoKey } from '../../core/queue/tasks/rules/of-workflow.js';
 import type { AsSelected, BacklogAnswer } from '../../core/queue/tasks/store-types.js';
-import { countDependents } from './dependents.js';
+import { countDependents, countWaitlistedDependents } from './dependents.js';
 import { moveCheck, REFUSALS } from './refusals.js';
 import type { Outcome, RepairFilter, TaskChange } from './repair.js';
 
@@ -17,9 +18,16 @@ type Paths = ReadonlyMap<string, readonly string[]>;
 export function cancelling(instance: CoreInstance, filter: RepairFilter, by: string, note?: string): TaskChange {
   let paths: Paths = new Map();
   const isOfCompensation = (id: string): boolean => [id, ...(paths.get(id) ?? [])].some(hasUndoKey);
-  const cancel = async (id: string, { backlogStates, seen }: AsSelected): Promise<Outcome> => {
+  const runs = new Set<string>();
+  let ended = 0;
+  // A call that releases dependents may also get those of unrelated runs.
+  const onEnded = (id: string): void => {
+    if (runs.has(splitTaskId(id).run)) ended += 1;
+  };
+  const cancel = async (id: string, conditions: AsSelected): Promise<Outcome> => {
+    runs.add(splitTaskId(id).run);
     try {
-      const answer = await instance.taskCommands.cancel(id, 'cancelled_by_request', note, by, backlogStates, seen);
+      const answer = await instance.taskCommands.cancel(id, 'cancelled_by_request', note, by, conditions, onEnded);
       return { verdict: answer.cancelled ? 'changed' : REFUSALS.changed };
     } catch (error) {
       // It was deleted since the selection, or its run is still being submitted.
@@ -34,7 +42,11 @@ export function cancelling(instance: CoreInstance, filter: RepairFilter, by: str
       return inCancelOrder(tasks, paths);
     },
     plan: async ({ id }) => (isOfCompensation(id) ? REFUSALS.compensation : (conditions) => cancel(id, conditions)),
-    countDependents: (tasks) => countDependents(instance, filter, tasks),
+    dependents: {
+      ofStored: (tasks) => countDependents(instance, filter, tasks),
+      ofWaitlisted: countWaitlistedDependents,
+      ended: () => ended,
+    },
   };
 }
 
@@ -87,17 +99,10 @@ export async function moving(
   };
 }
 
-/**
- * A caller with a limit repeats its request with the first cutoff. A task that has failed again meanwhile still matches,
- * and would lose one attempt to each request, so it is skipped.
- */
-export function runningNow({ ports }: CoreInstance, { until }: RepairFilter, hasLimit: boolean): TaskChange {
-  const hadItsTurn = ({ started_at }: Task): boolean =>
-    hasLimit && until !== undefined && started_at !== undefined && Date.parse(started_at) > until;
+export function runningNow({ ports }: CoreInstance): TaskChange {
   return {
     states: ['scheduled', 'retrying'],
-    plan: async (task) =>
-      hadItsTurn(task) ? 'skipped' : async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
+    plan: async (task) => async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
   };
 }
 

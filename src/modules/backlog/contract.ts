@@ -10,7 +10,7 @@ export const repairReport = z.strictObject({
   changed: z.int().meta({ description: 'The number of tasks that were cancelled, moved or made due.' }),
   states: z.record(z.string(), z.int()).meta({ description: 'The changed tasks, counted by their previous state.' }),
   dependents: z.int().optional().meta({
-    description: 'In a dry run of a cancellation: how many other tasks would end because they depend on these.',
+    description: 'For a cancellation: how many other tasks have ended, or would end, because they depend on these.',
   }),
   skipped: z.int().meta({ description: 'The number of tasks that no longer matched, or needed no change.' }),
   refused: z.int().meta({ description: 'The number of tasks that cannot be changed safely.' }),
@@ -19,7 +19,7 @@ export const repairReport = z.strictObject({
     .meta({ description: 'The first 1,000 refused tasks, each with its reason.' }),
   left: z.int().meta({ description: 'The number of tasks that were not reached. Repeat the request with `until`.' }),
   unstored: z.int().optional().meta({
-    description: 'About how many published tasks are not stored yet, and were out of reach. They may match.',
+    description: 'About how many published tasks and runs are not stored yet, and were out of reach. They may match.',
   }),
   schedules: z.array(z.string()).meta({ description: 'The active schedules that will submit more such tasks.' }),
 });

@@ -1,11 +1,15 @@
 // Forecasts how many other tasks a cancellation would end through their failure rules.
-import { joinTaskId } from '../../base/names.js';
+import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
+import type { Waitlisted } from '../../core/queue/backlog/waitlist/held.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
+import { graphOf } from '../../core/queue/tasks/prepare.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
 import type { RepairFilter } from './repair.js';
 
 const PAGE = 500;
+
+type Edge = readonly [dependency: string, dependent: string];
 
 /** Includes the dependents of dependents. */
 export async function countDependents(
@@ -13,19 +17,35 @@ export async function countDependents(
   { run, root, tenant }: RepairFilter,
   cancelled: readonly Task[],
 ): Promise<number> {
-  const ended = new Set(cancelled.filter(({ key }) => key !== '').map(({ id }) => id));
-  const selected = ended.size;
-  if (selected === 0) return 0;
-  const dependents = new Map<string, string[]>();
+  const ids = cancelled.filter(({ key }) => key !== '').map(({ id }) => id);
+  if (ids.length === 0) return 0;
+  const edges: Edge[] = [];
   const blocked = eachTask(ports.tasks, { run, root, tenant, states: ['blocked'], outline: true, limit: PAGE });
-  for await (const task of blocked) {
-    for (const { task: key } of task.after.filter(({ on_failure }) => on_failure !== 'continue')) {
-      const dependency = joinTaskId(task.run, key);
-      if (!dependents.has(dependency)) dependents.set(dependency, []);
-      dependents.get(dependency)!.push(task.id);
-    }
+  for await (const task of blocked)
+    for (const { task: key, on_failure } of task.after)
+      if (on_failure !== 'continue') edges.push([joinTaskId(task.run, key), task.id]);
+  return countReached(ids, edges);
+}
+
+/** The same for a run that is not stored yet. */
+export function countWaitlistedDependents({ entry, outlines }: Waitlisted): number {
+  if (!('run' in entry)) return 0;
+  const { keyed, dependencies } = graphOf(entry.run);
+  const edges = keyed.flatMap((task, i) =>
+    dependencies[i]!.filter(({ rule }) => rule !== 'continue').map(({ key }): Edge => [key, task.key]),
+  );
+  const keys = outlines.map(({ id }) => splitTaskId(id).key);
+  return countReached(keys, edges);
+}
+
+function countReached(cancelled: readonly string[], edges: readonly Edge[]): number {
+  const dependents = new Map<string, string[]>();
+  for (const [dependency, dependent] of edges) {
+    if (!dependents.has(dependency)) dependents.set(dependency, []);
+    dependents.get(dependency)!.push(dependent);
   }
+  const ended = new Set(cancelled);
   // The loop also visits the ids that it adds.
   for (const id of ended) for (const dependent of dependents.get(id) ?? []) ended.add(dependent);
-  return ended.size - selected;
+  return ended.size - cancelled.length;
 }

@@ -41,8 +41,12 @@ export interface TaskChange {
   readonly order?: (tasks: PagedTask[]) => Promise<PagedTask[]>;
   /** Changes nothing. The task may be an outline, and out of date. */
   readonly plan: (task: Task) => Promise<Plan>;
-  /** For a dry run: how many other tasks would end together with these. */
-  readonly countDependents?: (tasks: readonly Task[]) => Promise<number>;
+  /** Counts the other tasks that end together with the changed ones. The first two are forecasts for a dry run. */
+  readonly dependents?: {
+    readonly ofStored: (tasks: readonly Task[]) => Promise<number>;
+    readonly ofWaitlisted: (message: Waitlisted) => number;
+    readonly ended: () => number;
+  };
 }
 
 export interface RepairOptions extends TallyOptions {
@@ -74,15 +78,18 @@ export async function repair(
     const tally = new Tally(options, { until, schedules, size: found.length + waitlists.size });
     const job = { instance, filter, change, isDryRun, tally };
     await changeStored(job, found);
-    await changeWaitlisted(job, waitlists);
+    const waitlistedDependents = await changeWaitlisted(job, waitlists);
     if (waitlists.size > 0) {
       // A manager may have stored some between the selection and their turn.
       const { found: current } = await select(instance, filter, signal);
       await changeStored(job, tally.unselected(current));
     }
     const { report } = tally;
-    if (isDryRun && change.countDependents !== undefined)
-      report.dependents = await change.countDependents(found.filter(({ id }) => tally.hasChanged(id)));
+    const { dependents } = change;
+    if (isDryRun && dependents !== undefined)
+      report.dependents =
+        waitlistedDependents + (await dependents.ofStored(found.filter(({ id }) => tally.hasChanged(id))));
+    else if (dependents?.ended()) report.dependents = dependents.ended();
     const unstored = notIngested + (await waitlists.missed()) + (await countOverflow(instance, filter.capability));
     return unstored > 0 && !isScoped ? { ...report, unstored } : report;
   } finally {
@@ -121,9 +128,13 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
   }
 }
 
-async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<void> {
-  const { instance, isDryRun, tally } = job;
-  for await (const { found, read } of waitlists.matches(BATCH)) {
+/** In a dry run, resolves to the number of dependents that would end. */
+async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<number> {
+  const { instance, change, isDryRun, tally } = job;
+  let dependents = 0;
+  // A change with its own order does not need the oldest first.
+  const isSorted = !isDryRun && change.order === undefined;
+  for await (const { found, read } of waitlists.matches(BATCH, isSorted)) {
     const taken: Waitlisted[] = [];
     let { room } = tally;
     for (const message of found) {
@@ -132,8 +143,11 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
       const fits = outlines.length <= room;
       if (fits) room -= outlines.length;
       if (isDryRun || !fits) tally.select(outlines);
-      if (isDryRun && fits) tally.add(outlines, Array(outlines.length).fill('changed'));
-      if (!isDryRun && fits && outlines.length > 0) taken.push(message);
+      if (!fits || outlines.length === 0) continue;
+      if (isDryRun) {
+        tally.add(outlines, Array(outlines.length).fill('changed'));
+        dependents += change.dependents?.ofWaitlisted(message) ?? 0;
+      } else taken.push(message);
     }
     if (taken.length > 0) {
       await instance.dispatcher.waitForCapacity();
@@ -143,6 +157,7 @@ async function changeWaitlisted(job: Job, waitlists: HeldWaitlists): Promise<voi
     tally.advance(read);
     if (tally.isAborted) break;
   }
+  return dependents;
 }
 
 /** Changes the tasks that were just stored from a waitlist, and then lets them start. */

@@ -9,9 +9,10 @@ const MAX_NAMED = 3;
 export function reportLines(report: RepairReport, done: string): string[] {
   const { dry_run, selected, changed, dependents = 0, skipped, refused, refusals, left } = report;
   const states = countsByName(Object.entries(report.states)).map(([state, tasks]) => `${tasks} ${state}`);
-  const summary = `${count(changed, 'task')} ${dry_run ? 'would be ' : ''}${done}${changed > 0 ? ` (${states.join(', ')})` : ''}.`;
+  const outcome = dry_run ? `would be ${done}` : done;
+  const summary = `${count(changed, 'task')} ${outcome}${changed > 0 ? ` (${states.join(', ')})` : ''}.`;
   const lines = [selected === 0 ? `No task that could be ${done} matches.` : summary];
-  if (dependents > 0) lines.push(`${count(dependents, 'dependent')} would be ${done} too.`);
+  if (dependents > 0) lines.push(`${count(dependents, 'dependent')} ${outcome} too.`);
   if (skipped > 0) lines.push(`${count(skipped, 'task')} needed no change.`);
   if (refused > 0) lines.push(`${count(refused, 'task')} refused:`);
   for (const reason of new Set(refusals.map(({ code }) => code))) {

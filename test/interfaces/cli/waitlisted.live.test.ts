@@ -1,11 +1,11 @@
-// What `muster task cancel` says about the published tasks that a cap keeps in RabbitMQ.
+// What `muster task show` and `muster task cancel` say about the published tasks that a cap keeps in RabbitMQ.
 // As an administrator: the test sets the cap in the store. The suite of waitlists uses the shipped logins.
 
 import { publish, until, waitlisted } from '../../core/queue/backlog/waitlists.suite.js';
 import { world } from '../../support/world.js';
 import { environmentOf, muster } from './terminal.js';
 
-it('names the command that cancels a waitlisted task by its id', async () => {
+it('names the commands that find and cancel a waitlisted task by its id', async () => {
   const w = await world();
   try {
     w.note('ann', ['job']);
@@ -14,6 +14,11 @@ it('names the command that cancels a waitlisted task by its id', async () => {
     await w.manager();
     await publish(w.client, ['late']);
     await until(w.client, () => waitlisted(w.client));
+
+    const shown = await muster(['task', 'show', 'late'], environmentOf(w));
+    expect([shown.code, shown.err]).toEqual([3, expect.stringContaining("'muster task cancel --id late --dry-run'")]);
+    const preview = await muster(['task', 'cancel', '--id', 'late', '--dry-run'], environmentOf(w));
+    expect(preview.out).toContain('1 task would be cancelled');
 
     const { code, err } = await muster(['task', 'cancel', 'late'], environmentOf(w));
     expect([code, err]).toEqual([3, expect.stringContaining("run 'muster task cancel --id late --yes'")]);

@@ -108,7 +108,7 @@ it('starts and fails no task by cancelling the one before it', async () => {
   expect(runs).toEqual([]);
 });
 
-it('counts in a dry run the dependents that a cancellation ends', async () => {
+it('counts the dependents that a cancellation ends', async () => {
   const after = (key: string, dependency: string, on_failure: 'fail' | 'skip' | 'continue') => ({
     capability: 'other',
     key,
@@ -127,7 +127,7 @@ it('counts in a dry run the dependents that a cancellation ends', async () => {
   const forecast = await client.backlog.cancel(OLD, { dryRun: true });
   expect(forecast).toMatchObject({ changed: 2, dependents: 2 });
   expect(reportLines(forecast, 'cancelled')).toContain('2 dependents would be cancelled too.');
-  await REPAIRS.cancel();
+  expect(reportLines(await REPAIRS.cancel(), 'cancelled')).toContain('2 dependents cancelled too.');
   expect(await client.tasks({ states: ['cancelled'] })).toHaveLength(4);
 });
 
@@ -228,7 +228,7 @@ it('warns of a limit for a tenant until that is created', async () => {
   expect(await set('tenant:acme')).toBeUndefined();
 });
 
-it('gives each retrying task one attempt if run-now is repeated with a limit and the first cutoff', async () => {
+it('applies the cutoff of run-now to the submission, even if a task has started since', async () => {
   const retry = { max_attempts: 4, base_ms: HOUR_MS, cap_ms: HOUR_MS };
   await join(
     capability('old', { retry }).handle((input) => {
@@ -236,14 +236,11 @@ it('gives each retrying task one attempt if run-now is repeated with a limit and
       throw new Error('still down');
     }),
   );
-  for (const input of 'abc') await submit(input);
+  for (const input of 'abc') await submit(input, { delayMs: 1000 });
+  const until = new Date(await client.instance.ports.schedules.now());
+  await world.advance(5000);
+  const report = await world.until(client.backlog.runNow({ ...OLD, until }, { limit: 10 }));
+  expect(report).toMatchObject({ changed: 3, skipped: 0, left: 0 });
   await world.advance(1000);
-  let until: Date | undefined;
-  for (const left of [2, 1, 0]) {
-    const report = await world.until(client.backlog.runNow({ ...OLD, until }, { limit: 1 }));
-    expect(report).toMatchObject({ changed: 1, left });
-    until = new Date(report.until);
-    await world.advance(1000);
-  }
-  expect(runs.join('')).toBe('abcabc');
+  expect(runs.sort().join('')).toBe('aabbcc');
 });

@@ -2,7 +2,7 @@
 //
 // Invariant: while that backlog has reached its cap, no new root is stored. The script that would store it decides, after
 // it has ruled out a duplicate. Children, retries, replays and recovered tasks are counted, but never refused. Nor is a
-// published task with an order key or a debounce: waiting in RabbitMQ, it would lose its position. Any other
+// published task or run with an order key or a debounce: waiting in RabbitMQ, it would lose its position. Any other
 // published task waits on a waitlist; see waitlist/store.ts.
 import { BacklogFull } from '../tasks/errors.js';
 

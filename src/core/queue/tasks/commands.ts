@@ -23,7 +23,7 @@ import type { Limits } from './prepare.js';
 import type { TaskBackup } from './recovery/backup.js';
 import { MESSAGE_EXPIRED } from './rules/states.js';
 import type { TaskStore } from './store.js';
-import type { ReadyTask, Redrive, RedriveAnswer, SeenFields, SettleAnswer } from './store-types.js';
+import type { AsSelected, ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
 import { Submissions } from './submissions.js';
 import type { Watermark } from './watermark.js';
 
@@ -89,15 +89,15 @@ export class TaskCommands {
 
   /**
    * Ends an unfinished task. Its dependents fail, are skipped or continue according to their failure rules. `by` is the
-   * requester. `backlogStates` and `seen`: see AsSelected.
+   * requester. `onEnded`: see dispatchReleased().
    */
   async cancel(
     id: string,
     reason: TaskReason = 'cancelled_by_request',
     note?: string,
     by?: string,
-    backlogStates?: readonly string[],
-    seen?: SeenFields,
+    { backlogStates, seen }: AsSelected = {},
+    onEnded?: (id: string) => void,
   ): Promise<{ cancelled: boolean; state: string }> {
     const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
@@ -114,7 +114,7 @@ export class TaskCommands {
     if (state === 'cancelled')
       this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
-    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released)]);
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released, onEnded)]);
     if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
     return { cancelled: true, state };
   }
@@ -225,14 +225,16 @@ export class TaskCommands {
   /**
    * Carries out the consequences of a settlement: publishes a delayed retry, dispatches dependents that became ready,
    * emits events for those that failed with the task, and releases the remaining dependents in batches.
+   * `onEnded` gets the id of each dependent that ends.
    */
-  async dispatchReleased(answer: SettleAnswer): Promise<void> {
+  async dispatchReleased(answer: SettleAnswer, onEnded?: (id: string) => void): Promise<void> {
     if (answer.delayed !== undefined) this.#deps.dispatcher.delay(answer.delayed.task, answer.delayed.afterMs);
     const { tasks, dispatcher } = this.#deps;
     for (let step: SettleAnswer = answer; ; step = await tasks.release(RELEASE, dispatcher.assigns)) {
       this.release(step.ready);
       for (const end of step.ended) {
         const { id: task, capability, reason } = end;
+        onEnded?.(task);
         this.#deps.backup?.ended(task, capability);
         if (end.state === 'dead')
           this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });

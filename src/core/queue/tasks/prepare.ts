@@ -202,6 +202,21 @@ export const asSubmitted = (body: string, task: Pick<Task, 'submitted_priority'>
     ? body
     : JSON.stringify({ ...JSON.parse(body), priority: task.submitted_priority });
 
+/** The tasks of a run, each with its given or generated key, and the dependencies of each. */
+export function graphOf(spec: RunSpec) {
+  const taken = new Set(spec.tasks.map((task) => task.key).filter((key) => key !== undefined));
+  const freeKey = freeKeys(taken);
+  const keyed = spec.tasks.map((task) => ({ ...task, key: task.key ?? freeKey(task.capability) }));
+  const dependencies = keyed.map((task) =>
+    (task.after ?? []).map((edge) => {
+      const named = typeof edge === 'string' ? { task: edge } : edge;
+      const rule: FailureRule = named.on_failure ?? task.on_failure ?? spec.on_failure ?? 'fail';
+      return { key: named.task, rule };
+    }),
+  );
+  return { keyed, dependencies };
+}
+
 /**
  * The records of a run. Throws on duplicate keys, unknown dependencies or a cycle. When tasks are added to a run,
  * `existing` holds its current keys. `shared` is added to every task.
@@ -214,16 +229,7 @@ export function prepareRun(
   existing: ReadonlySet<string> = new Set(),
   shared: Inherited & Pick<TaskMessage, 'submitted_by'> = {},
 ): NewTask[] {
-  const taken = new Set(spec.tasks.map((task) => task.key).filter((key) => key !== undefined));
-  const freeKey = freeKeys(taken);
-  const keyed = spec.tasks.map((task) => ({ ...task, key: task.key ?? freeKey(task.capability) }));
-  const dependencies = keyed.map((task) =>
-    (task.after ?? []).map((edge) => {
-      const named = typeof edge === 'string' ? { task: edge } : edge;
-      const rule: FailureRule = named.on_failure ?? task.on_failure ?? spec.on_failure ?? 'fail';
-      return { key: named.task, rule };
-    }),
-  );
+  const { keyed, dependencies } = graphOf(spec);
   validateRun(
     keyed.map((task, i) => ({
       key: task.key,

@@ -3,7 +3,7 @@
 import { shellQuote } from '../../../base/shell-quote.js';
 import { count } from '../../../base/wording.js';
 import { type CapState, subjectOf } from '../../../core/queue/backlog/caps.js';
-import { capOf, hasRuns, tasksByCap } from '../../../core/queue/backlog/waitlist/store.js';
+import { describeTotals, totalsByCap } from '../../../core/queue/backlog/waitlist/store.js';
 import type { Need } from './contract.js';
 import type { ServerProblem } from './server-rules.js';
 
@@ -16,19 +16,14 @@ export function fullBacklogNeeds(caps: readonly CapState[]): Need[] {
       note: 'New work is refused until tasks start or are cancelled, or the cap is raised. Published tasks wait in RabbitMQ.',
       count: waiting,
       ...subjectOf(name),
-      command: `muster queue cap ${shellQuote(name)} N`,
+      command: `muster queue cap ${shellQuote(name)} ${2 * waiting}`,
     }));
 }
 
 export function waitlistProblems(waitlists: ReadonlyMap<string, number>): ServerProblem[] {
-  const kept = (cap: string, noun: 'task' | 'run'): string[] => {
-    const lists = [...waitlists].filter(([list]) => capOf(list) === cap && hasRuns(list) === (noun === 'run'));
-    const total = lists.reduce((sum, [, size]) => sum + size, 0);
-    return total === 0 ? [] : [count(total, `published ${noun}`)];
-  };
-  return [...tasksByCap(waitlists).keys()].map((cap) => ({
+  return [...totalsByCap(waitlists)].map(([cap, totals]) => ({
     check: 'backlog cap',
-    cause: `The cap on ${cap} keeps ${[...kept(cap, 'task'), ...kept(cap, 'run')].join(' and ')} in RabbitMQ`,
+    cause: `The cap on ${cap} keeps ${describeTotals(totals)} in RabbitMQ`,
     effect: "a manager stores them as the cap gets room; until then, 'muster task list' omits them",
     next: "keep a manager running, and raise the cap, or repair them with 'muster task cancel' or 'muster task move'",
     command: 'muster queue caps',

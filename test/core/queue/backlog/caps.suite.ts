@@ -52,7 +52,9 @@ async function check({ operator, app, worker }: Stage, name: string): Promise<vo
   await operator.schedules.add({ name: 'daily', every_ms: 86_400_000, task: { capability: 'job', ...ACME } });
   await expect(operator.schedules.run('daily')).rejects.toMatchObject(refusal);
   const { needs } = overviewOf(await new FleetReader().read(storeReader(operator.instance)));
-  expect(needs).toContainEqual(expect.objectContaining({ kind: 'backlog_full', count: 5 }));
+  expect(needs).toContainEqual(
+    expect.objectContaining({ kind: 'backlog_full', count: 5, command: `muster queue cap ${name} 10` }),
+  );
 
   expect((await app.submit('job', {}, { ...LATER, idempotencyKey: 'first' })).id).toBe(keyed.id);
   expect((await app.submit('job', {}, { ...ACME, unique: { key: 'one' } })).id).toBe(unique.id);

@@ -94,6 +94,24 @@ describe('a waitlist', () => {
     expect(await world.client.task('b')).toMatchObject({ status: 'cancelled' });
   });
 
+  it('lets a move take its tasks in their order of arrival, after RabbitMQ has reordered them', async () => {
+    const { bus } = world.client.instance.ports;
+    const queue = queueOf('muster', 'capability:job.p2');
+    const ids = Array.from({ length: 300 }, (_, n) => `t${n}`);
+    await world.until(publish(world.client, ids));
+    await world.advance(15_000);
+    const taken = await world.until(Promise.all(ids.map(() => bus.get(queue))));
+    for (const delivery of taken.reverse()) await world.until(bus.publish(copyOf(delivery!, 'muster.waitlist', queue)));
+    for (const delivery of taken) delivery!.ack();
+
+    const other = capability('other').handle((_, { id }) => void ran.push(id));
+    const running = await world.until(agent('bob', other, { concurrency: 1 }).start(world.client));
+    await world.until(world.client.backlog.move({ capability: 'job', states: ['ready'] }, 'other', { limit: 280 }));
+    await world.advance(5000);
+    expect(ran).toEqual(ids.slice(0, 280));
+    await world.until(running.stop());
+  });
+
   it('lets a repair of queued tasks reach those that a limit holds back once they are stored', async () => {
     const { backlog, limits } = world.client;
     await world.until(limits.pause('vendor', 3_600_000));

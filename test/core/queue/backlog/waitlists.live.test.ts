@@ -1,5 +1,6 @@
-// What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is away, and erasure.
+// What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is unavailable, and erasure.
 // As an administrator: the tests stop the manager. redis-store.live.test.ts uses the shipped logins.
+import { ingestTopology } from '../../../../src/base/bus/topology.js';
 import { queueOf } from '../../../../src/core/queue/backlog/waitlist/message.js';
 import { capability } from '../../../../src/index.js';
 import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';
@@ -54,6 +55,25 @@ it('reports the tasks that no manager has stored, and waits for a manager that i
   await w.manager();
   const report = await w.client.backlog.cancel({ capability: 'job' });
   expect([report.changed, report.unstored]).toEqual([1500, undefined]);
+});
+
+it('reports the published runs that no manager has stored', async () => {
+  await w.manager();
+  await w.stopManagers();
+  const body = Buffer.from(JSON.stringify({ tasks: [{ capability: 'job' }] }));
+  await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.submit`, routingKey: 'run', body });
+  expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 1 });
+});
+
+it('reports that an unresponsive manager may hold published tasks', async () => {
+  await w.manager();
+  await w.stopManagers();
+  const { name } = ingestTopology(w.prefix, w.client.instance.config.MUSTER_RETENTION_MS).queues[0]!;
+  const frozen = await (await w.amqp()).createChannel();
+  await frozen.prefetch(256);
+  await frozen.consume(name, () => {});
+  await publish(w.client, ['a']);
+  expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 256 });
 });
 
 it("erases a tenant's waitlisted tasks, and starts only those of others", async () => {

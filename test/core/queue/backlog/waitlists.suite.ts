@@ -5,6 +5,7 @@ import { storeReader } from '../../../../src/app/stores.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import { HeldWaitlists } from '../../../../src/core/queue/backlog/waitlist/held.js';
 import { agent, capability } from '../../../../src/index.js';
+import { readCaps } from '../../../../src/interfaces/operations/caps.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
 import type { Stage } from './caps.suite.js';
@@ -135,6 +136,9 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
           expect(needs.map(({ title }) => title)).toContain(
             'The cap on capability:job keeps 4 published runs in RabbitMQ',
           );
+          expect(await readCaps(operator.instance.ports.tasks)).toEqual([
+            { name: 'capability:job', max: 2, waiting: 2, waitlisted_runs: 4 },
+          ]);
 
           const preview = await operator.backlog.cancel({ labels }, { dryRun: true });
           expect(preview).toMatchObject({ selected: 9, changed: 9, states: { ready: 6, blocked: 3 } });
@@ -143,6 +147,49 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
           expect(await operator.backlog.cancel(filter)).toMatchObject({ changed: 6, states: { ready: 4 }, left: 0 });
           expect(await operator.task('bad.c')).toMatchObject({ status: 'cancelled' });
           expect((await finish()).sort()).toEqual(['good.a', 'good.b as parent', 'good.c']);
+        }),
+      90_000,
+    );
+
+    it(
+      'are accepted in their order if they have an order key',
+      () =>
+        tell(async (stage) => {
+          const { operator, app } = stage;
+          const { ran, finish } = await fill(stage, 'capability:job');
+          const { ports, config } = app.instance;
+          const runs = ids('run', 8);
+          // A budget takes additional calls, during which the next run could overtake.
+          const publishRun = (id: string, n: number) => {
+            const tasks = [{ key: 'a', capability: 'job', order_key: 'key' }];
+            const body = Buffer.from(JSON.stringify({ id, tasks, budget: n % 2 === 0 ? { usd: 1 } : undefined }));
+            return ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.submit`, routingKey: 'run', body });
+          };
+          await Promise.all(runs.map(publishRun));
+          await until(operator, () => ran.length >= runs.length);
+          expect(await finish()).toEqual(runs.map((id) => `${id}.a`));
+        }),
+      90_000,
+    );
+
+    it(
+      'have the same dependents in the preview of a cancellation as in its report',
+      () =>
+        tell(async (stage) => {
+          const { backlog } = stage.operator;
+          const chain = [
+            { key: 'a', capability: 'parent' },
+            { key: 'fails', capability: 'job', after: ['a'] },
+            { key: 'skipped', capability: 'job', after: ['fails'], on_failure: 'skip' },
+            { key: 'continues', capability: 'job', after: [{ task: 'a', on_failure: 'continue' }] },
+          ];
+          const { finish } = await flood(stage, [{ id: 'r', tasks: chain }]);
+          for (const dryRun of [true, false])
+            expect(await backlog.cancel({ capability: 'parent' }, { dryRun })).toMatchObject({
+              changed: 1,
+              dependents: 2,
+            });
+          expect(await finish()).toEqual(['r.continues']);
         }),
       90_000,
     );

@@ -20,11 +20,23 @@ interface Listed {
   readonly ticket: Ticket;
   /** As it was published. */
   readonly message: IncomingMessage;
-  /** When a cap first refused it. This becomes the time of its submission, so that the cutoff of a repair covers it. */
+  /** Its refusalTime(). This becomes the time of its submission, so that the cutoff of a repair covers it. */
   readonly since: number;
 }
 
 export type Entry = Listed & ({ readonly task: TaskToClaim } | { readonly run: RunSpec });
+
+const TICK_MS = 1 / 1024;
+const lastRefusals = new WeakMap<CoreInstance, number>();
+
+/** The store's time in ms. A fraction orders the refusals of one millisecond. */
+export async function refusalTime(instance: CoreInstance): Promise<number> {
+  const now = Math.floor(await instance.ports.schedules.now());
+  const last = lastRefusals.get(instance) ?? 0;
+  const time = Math.floor(last) === now ? Math.min(last + TICK_MS, now + 1 - TICK_MS) : now;
+  lastRefusals.set(instance, time);
+  return time;
+}
 
 export const taskEntry = (task: TaskToClaim, message: IncomingMessage, since: number): Entry => ({
   task,
@@ -99,7 +111,8 @@ export async function admit(
   terms: Omit<FromWaitlist, 'since'> = {},
 ): Promise<Admitted[]> {
   const { tasks } = instance.ports;
-  const { ticket, message, since } = entry;
+  const { ticket, message } = entry;
+  const since = Math.floor(entry.since);
   if ('run' in entry) {
     const submitted = await submitPublishedRun(instance, entry.run, message, terms);
     await tasks.changeTicket(ticket, { kind: 'remove' });

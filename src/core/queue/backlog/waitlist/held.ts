@@ -33,6 +33,10 @@ const HOLD_MS = 60_000;
 const RETRIES = 10;
 const RETRY_MS = 50;
 
+/** Sorted messages are in memory together. */
+const MAX_SORTED = 10_000;
+const MAX_SORTED_BYTES = 16 * 1024 * 1024;
+
 interface List {
   readonly name: string;
   /** Its length at the start. Later arrivals are past the cutoff. */
@@ -69,17 +73,35 @@ export class HeldWaitlists {
     return this.#lists.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** Yields the matching tasks among each `batchSize` messages. Those that the caller does not store stay waitlisted. */
-  async *matches(batchSize: number): AsyncGenerator<{ readonly found: Waitlisted[]; readonly read: number }> {
+  /**
+   * Yields the matching tasks, at most `batchSize` at a time. Those that the caller does not store stay waitlisted.
+   * RabbitMQ reorders the messages that are returned to it, so `isSorted` reads ahead, and yields the oldest first.
+   */
+  async *matches(
+    batchSize: number,
+    isSorted = false,
+  ): AsyncGenerator<{ readonly found: Waitlisted[]; readonly read: number }> {
     for (const list of this.#lists) {
+      const found: Waitlisted[] = [];
+      let bytes = 0;
       for (let from = 0; from < list.held.length; ) {
         const end = Math.min(from + batchSize, list.size);
         // The message after the batch keeps the managers out while the batch is acknowledged.
         while (list.held.length <= end && list.held.length < list.size && (await this.#take(list)));
         const batch = list.held.slice(from, end);
-        yield { found: batch.flatMap((delivery) => this.#match(delivery) ?? []), read: batch.length };
+        const matching = batch.flatMap((delivery) => this.#match(delivery) ?? []);
+        for (const { entry } of matching) bytes += entry.message.body.length;
         for (const delivery of batch) delivery.lighten();
+        found.push(...matching);
         from += batch.length;
+        yield { found: [], read: batch.length - matching.length };
+        if (isSorted && from < list.held.length && found.length < MAX_SORTED && bytes < MAX_SORTED_BYTES) continue;
+        found.sort((a, b) => a.entry.since - b.entry.since);
+        while (found.length > 0) {
+          const oldest = found.splice(0, batchSize);
+          yield { found: oldest, read: oldest.length };
+        }
+        bytes = 0;
         this.#passed.set(list.name, from);
       }
     }

@@ -1,6 +1,7 @@
 // Describes the tasks of a waitlisted message as they would be stored, so that a repair can apply its filter to them.
 
 import type { SingleTaskSpec, TaskState } from '../../tasks/contract.js';
+import { graphOf } from '../../tasks/prepare.js';
 import type { FilteredTask } from '../../tasks/records.js';
 import type { Entry } from './entry.js';
 
@@ -16,10 +17,10 @@ export function outlinesOf(entry: Entry, now: number): FilteredTask[] {
     const { id, root, message } = entry.task;
     return [{ ...describe(message, false, now), id, root, submitted_at }];
   }
-  const { id: root = entry.ticket.digest, labels, tasks } = entry.run;
-  return tasks.map((task, i) => ({
+  const { id: root = entry.ticket.digest, labels } = entry.run;
+  return graphOf(entry.run).keyed.map((task) => ({
     ...describe(task, (task.after?.length ?? 0) > 0, now),
-    id: `${root}.${task.key ?? i}`,
+    id: `${root}.${task.key}`,
     root,
     labels,
     submitted_at,

@@ -12,6 +12,7 @@
 import { hash } from 'node:crypto';
 import { CLASSES } from '../../../../base/bus/names.js';
 import { type PriorityClass, toClass } from '../../../../base/priority.js';
+import { count } from '../../../../base/wording.js';
 import type { TaskMessage } from '../../tasks/contract.js';
 import { capsOver } from '../caps.js';
 
@@ -47,11 +48,25 @@ export const hasRuns = (list: string): boolean => list.at(-2) === 'r';
 export const capOf = (list: string): string => list.slice(0, list.lastIndexOf('.'));
 export const classOf = (list: string): PriorityClass => CLASSES[Number(list.at(-1))]!;
 
+export interface WaitlistTotals {
+  tasks: number;
+  runs: number;
+}
+
 /** Adds up the waitlists of each cap. */
-export function tasksByCap(waitlists: ReadonlyMap<string, number>): Map<string, number> {
-  const totals = new Map<string, number>();
-  for (const [list, tasks] of waitlists) totals.set(capOf(list), (totals.get(capOf(list)) ?? 0) + tasks);
-  return totals;
+export function totalsByCap(waitlists: ReadonlyMap<string, number>): Map<string, WaitlistTotals> {
+  const byCap = new Map<string, WaitlistTotals>();
+  for (const [list, size] of waitlists) {
+    const totals = byCap.get(capOf(list)) ?? { tasks: 0, runs: 0 };
+    totals[hasRuns(list) ? 'runs' : 'tasks'] += size;
+    byCap.set(capOf(list), totals);
+  }
+  return byCap;
+}
+
+export function describeTotals({ tasks, runs }: WaitlistTotals): string {
+  const parts = [tasks > 0 && count(tasks, 'published task'), runs > 0 && count(runs, 'published run')];
+  return parts.filter(Boolean).join(' and ');
 }
 
 interface Published {

@@ -1,6 +1,7 @@
 // `muster queue cap|uncap|caps`: caps the backlog of a capability or a tenant.
 
 import { count } from '../../../../base/wording.js';
+import { describeTotals } from '../../../../core/queue/backlog/waitlist/store.js';
 import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';
@@ -29,11 +30,13 @@ export async function queueUncap(output: Output, [name]: Args): Promise<number> 
 
 export async function queueCaps(output: Output): Promise<number> {
   const caps = await withStores(({ tasks }) => readCaps(tasks));
-  const rows = caps.map(({ name, max, waiting, waitlisted = 0 }) => [
+  const rows = caps.map(({ name, max, waiting, waitlisted: tasks = 0, waitlisted_runs: runs = 0 }) => [
     name,
     String(waiting),
     String(max),
-    [waiting >= max && 'full', waitlisted > 0 && `${waitlisted} more in RabbitMQ`].filter(Boolean).join(', '),
+    [waiting >= max && 'full', tasks + runs > 0 && `${describeTotals({ tasks, runs })} in RabbitMQ`]
+      .filter(Boolean)
+      .join(', '),
   ]);
   output.result(caps, () =>
     caps.length === 0

@@ -134,8 +134,12 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
       // The id may be that of a run.
       if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
     }
-    const refusal = (await stores.tasks.findRun(id)) === undefined ? await findRefusal(stores.letters, id) : undefined;
-    if (refusal !== undefined) return showRefusal(output, id, refusal);
+    if ((await stores.tasks.findRun(id)) === undefined) {
+      const refusal = await findRefusal(stores.letters, id);
+      if (refusal !== undefined) return showRefusal(output, id, refusal);
+      if ((await stores.tasks.waitlists()).size > 0)
+        output.note(`A cap may keep this task in RabbitMQ. To check, run 'muster task cancel --id ${id} --dry-run'.`);
+    }
     const run = await showRun.run(stores, { run_id: id });
     const tasks = await stores.tasks.list({ run: id, limit: run.total });
     output.redactedResult({ run, tasks: tasks.map(short) }, (shown) =>
