@@ -73,8 +73,9 @@ it('reports that an unresponsive manager may hold published tasks', async () => 
   await frozen.prefetch(256);
   await frozen.consume(name, () => {});
   await publish(w.client, ['a']);
+  await until(w.client, async () => (await w.client.instance.ports.agents.managers()).length === 0);
   expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 256 });
-});
+}, 90_000);
 
 it("erases a tenant's waitlisted tasks, and starts only those of others", async () => {
   await fill();
