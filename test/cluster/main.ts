@@ -1,5 +1,7 @@
 // `npm run test:cluster -- CONTEXT`: tests the Helm chart on a cluster of KUBECONFIG (docs/operations/kubernetes.md).
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Installation } from './installation.js';
 import { Namespace } from './namespace.js';
@@ -83,6 +85,8 @@ async function main(): Promise<void> {
       `Name one context, as listed by 'kubectl config get-contexts'. The current one is never assumed.\n\n${USAGE}`,
     );
   if (!/^[1-9]\d?$/.test(values.slow)) refuse(`--slow must be a whole number from 1 to 99, not '${values.slow}'.`);
+  const absent = [...(values.values ?? []), ...(values.manifest ?? [])].find((file) => !existsSync(file));
+  if (absent !== undefined) refuse(`There is no file ${resolve(absent)}.`);
   const missing = ['kubectl', 'helm'].filter((program) => onPath(program) === undefined);
   if (missing.length > 0) refuse(`The test needs kubectl and helm. Next: add ${missing.join(' and ')} to PATH.`);
 
@@ -97,8 +101,8 @@ async function main(): Promise<void> {
     if (!values.keep) return namespace.delete();
     console.log(`Kept. Next: kubectl --context ${context} delete namespace ${namespace.name}`);
   };
-  const interrupted = new Promise<undefined>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => resolve(undefined));
+  const interrupted = new Promise<undefined>((end) => {
+    for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => end(undefined));
   });
   const results = await Promise.race([runSteps(muster), interrupted]).finally(cleanUp);
   if (results === undefined) process.exit(EXIT.interrupted);

@@ -612,7 +612,7 @@ export const settings = z.object({
     .meta({ description: 'Minimum level of log lines on stderr.' }),
   MUSTER_LOG_FORMAT: z.enum(['text', 'json']).default('text').meta({
     description:
-      'json: long-running processes also report their start and end as JSON lines, unless stderr is a terminal. Only the environment can set it.',
+      'json: long-running processes write their messages of text, such as the one at their start, as JSON lines too, unless stderr is a terminal. Only the environment can set it.',
   }),
   MUSTER_TASK_LOG_LEVEL: z
     .enum(['debug', 'info', 'warn', 'error', 'silent'])
