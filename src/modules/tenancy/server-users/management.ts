@@ -26,6 +26,8 @@ export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management 
       ManagementFailed(`${protocol}//${host}`, `${method} ${path}`, why, { cause });
     const headers = { authorization: `Basic ${login}`, 'content-type': 'application/json' };
     let response: Response;
+    // If a proxy closes the connection, fetch() may wait only for its timeout, which does not keep the process alive.
+    const keepAlive = setInterval(() => undefined, timeoutMs);
     try {
       const content = body === undefined ? {} : { body: JSON.stringify(body) };
       response = await fetch(base + path, {
@@ -38,6 +40,8 @@ export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management 
     } catch (error) {
       const cause = (error as Error).cause;
       throw failed(cause instanceof Error ? cause.message : (error as Error).message, error);
+    } finally {
+      clearInterval(keepAlive);
     }
     if (response.ok || (response.status === 404 && method !== 'PUT')) return response;
     throw failed(`it responded with status ${response.status} ${(await response.text()).slice(0, 200)}`);
