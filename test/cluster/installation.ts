@@ -32,7 +32,8 @@ export class Installation {
   readonly prefix: string;
   readonly #options: Options;
   #image = '';
-  #api = { url: '', key: '' };
+  #apiKey = '';
+  #apiUrl: Promise<string> | undefined;
   #publisher: Session | undefined;
 
   constructor(namespace: Namespace, options: Options) {
@@ -43,7 +44,7 @@ export class Installation {
   }
 
   get isInstalled(): boolean {
-    return this.#api.url !== '' && this.#publisher !== undefined;
+    return this.#publisher !== undefined;
   }
 
   async install(release: string): Promise<void> {
@@ -53,7 +54,8 @@ export class Installation {
     const rendered = await this.#helmWith('template', [], ['--show-only=templates/test.yaml']);
     this.#image = /^ +image: "(.+)"$/m.exec(rendered)![1]!;
     await this.#helmWith('install', [this.#pool({ release })], this.#waiting);
-    await Promise.all([this.#openApi(), this.#openPublisher()]);
+    this.#apiKey = await this.muster('access', 'keys', 'create', '--role=admin', '--label=cluster-test');
+    await this.#openPublisher();
   }
 
   async upgrade(release: string, previous: string): Promise<void> {
@@ -67,6 +69,10 @@ export class Installation {
 
   helmTest(): Promise<string> {
     return this.namespace.helm(['test', 'muster', '--logs', this.#timeout]);
+  }
+
+  get #waitMs(): number {
+    return WAIT_MS * this.slow;
   }
 
   get #timeout(): string {
@@ -101,11 +107,9 @@ export class Installation {
     return this.namespace.helm([command, 'muster', CHART, ...values, ...flags], JSON.stringify(own));
   }
 
-  async #openApi(): Promise<void> {
-    const key = await this.muster('access', 'keys', 'create', '--role=admin', '--label=cluster-test');
+  async #forwardApi(): Promise<string> {
     const forward = this.namespace.open(['port-forward', 'service/muster-api', '--address=127.0.0.1', ':8009']);
-    const [address] = /127\.0\.0\.1:\d+/.exec(await forward.nextLine())!;
-    this.#api = { url: `http://${address}`, key };
+    return `http://${/127\.0\.0\.1:\d+/.exec(await forward.nextLine(this.#waitMs))![0]}`;
   }
 
   async #openPublisher(): Promise<void> {
@@ -124,7 +128,7 @@ export class Installation {
   /** Resolves with the id once RabbitMQ has confirmed the task. agent.mjs defines the parameters. */
   publish(id: string, parameters: object): Promise<string> {
     this.#publisher!.write(JSON.stringify({ id, capability: 'work', parameters }));
-    return this.#publisher!.nextLine();
+    return this.#publisher!.nextLine(this.#waitMs);
   }
 
   /** undefined: the API does not know it. */
@@ -137,9 +141,16 @@ export class Installation {
   }
 
   async #request<T>(method: string, path: string): Promise<T | undefined> {
-    const headers = { authorization: `Bearer ${this.#api.key}` };
-    const signal = AbortSignal.timeout(WAIT_MS * this.slow);
-    const response = await fetch(this.#api.url + path, { method, headers, signal });
+    const send = async (): Promise<Response> => {
+      this.#apiUrl ??= this.#forwardApi();
+      const headers = { authorization: `Bearer ${this.#apiKey}` };
+      return fetch((await this.#apiUrl) + path, { method, headers, signal: AbortSignal.timeout(this.#waitMs) });
+    };
+    const response = await send().catch(() => {
+      // kubectl ends a forwarding after any broken connection.
+      this.#apiUrl = undefined;
+      return send();
+    });
     const body = await response.text();
     if (response.status === 404) return undefined;
     if (!response.ok) throw new Error(`${method} ${path} returned ${response.status}: ${body}`);
@@ -147,7 +158,7 @@ export class Installation {
   }
 
   until<T>(read: () => Promise<T>, holds: (seen: T) => boolean): Promise<T> {
-    return eventually(read, holds, { withinMs: WAIT_MS * this.slow, everyMs: 500 * this.slow });
+    return eventually(read, holds, { withinMs: this.#waitMs, everyMs: 500 * this.slow });
   }
 
   /** Waits until the task has this status. Rejects if it ends in another. */

@@ -59,10 +59,18 @@ async function attempt(title: string, step: () => Promise<string>): Promise<bool
 }
 
 async function printEvidence(namespace: Namespace): Promise<void> {
+  const logs = [
+    'logs',
+    '--selector=app.kubernetes.io/part-of=muster',
+    '--all-containers',
+    '--prefix',
+    '--ignore-errors',
+  ];
   const commands = [
     ['get', 'pods,persistentvolumeclaims'],
     ['get', 'events', '--field-selector=type=Warning'],
-    ['logs', '--selector=app.kubernetes.io/part-of=muster', '--all-containers', '--prefix', '--ignore-errors'],
+    [...logs, '--tail=50'],
+    [...logs, '--tail=20', '--previous'],
   ];
   for (const args of commands)
     console.log(`\n$ kubectl ${args.join(' ')}\n${await namespace.kubectl(args).catch(({ message }) => message)}`);

@@ -12,19 +12,23 @@ export interface Pod {
   };
 }
 
+interface ContainerState {
+  readonly terminated?: { readonly reason: string; readonly exitCode: number };
+}
+
 interface ContainerStatus {
   readonly name: string;
   readonly ready: boolean;
   readonly restartCount: number;
-  readonly state: { readonly terminated?: { readonly reason: string } };
-  readonly lastState: { readonly terminated?: { readonly reason: string } };
+  readonly state: ContainerState;
+  readonly lastState: ContainerState;
 }
 
 /** A kubectl that keeps running, as for `exec` or `port-forward`. */
 export interface Session {
   write(line: string): void;
-  /** Rejects with its error output if it has ended. */
-  nextLine(): Promise<string>;
+  /** Rejects with its error output if it has ended, and ends it after `withinMs`. */
+  nextLine(withinMs: number): Promise<string>;
 }
 
 export class Namespace {
@@ -74,8 +78,12 @@ export class Namespace {
     });
     return {
       write: (line) => void child.stdin.write(`${line}\n`),
-      async nextLine() {
-        const { done, value } = await lines.next();
+      async nextLine(withinMs) {
+        const deadline = setTimeout(() => {
+          problems += `It printed nothing for ${withinMs} ms.`;
+          child.kill();
+        }, withinMs);
+        const { done, value } = await lines.next().finally(() => clearTimeout(deadline));
         if (done) throw new Error(`kubectl ${args[0]} has ended: ${problems}`);
         return value;
       },

@@ -63,6 +63,8 @@ spec:
   {{- if not $values.autoscaling }}
   replicas: {{ hasKey $values "replicas" | ternary $values.replicas 1 | int }}
   {{- end }}
+  {{- /* Pods wait for the setup Job, and Flux fails a rollout that exceeds this deadline. */}}
+  progressDeadlineSeconds: {{ mul 1800 $.Values.probeTimeFactor }}
   strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 0 } }
   selector: { matchLabels: {{ toJson $own }} }
   template:
