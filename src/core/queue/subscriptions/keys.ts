@@ -10,6 +10,6 @@ export const subscriptionKeys = {
   erasedEvents: key('once:#erased-events', 'hash; erased tenant -> ms until which its events are dropped; permanent'),
   subscriptionLeader: key(
     (name: string) => `subscription-leader:${name}`,
-    'string per ordered subscription; its one active subscriber; for a lease',
+    'string per ordered subscription or trigger; its one active subscriber; for a lease',
   ),
 };

@@ -59,15 +59,31 @@ export class QueueReader {
     let ready: number | undefined;
     let problem: string | undefined;
     try {
-      const state = await ports.bus.inspect(this.#queue);
-      ready = state?.messages;
-      problem = await this.#follow(state, spec);
+      const hadTurn = await this.#exclusively(async () => {
+        const state = await ports.bus.inspect(this.#queue);
+        ready = state?.messages;
+        problem = await this.#follow(state, spec);
+      });
+      if (!hadTurn) return;
     } catch (error) {
       problem = problemOf(this.#queue, error);
     }
     this.#seen = { atMs, ready, problem };
     if (problem !== undefined && problem !== before?.problem)
       reportFailure(emitter, LOOP, `trigger ${this.#spec.name}: ${problem}`);
+  }
+
+  /**
+   * Managers that start together may both lead for a moment. Each would find no consumer and subscribe, which breaks the
+   * order. A lease therefore covers the inspection and the subscription. Resolves to false if another manager has it.
+   */
+  async #exclusively(follow: () => Promise<void>): Promise<boolean> {
+    const { ports, config, id } = this.#instance;
+    const needsLease = isOrdered(this.#spec) && this.#consumer.isIdle;
+    const lease = (ms: number) => ports.subscriptions.lead(`trigger.${this.#spec.name}`, id, ms);
+    if (needsLease && !(await lease(config.MUSTER_LEASE_MS))) return false;
+    await follow().finally(() => needsLease && lease(0));
+    return true;
   }
 
   /** Resolves to the reason why the queue is not read. */

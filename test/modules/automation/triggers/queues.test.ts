@@ -1,9 +1,12 @@
 // Triggers on another application's queue, in memory and in virtual time.
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
+import { Instance } from '../../../../src/app/instance.js';
 import type { OutgoingMessage } from '../../../../src/base/bus/port.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import type { EventTrigger } from '../../../../src/modules/automation/triggers/contract.js';
+import { QueueReader } from '../../../../src/modules/automation/triggers/queue-reader.js';
 import { caseCount } from '../../../support/seeds.js';
 
 const QUEUE = 'orders';
@@ -143,6 +146,19 @@ describe('with its queue', () => {
     await publish({ key: 'k' });
     await w.advance(5000);
     expect(await inputs()).toEqual([{ key: 'k' }]);
+  });
+
+  it('gives an ordered trigger one consumer if two managers take the lead together', async () => {
+    const spec = { name: 'a', when: { queue: QUEUE }, task: { capability: 'work', order_key: 'k' } } as EventTrigger;
+    const { config } = w.client.instance;
+    const managers = await w.until(Promise.all(['ann', 'ben'].map((name) => Instance.open(ports(), config, name))));
+    const readers = managers.map((instance) => new QueueReader(instance, QUEUE, spec));
+    for (const [first, second] of [readers, readers.toReversed()]) {
+      await w.until(Promise.all([first!.check(spec), second!.check(spec)]));
+      expect(await ports().bus.inspect(QUEUE)).toMatchObject({ consumers: 1 });
+    }
+    await w.until(Promise.all(readers.map((reader) => reader.stop())));
+    await w.until(Promise.all(managers.map((instance) => instance.close())));
   });
 
   it.each([
