@@ -74,7 +74,7 @@ export const BrokerRefused = defineError(
   'BROKER_REFUSED',
   { status: 401, retryable: false },
   (where: string, why: string) =>
-    `RabbitMQ at ${where} refused this login: ${why}. Nothing was sent; check the user, password and virtual host in AMQP_URL. If it has no login, check MUSTER_USER and MUSTER_PASSWORD.`,
+    `RabbitMQ at ${where} refused this login: ${why}. Nothing was sent; check the user, password and virtual host in AMQP_URL.`,
 );
 export const TopologyMissing = defineError(
   'TOPOLOGY_MISSING',
@@ -111,7 +111,7 @@ export const StoreRefused = defineError(
   'STORE_REFUSED',
   { status: 401, retryable: false },
   (where: string, why: string) =>
-    `Redis at ${where} refused this login: ${why}. Check the user, password and database in REDIS_URL. If it has no login, check MUSTER_USER and MUSTER_PASSWORD.`,
+    `Redis at ${where} refused this login: ${why}. Check the user, password and database in REDIS_URL.`,
 );
 export const RedisAclRefused = defineError(
   'STORE_REFUSED',
