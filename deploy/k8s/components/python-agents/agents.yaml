@@ -26,7 +26,7 @@ spec:
       terminationGracePeriodSeconds: 60
       containers:
         - name: agent
-          image: muster-python:0.6.0-dev
+          image: muster-python:0.7.0-dev
           command: [sh, -c, 'read -r MUSTER_API_KEY <"/etc/muster/keys/$AGENT_ID"; export MUSTER_API_KEY MUSTER_DEFAULTS="${MUSTER_DEFAULTS:-$INSTALLED_DEFAULTS}"; exec python /app/agent.py']
           env:
             - name: AGENT_ID
