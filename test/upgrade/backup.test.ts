@@ -74,5 +74,5 @@ function testBackup(release: string): void {
   }, 120_000);
 }
 
-for (const release of ['86961799', '879b3ad5', '2c92d97c', LATEST].filter(isTested))
+for (const release of ['86961799', '879b3ad5', '2c92d97c', '792d4279', LATEST].filter(isTested))
   describeWithPostgres(`a backup of release ${release}`, () => testBackup(release));

@@ -20,6 +20,8 @@ const RECORDERS = {
   'scenarios-postgres': (release) => run(release, 'record-scenarios.ts', 'postgres'),
   'scenarios-python': (release) => run(release, 'record-scenarios.ts', 'python'),
   'scenarios-archive': (release) => run(release, 'record-scenarios.ts', 'archive'),
+  'scenarios-defaults-0.2': (release) => run(release, 'record-scenarios.ts', 'defaults-0.2'),
+  'scenarios-python-defaults-0.2': (release) => run(release, 'record-scenarios.ts', 'python-defaults-0.2'),
   'scenarios-defaults-0.3': (release) => run(release, 'record-scenarios.ts', 'defaults-0.3'),
   'scenarios-delivery': (release) => run(release, 'record-scenarios.ts', 'delivery'),
 };

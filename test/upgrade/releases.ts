@@ -12,7 +12,7 @@ const fileOf = (release: string, fixture: Fixture): string => join(FIXTURES, rel
 
 export const RELEASES: readonly string[] = readdirSync(FIXTURES).sort();
 
-export const LATEST = '792d4279';
+export const LATEST = '66078be2';
 
 /** Only `npm run test:full` runs the whole matrix of earlier releases. */
 export const isTested = (release: string): boolean => IS_FULL_RUN || release === LATEST;

@@ -231,9 +231,17 @@ for (const release of releasesFor('redis'))
 for (const release of releasesFor('postgres'))
   describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
 
-for (const release of ['86961799', '879b3ad5', '2c92d97c', LATEST].filter(isTested))
+for (const release of ['86961799', '879b3ad5', '2c92d97c', '792d4279', LATEST].filter(isTested))
   describeWithPostgres(`release ${release}, after the loss of Redis`, () =>
     testRecording(release, 'postgres', { isRedisLost: true }),
+  );
+
+for (const release of releasesFor('defaults-0.2'))
+  describeWithPostgres(`release ${release}, at defaults 0.2`, () => testRecording(release, 'defaults-0.2'));
+
+for (const release of releasesFor('python-defaults-0.2'))
+  describeWithPostgres(`release ${release}, in Python at defaults 0.2`, () =>
+    testRecording(release, 'python-defaults-0.2'),
   );
 
 for (const release of releasesFor('defaults-0.3'))

@@ -38,10 +38,18 @@ import { workflowWaits } from './workflow-waits.js';
 import { workspaces } from './workspaces.js';
 
 /** The scenarios of one recording. */
-export type Suite = 'redis' | 'postgres' | 'python' | 'archive' | 'defaults-0.3' | 'delivery';
+export type Suite =
+  | 'redis'
+  | 'postgres'
+  | 'python'
+  | 'archive'
+  | 'defaults-0.2'
+  | 'python-defaults-0.2'
+  | 'defaults-0.3'
+  | 'delivery';
 
 export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
-export const usesPython = (suite: Suite): boolean => suite === 'python' || suite === 'defaults-0.3';
+export const usesPython = (suite: Suite): boolean => suite.startsWith('python') || suite === 'defaults-0.3';
 /** The level of all processes, before and after the upgrade. */
 export const levelOf = (suite: Suite): DefaultsLevel =>
   suite === 'defaults-0.3' || suite === 'delivery' ? '0.3' : '0.2';
@@ -83,6 +91,8 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
   postgres: IN_EITHER_STORE,
   python: IN_PYTHON,
   archive: [...archive, finishedChat, spendingTenant],
+  'defaults-0.2': [],
+  'python-defaults-0.2': [],
   'defaults-0.3': [
     ...IN_EITHER_STORE,
     ...IN_PYTHON,

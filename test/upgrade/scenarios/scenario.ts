@@ -39,7 +39,7 @@ export interface Script {
 export interface Scenario {
   readonly name: string;
   /** The first release that can record it. Default: 0.2.0. */
-  readonly since?: '0.3.0' | '0.4.0' | '0.5.0';
+  readonly since?: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0';
   /** The first release that cannot reach its state any more. */
   readonly goneIn?: '0.3.0';
   /** Runs as the capability `flow`. */
