@@ -19,6 +19,7 @@ import { packs } from './packs.js';
 import { published } from './published.js';
 import { python } from './python.js';
 import { pythonAi } from './python-ai.js';
+import { pythonDefaults02 } from './python-defaults-0.2.js';
 import { pythonGraphs } from './python-graphs.js';
 import { resumption } from './resumption.js';
 import { routes } from './routes.js';
@@ -92,7 +93,7 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
   python: IN_PYTHON,
   archive: [...archive, finishedChat, spendingTenant],
   'defaults-0.2': [],
-  'python-defaults-0.2': [],
+  'python-defaults-0.2': pythonDefaults02,
   'defaults-0.3': [
     ...IN_EITHER_STORE,
     ...IN_PYTHON,

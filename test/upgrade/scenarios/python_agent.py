@@ -12,6 +12,7 @@ from uuid import UUID
 
 from pydantic import BaseModel, Field
 from python_ai import offer_assistant
+from python_defaults_0_2 import offer_defaults_0_2
 from python_deps import carts, keyed_carts
 from python_effects import effect
 from python_graphs import offer_graphs
@@ -21,6 +22,7 @@ from muster import Agent, Flow, NonRetryable, SyncContext
 agent = Agent("python")
 offer_graphs(agent)
 offer_assistant(agent)
+offer_defaults_0_2(agent)
 
 
 class Size(Enum):
