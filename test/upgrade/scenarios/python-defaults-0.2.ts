@@ -43,7 +43,11 @@ async function hasSpent(s: AfterUpgrade, tokens: number): Promise<void> {
 /** Waits until the task is held, and follows the remedy in its error: the run gets the key of this record. */
 async function deployKey(s: AfterUpgrade, record: string): Promise<void> {
   const keyIn = (task: unknown) => new RegExp(`'(#\\w+)' for '${record}'`).exec(JSON.stringify(task))?.[1];
-  const held = await eventually(() => s.client.task(s.id), keyIn, { withinMs: 60_000 });
+  const held = await eventually(
+    () => s.client.task(s.id),
+    (task) => keyIn(task) !== undefined,
+    { withinMs: 60_000 },
+  );
   expect([held?.finished_at, s.effects]).toEqual([undefined, []]);
   await s.client.result(await s.client.submit('python_deploy_key', { scenario: s.scenario, key: keyIn(held)! }));
 }
