@@ -1,5 +1,6 @@
 // What a scenario uses to finish its work in this version, and to check the result.
 import { applyEntries, type StreamOptions } from 'muster';
+import { eventually } from '../../support/eventually.js';
 import type { RecordedScenario } from '../recording.js';
 import { Stage, type StageDeps } from './stage.js';
 
@@ -43,6 +44,14 @@ export class AfterUpgrade extends Stage {
     const entries = [];
     for await (const entry of this.client.stream(this.id, options)) entries.push(entry);
     return applyEntries(entries).map(({ data }) => data);
+  }
+
+  /** Waits until the main task is deferred with an error that states this remedy. */
+  async untilHeld(remedy: string): Promise<void> {
+    await eventually(
+      () => this.client.task(this.id),
+      (task) => task?.status === 'retrying' && task.error?.message.includes(remedy) === true,
+    );
   }
 
   /** Replays the dead letter of a task. */

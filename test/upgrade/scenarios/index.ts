@@ -9,6 +9,10 @@ import { budgets } from './budgets.js';
 import { chats, finishedChat } from './chats.js';
 import { collaboration } from './collaboration.js';
 import { deadLetters, heldDeadLetters } from './dead-letters.js';
+import { chatsAt02 } from './defaults-0.2-chats.js';
+import { deploymentAt02 } from './defaults-0.2-deployment.js';
+import { graphsAt02 } from './defaults-0.2-graphs.js';
+import { workflowsAt02 } from './defaults-0.2-workflows.js';
 import { estimates, interruptedReservation } from './estimates.js';
 import { graphs } from './graphs.js';
 import { handlers } from './handlers.js';
@@ -92,7 +96,7 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
   postgres: IN_EITHER_STORE,
   python: IN_PYTHON,
   archive: [...archive, finishedChat, spendingTenant],
-  'defaults-0.2': [],
+  'defaults-0.2': [...workflowsAt02, ...graphsAt02, ...chatsAt02, deploymentAt02],
   'python-defaults-0.2': pythonDefaults02,
   'defaults-0.3': [
     ...IN_EITHER_STORE,

@@ -24,14 +24,14 @@ function commitPage(s: Stage, repo: string, page: string): string {
 }
 
 /** The files of the store, by their path in the directory. */
-function storedFiles({ directory }: Stage): Record<string, string> {
+export function storedFiles({ directory }: Stage): Record<string, string> {
   const paths = readdirSync(join(directory, STORE), { recursive: true, encoding: 'utf8' })
     .map((path) => join(STORE, path))
     .filter((path) => !path.includes('/.git/') && statSync(join(directory, path)).isFile());
   return Object.fromEntries(paths.map((path) => [path, readFileSync(join(directory, path), 'utf8')]));
 }
 
-function restoreFiles({ directory, notes }: Stage): void {
+export function restoreFiles({ directory, notes }: Stage): void {
   for (const [path, content] of Object.entries<string>(JSON.parse(notes.files!))) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), content);
