@@ -65,10 +65,10 @@ function lateness({ figure, muster, bullmq, others, extra }) {
 }
 
 /** Four agents join and drain an existing backlog. */
-async function backlog(world, figure, target, settings) {
+async function backlog(world, figure, target) {
   const count = world.quick ? 10_000 : 100_000;
   // Muster removes queues that no agent needs, but the backlog must wait in its queue.
-  const kept = { ...settings, MUSTER_KEEP_QUEUES: 'bench-mark' };
+  const kept = { MUSTER_KEEP_QUEUES: 'bench-mark' };
   const { stage, muster, bullmq } = await openBoth(world, `bench-${figure}`, 4, kept);
   await muster.join();
   await muster.leave();
@@ -129,7 +129,6 @@ async function delayed(world) {
 
 module.exports = {
   'backlog-bullmq': (world) => backlog(world, 'backlog-bullmq', 1.2),
-  'backlog-packs': (world) => backlog(world, 'backlog-packs', 2, { MUSTER_PACK: '*' }),
   'pick-up': pickUp,
   'delayed-bullmq': delayed,
 };

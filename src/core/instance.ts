@@ -38,7 +38,7 @@ import { TaskCommands } from './queue/tasks/commands.js';
 import { ArrivalOrder } from './queue/tasks/dispatch/arrival-order.js';
 import { AssignedSender } from './queue/tasks/dispatch/assigned/sender.js';
 import { Dispatcher } from './queue/tasks/dispatch/dispatcher.js';
-import { Unpacker } from './queue/tasks/dispatch/packs/unpacker.js';
+import { TaskReader } from './queue/tasks/dispatch/task-queues.js';
 import type { OfferWatch } from './queue/tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './queue/tasks/outcomes.js';
 import { PendingTasks } from './queue/tasks/pending.js';
@@ -113,7 +113,7 @@ export abstract class CoreInstance {
   readonly arrivalOrder: ArrivalOrder;
   readonly assigned: AssignedSender;
   /** Agents take their tasks from here. */
-  readonly taskQueues: Unpacker;
+  readonly taskQueues: TaskReader;
   readonly outcomes: Outcomes;
   readonly pendingTasks: PendingTasks;
   readonly values: Values;
@@ -184,9 +184,8 @@ export abstract class CoreInstance {
       emitter,
       giveUp: (task, error) => this.taskCommands.giveUp(task, error),
       assigned: this.assigned,
-      packs: readCapabilities(config.MUSTER_PACK),
     });
-    this.taskQueues = new Unpacker({ bus, clock, prefix, emitter });
+    this.taskQueues = new TaskReader({ bus, clock, prefix, emitter });
     if (ports.postgres !== undefined) {
       const { WorkflowBackup } =
         require('./runtime/workflows/backup.js') as typeof import('./runtime/workflows/backup.js');

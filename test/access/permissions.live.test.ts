@@ -16,6 +16,7 @@ import { deadLetterQueue, exchangeName, inboxQueue, malformedQueue, taskQueue } 
 import { capability } from '../../src/core/runtime/agent/capability.js';
 import { type Environment, json, muster } from '../interfaces/cli/terminal.js';
 import { missing } from '../protocol/foreign.js';
+import { packQueued } from '../support/packs.js';
 import { eventually } from '../support/eventually.js';
 import { JaegerCollector } from '../support/jaeger-collector.js';
 import { printed, root, run } from '../support/muster-program.js';
@@ -689,18 +690,18 @@ describe('outside its permissions', () => {
     await bob.stop();
   });
 
-  it('an agent that may not submit can still requeue the tasks of a pack', async () => {
+  it('an agent that may not submit can still take the tasks of a pack that release 0.6.0 has left', async () => {
     const lone = capability('lone').handle(() => 'done');
     await (await locked.w.join('cut', lone, {}, locked.settings('agent.cut'))).stop();
-    const packing = await locked.w.connect('client', { ...locked.settings('publisher'), MUSTER_PACK: 'lone' });
-    const run = await packing.run({ tasks: [{ capability: 'lone' }, { capability: 'lone' }] });
+    const publisher = await locked.w.connect('client', locked.settings('publisher'));
+    const run = await publisher.run({ tasks: [{ capability: 'lone' }, { capability: 'lone' }] });
+    await packQueued(locked.w.client, taskQueue(p(), 'lone', 2), 2);
     const cut = await locked.w.connect('cut', locked.settings('agent.cut'));
     const take = () =>
       eventually(
         () => cut.instance.taskQueues.get(taskQueue(p(), 'lone', 2)),
         (got) => got !== undefined,
       );
-    for (const task of [await take(), await take()]) task!.requeue();
     const again = [await take(), await take()];
     expect(again.map((task) => task!.message.messageId).sort()).toEqual([...run.tasks].sort());
     expect(again.map((task) => task!.message.redelivered)).toEqual([false, false]);

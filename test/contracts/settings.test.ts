@@ -66,7 +66,7 @@ describe('[describe] the file that muster up writes', () => {
   it('is named in an error only if it contains the invalid value', () => {
     expect(() => left('{"MUSTER_PREFIX":"a b"}')).toThrow('env.json');
     left('{}');
-    expect(() => loadConfig({ MUSTER_PACK: 'a b' }, folder)).toThrow('comma-separated list of capabilities. Nothing');
+    expect(() => loadConfig({ MUSTER_SPREAD: 'a b' }, folder)).toThrow('comma-separated list of capabilities. Nothing');
   });
 
   it('is read when saved by a Windows editor', () => {

@@ -1,4 +1,4 @@
-// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--packs] [--seed S] [--story]`: runs any
+// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--seed S] [--story]`: runs any
 // number of simulations outside the tests.
 import { parseArgs } from 'node:util';
 import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
@@ -23,19 +23,16 @@ const { values } = parseArgs({
     locks: { type: 'boolean', default: false },
     /** All tasks are workflows. */
     workflows: { type: 'boolean', default: false },
-    /** Waiting tasks share messages. */
-    packs: { type: 'boolean', default: false },
   },
 });
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 const seen: Seen = { held: 0, refused: 0, collisions: [] };
 const travels: Travels = { ran: 0, ended: 0, wrong: seen.collisions };
-function workloadOf(seed: number): SimulationPlan {
+function plan(seed: number): SimulationPlan {
   if (values.workflows) return tripPlan(seed, travels);
   return values.locks ? lockPlan(seed, seen, values.rewind) : planOf(seed, { rewind: values.rewind });
 }
-const plan = (seed: number): SimulationPlan => ({ ...workloadOf(seed), packs: values.packs });
-const options = (['rewind', 'locks', 'workflows', 'packs'] as const)
+const options = (['rewind', 'locks', 'workflows'] as const)
   .map((name) => (values[name] ? ` --${name}` : ''))
   .join('');
 const again = (seed: number): string => `npm run sim -- --seed ${seed}${options} --story`;

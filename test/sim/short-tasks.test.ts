@@ -6,7 +6,6 @@ import {
   type Operation,
   type SimulationPlan,
   simulate,
-  type Tampering,
 } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { planOf } from './plan.js';
@@ -62,22 +61,3 @@ it('no prefetched task is lost or runs twice', async () => {
   expect(got.assigned).toBeGreaterThan(50);
 }, 240_000);
 
-it('no task in a pack is lost or runs twice', async () => {
-  const tasks = Array.from({ length: 40 }, (_, i) => ({ capability: 'build', parameters: inputOf(i) }));
-  const perform: Operation['perform'] = async (by) => (await by.run({ tasks })).tasks;
-  let packs = 0;
-  const counting: Tampering['ports'] = (ports) => {
-    const { publish } = ports.bus;
-    ports.bus.publish = (message) => {
-      if (message.type === 'task_pack') packs += 1;
-      return publish.call(ports.bus, message);
-    };
-    return ports;
-  };
-  for (const seed of testSeeds(SEEDS / 3)) {
-    const drawn = { ...plan(seed), packs: true, operations: plan(seed).operations.map((one) => ({ ...one, perform })) };
-    const report = await simulate(drawn, { ports: counting });
-    if (report.violations.length > 0) throw new Error(tell(drawn, report, `seed ${seed} of short-tasks.test.ts`));
-  }
-  expect(packs).toBeGreaterThan(20);
-}, 240_000);

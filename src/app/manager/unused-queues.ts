@@ -284,25 +284,24 @@ export class UnusedQueues {
     const { tasks, emitter } = this.#deps;
     // While the store is unavailable, all messages are kept.
     const remainders = await Promise.all(
-      batch.map(({ message }) => withoutEnded(tasks, message).catch(() => ({ rest: message, ended: [] }))),
+      batch.map(({ message }) => withoutEnded(tasks, message).catch(() => ({ rest: [message], ended: [] }))),
     );
     await waitForAll(
       batch.map(async (delivery, i) => {
         const { rest, ended } = remainders[i]!;
-        if (rest === undefined) delivery.ack();
-        else await this.#republish(delivery, rest);
+        await this.#republish(delivery, rest);
         for (const { task, state } of ended)
           emitter.emit('task.duplicate', { task, capability: capabilityOf(delivery), state });
       }),
     );
-    return remainders.filter(({ rest }) => rest !== undefined).length;
+    return remainders.flatMap(({ rest }) => rest).length;
   }
 
   /**
    * Publishes a message again, to the end of the queue that it came from. Rejects if that fails: then the delivery is
    * not settled.
    */
-  async #republish(delivery: Delivery, message = delivery.message): Promise<void> {
+  async #republish(delivery: Delivery, messages: readonly IncomingMessage[] = [delivery.message]): Promise<void> {
     const { bus, prefix } = this.#deps;
     const { queue, routingKey } = delivery.message;
     const inbox = inboxQueue(prefix, '');
@@ -313,7 +312,7 @@ export class UnusedQueues {
       : queue.startsWith(inbox)
         ? [exchangeName(prefix, 'agent'), queue.slice(inbox.length)]
         : [exchangeName(prefix, 'task'), queue.slice(prefix.length + 1)];
-    await bus.publish(copyOf({ message }, exchange, key));
+    await waitForAll(messages.map((message) => bus.publish(copyOf({ message }, exchange, key))));
     delivery.ack();
   }
 

@@ -281,10 +281,6 @@ export const settings = z.object({
     description:
       'on: a new task, or the successor of a finished one, may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
   }),
-  MUSTER_PACK: capabilities.meta({
-    description:
-      'Capabilities whose waiting tasks are packed up to 32 per message, or * for all. For backlogs of very short tasks. Bus-only agents cannot read such messages.',
-  }),
   MUSTER_CLOUDEVENTS: z
     .enum(['off', 'binary'])
     .default('off')

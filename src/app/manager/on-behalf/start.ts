@@ -29,6 +29,7 @@ import {
 import type { ReportedDelivery, ReportResponse } from '../../../core/queue/tasks/bus-only/contract.js';
 import { refused } from '../../../core/queue/tasks/bus-only/reports.js';
 import { decodeTask } from '../../../core/queue/tasks/dispatch/read-message.js';
+import { unpack } from '../../../core/queue/tasks/dispatch/release-0.6/unpack.js';
 import type { Instance } from '../../instance.js';
 import { deliverable } from './claimed-task.js';
 import { inputCheckOf } from './input-check.js';
@@ -75,6 +76,12 @@ export async function answerStart(
   if (agent.asks_to_start !== true)
     throw InvalidInput('The report', "'delivery' requires 'asks_to_start' in the agent's card");
   const delivery = new ForwardedDelivery(messageOf(instance, agent, sent), report);
+  const packed = unpack(delivery.message)?.map(({ messageId }) => messageId!);
+  if (packed !== undefined) {
+    // From the store, because an agent must not make a manager publish what it likes.
+    await Promise.all(packed.map((id) => instance.dispatcher.replaceMessage(id)));
+    return { status: 'stale', task_id: packed[0]! };
+  }
   const claimer = claimerOf(instance, agent, sent.nonce);
   const task = await readTask(instance, delivery, claimer, { storesFirst: true });
   const claimed = task && (await claimTask(instance, task, delivery, claimer));

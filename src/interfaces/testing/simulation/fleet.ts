@@ -60,7 +60,6 @@ export interface FleetDeps {
   readonly agents: readonly SimulatedAgent[];
   readonly clients: number;
   readonly latency: Latency;
-  readonly packs?: boolean | undefined;
   /** Modifies the ports of processes, to test that the checker detects the resulting errors. */
   readonly tamper?: ((ports: Ports, member: Member) => Ports) | undefined;
 }
@@ -82,7 +81,6 @@ export class Fleet {
     this.#config = isolatedConfig({
       MUSTER_LOG_LEVEL: 'silent',
       MUSTER_PREFIX: 'sim',
-      MUSTER_PACK: deps.packs === true ? '*' : '',
     });
     this.#agents = new Map(deps.agents.map((agent, i) => [`agent-${i + 1}`, agent]));
   }

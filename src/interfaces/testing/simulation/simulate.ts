@@ -59,8 +59,6 @@ export interface SimulationPlan {
   readonly loadMs?: number;
   /** How long accepted tasks may then take to end. Default: 60 s. */
   readonly drainMs?: number;
-  /** Whether waiting tasks share messages, as with MUSTER_PACK=*. Default: no. */
-  readonly packs?: boolean;
 }
 
 /** Plants bugs, to test that the checker finds them. */
@@ -107,7 +105,6 @@ export async function simulate(plan: SimulationPlan, tampering: Tampering = {}):
     latency,
     managers: plan.managers ?? 2,
     clients,
-    packs: plan.packs,
     tamper: tampering.ports,
   });
   const stray = faults.find((fault) => !isEverywhere(fault) && !fleet.names.includes(fault.who));

@@ -11,7 +11,7 @@ import type { TaskCommands } from '../../../core/queue/tasks/commands.js';
 import { isConfirmed } from '../../../core/queue/tasks/rules/outbox.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import { LetterAudit } from './letters.js';
-import { auditQueues, type QueueDeps } from './queues.js';
+import { auditQueues } from './queues.js';
 import { repairAll } from './repair.js';
 import type { Finding } from './rules/invariants.js';
 import { checkRun } from './rules/run.js';
@@ -27,7 +27,7 @@ export interface WorkflowAudit {
   recover(id: string): Promise<boolean>;
 }
 
-export interface AuditDeps extends Pick<QueueDeps, 'packs'> {
+export interface AuditDeps {
   readonly store: AuditStore;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;

@@ -7,7 +7,6 @@ import { INBOX_READ_AHEAD, inboxQueue, rescueQueue, taskQueue, unroutedQueue } f
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
-import { PACK_TASKS } from '../../../core/queue/tasks/dispatch/packs/message.js';
 import type { Finding } from './rules/invariants.js';
 import { checkQueue } from './rules/run.js';
 import type { AuditStore, UnclaimedTask } from './store.js';
@@ -18,8 +17,6 @@ export interface QueueDeps {
   readonly bus: Bus;
   readonly clock: Clock;
   readonly prefix: string;
-  /** Whether the tasks of a capability may share a message. Default: no. */
-  readonly packs?: (capability: string) => boolean;
 }
 
 const LAG_MS = 6000;
@@ -69,8 +66,7 @@ async function checkQueues(
   const findings: Finding[] = [];
   for (const [queue, { confirmed, of }] of counts) {
     const { messages, prefetched } = await countMessages(deps, queue, of, records);
-    const perMessage = of.agent === undefined && deps.packs?.(of.capability) === true ? PACK_TASKS : 1;
-    findings.push(...checkQueue({ queue, confirmed, messages, prefetched, perMessage }));
+    findings.push(...checkQueue({ queue, confirmed, messages, prefetched }));
   }
   return { queues: counts.size, findings };
 }

@@ -1,6 +1,5 @@
 // Runs the audit for the CLI and the HTTP API.
 
-import { readCapabilities } from '../../../base/names.js';
 import { recorded } from '../../../core/queue/journal/record.js';
 import { indexSyncOf } from '../../dead-letters/dead-letters.js';
 import { Audit, type AuditOptions, type AuditReport } from './audit.js';
@@ -14,9 +13,8 @@ export function audit(instance: AuditHost, options: AuditOptions = {}): Promise<
   const { audits: store, tasks, agents, letters, bus, clock, random, names } = ports;
   const common = { tasks, letters, bus, clock, random, names, emitter, prefix: config.MUSTER_PREFIX };
   const repairLetterQueue = (queue: string): Promise<void> => indexSyncOf(instance).repair([queue]);
-  const packs = readCapabilities(config.MUSTER_PACK);
   const workflows = instance.workflowAudit();
-  return Audit.run({ ...common, workflows, packs, store, agents, taskCommands, repairLetterQueue }, options);
+  return Audit.run({ ...common, workflows, store, agents, taskCommands, repairLetterQueue }, options);
 }
 
 /** Maximum number of repairs listed in a journal entry. */

@@ -60,12 +60,10 @@ export class Fleet {
   responseMs = 0;
   running = 0;
   readonly #capabilities: number;
-  readonly #config: typeof config;
   #client: Client | undefined;
 
-  constructor(capabilities = 1, hasPacks = false) {
+  constructor(capabilities = 1) {
     this.#capabilities = capabilities;
-    this.#config = hasPacks ? { ...config, MUSTER_PACK: '*' } : config;
   }
 
   get client(): Client {
@@ -74,7 +72,7 @@ export class Fleet {
 
   /** Declares the queues, and connects the client. */
   async open(): Promise<this> {
-    this.#client = new Client(await Instance.open(portsOf(this.world), this.#config, 'client'), async () => undefined);
+    this.#client = new Client(await Instance.open(portsOf(this.world), config, 'client'), async () => undefined);
     await this.until((await this.join('declarer', { concurrency: 1 })).stop());
     this.gets = 0;
     this.inspections = 0;

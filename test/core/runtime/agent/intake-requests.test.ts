@@ -100,14 +100,6 @@ it.each([0, 2])('does not wait for the inspection of a slow P3 queue before P%d 
   expect(fleet.utilisation(1, from, 10_000)).toBeGreaterThan(0.98);
 });
 
-it('does not take a pack for each free slot if single tasks precede the packs', async () => {
-  const fleet = await new Fleet(1, true).open();
-  for (const count of [1, 1, 5000]) await fleet.submit(times(count, { ms: 60_000 }));
-  await fleet.join('ann', { concurrency: 200 });
-  await fleet.advance(900, () => expect(fleet.unacknowledged).toBeLessThanOrEqual(33));
-  expect(fleet.running).toBe(200);
-});
-
 it.each([0, 4, 8, 12, 16, 20, 24])('runs each task once if the connection is cut %d ms into a fill', async (ms) => {
   const fleet = await new Fleet().open();
   const ids = await fleet.submit(times(300, { ms: 1000 }));

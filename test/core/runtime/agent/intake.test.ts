@@ -408,8 +408,8 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
   const NAMES = ['ann', 'bob'] as const;
   /** A task that had a slot when the pause or drain began may still start. */
   const GRACE_MS = 1;
-  /** An agent gives back within a second what it cannot start, and a pack is held for another second. */
-  const MAX_IDLE_MS = 2600;
+  /** An agent gives back within a second what it cannot start. */
+  const MAX_IDLE_MS = 1600;
   const TURNOVER_MS = 100;
   const rarely = <T>(...values: T[]) => fc.constantFrom(...Array<undefined>(6 * values.length), ...values);
   const job = fc
@@ -434,8 +434,8 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
   });
   const steps = fc.array(step, { minLength: 2, maxLength: 8, size: 'max' });
 
-  const property = fc.asyncProperty(options, options, fc.boolean(), steps, async (ann, bob, hasPacks, steps) => {
-    const fleet = await new Fleet(2, hasPacks).open();
+  const property = fc.asyncProperty(options, options, steps, async (ann, bob, steps) => {
+    const fleet = await new Fleet(2).open();
     const settings = { ann, bob };
     const agents = { ann: await fleet.join('ann', ann), bob: await fleet.join('bob', bob) };
     await fleet.until(fleet.client.limits.set('pair', { concurrency: 2 }));

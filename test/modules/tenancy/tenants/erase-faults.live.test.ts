@@ -14,6 +14,7 @@ import { rewriteStream } from '../../../../src/modules/tenancy/tenants/data/rewr
 import { authenticator, bearer } from '../../../interfaces/api/role-keys.js';
 import { environmentOf, json } from '../../../interfaces/cli/terminal.js';
 import { deleteKeys } from '../../../support/delete-keys.js';
+import { packQueued } from '../../../support/packs.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
@@ -148,7 +149,7 @@ it('deletes nothing until the dead letter of a failed compensation is discarded'
 it('reaches packs, parked messages, waiting events and what outlives a task, and reports an unreachable blob store', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'muster-blobs-'));
   w = await world({
-    settings: { MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_MAX_PAYLOAD: 4096, MUSTER_PACK: 'later' },
+    settings: { MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_MAX_PAYLOAD: 4096 },
   });
   const { client } = w;
   const { ports, emitter } = client.instance;
@@ -171,6 +172,7 @@ it('reaches packs, parked messages, waiting events and what outlives a task, and
   await client.onBehalfOf({ traceparent: '', tenant: A }).publish('order.placed', markerOf(A));
   const tenants = [A, B, A, B, B, A];
   await Promise.all(tenants.map((tenant) => client.submit('later', inputOf(tenant), { tenant })));
+  await packQueued(client, w.queueOf('later'), tenants.length);
   await client.submit('nobody', inputOf(A), { tenant: A });
   const [before] = await eventually(
     () => placesWith(w, markerOf(A)),

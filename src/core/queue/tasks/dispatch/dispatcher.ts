@@ -9,7 +9,6 @@ import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
-import { Packer } from '../../../../base/bus/packer.js';
 import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
 import {
   agentKey,
@@ -41,7 +40,6 @@ import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import { LossWatch } from './loss-watch.js';
-import { TASK_PACKS } from './packs/message.js';
 import { type RelayOutlet, relay } from './relay.js';
 import { takersOf } from './takers.js';
 
@@ -69,8 +67,6 @@ export interface DispatcherDeps {
   readonly giveUp: (id: string, error: unknown) => Promise<void>;
   /** Sends tasks that are already assigned to an agent. */
   readonly assigned: AssignedSender;
-  /** Whether the tasks of a capability may share a message. */
-  readonly packs: (capability: string) => boolean;
 }
 
 /**
@@ -86,7 +82,6 @@ export class Dispatcher {
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
   readonly #lossWatch: LossWatch;
-  readonly #packer: Packer;
   /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
   readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
   /** The tasks of the relay that are being published. They become due again if the confirm is slow. */
@@ -108,7 +103,6 @@ export class Dispatcher {
     this.#deps = deps;
     this.#confirmations = new Confirmations(deps);
     this.#lossWatch = new LossWatch(deps, this.#confirmations, (id) => this.replaceMessage(id));
-    this.#packer = new Packer(deps.bus, TASK_PACKS);
   }
 
   /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
@@ -251,13 +245,9 @@ export class Dispatcher {
         return this.#lossWatch.isConfirmOverdue(task) ? this.#publish({ ...task, isLost: true }, tries) : undefined;
       } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
     }
-    // Only a task's first message is packed. A task that has failed before is sent individually.
-    const isFirst = tries === 0 && task.attempt === 1 && task.deaths === undefined && task.elsewhere !== true;
-    const isPacked = isFirst && !isAddressed && !cloudEvents && this.#deps.packs(task.capability);
-    const publisher = isPacked ? this.#packer : bus;
     try {
       await dispatchSpan(task, exchange, routingKey, () =>
-        publisher.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
+        bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
       );
     } catch (error) {
       return this.#publishFailed(task, tries, error);
@@ -349,7 +339,7 @@ export class Dispatcher {
     if (bus.state === 'connecting') await bus.reconnected?.();
     const deadline = clock.monotonic() + SENT_MS;
     if (this.#reserving !== undefined) await within(clock, SENT_MS, this.#reserving);
-    // Packs, assignments and socket writes are gathered until the end of the tick.
+    // Assignments and socket writes are gathered until the end of the tick.
     await nextTurn();
     while (bus.state === 'ready' && bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline)
       await sleep(clock, SENT_POLL_MS);

@@ -24,7 +24,7 @@ import { copyOf } from '../recovery/left-inboxes.js';
 import { asksForReply } from '../replies/request.js';
 import type { TaskStore } from '../store.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
-import { pack, unpack } from './packs/message.js';
+import { unpack } from './release-0.6/unpack.js';
 import { type DecodedTask, decodeTask } from './read-message.js';
 
 /**
@@ -88,24 +88,22 @@ export class ParkedTasks {
       routingKey = headers['x-muster-key'];
     const place = placeOf(routingKey);
     // The publisher of a finished task gets its reply again, for which the message must reach a task queue.
-    const { rest: message, ended } = asksForReply(delivery.message)
-      ? { rest: delivery.message, ended: [] }
+    const { rest, ended } = asksForReply(delivery.message)
+      ? { rest: [delivery.message], ended: [] }
       : await withoutEnded(tasks, delivery.message);
     for (const { task, state } of ended)
       emitter.emit('task.duplicate', { task, capability: place?.capability ?? '', state });
-    if (message === undefined) return;
+    if (rest.length === 0) return;
     if (place === undefined)
       throw Malformed(
         `The message with the routing key '${routingKey}'`,
         `no queue is bound to this key; ${routingKeyHint(routingKey)}`,
       );
     const offered = isOffered(place.capability);
-    if (await this.#declareOnce(place, routingKey, offered)) {
-      await bus.publish(copyOf({ message }, exchangeName(prefix, 'task'), routingKey));
-    } else {
-      const later = ladderEntrance(prefix, LATER_MS, routingKey);
-      await bus.publish(copyOf({ message }, later.exchange, later.routingKey));
-    }
+    const next = (await this.#declareOnce(place, routingKey, offered))
+      ? { exchange: exchangeName(prefix, 'task'), routingKey }
+      : ladderEntrance(prefix, LATER_MS, routingKey);
+    await Promise.all(rest.map((message) => bus.publish(copyOf({ message }, next.exchange, next.routingKey))));
     if (offered) this.#countForwarded(routingKey);
     else emitter.emit('message.parked', { queue: exchange, routing_key: routingKey });
   }
@@ -174,8 +172,8 @@ function placeOf(routingKey: string): Place | undefined {
 }
 
 export interface Remainder {
-  /** The message with only its unfinished tasks, or undefined if there are none. */
-  readonly rest: IncomingMessage | undefined;
+  /** The messages of its unfinished tasks. */
+  readonly rest: readonly IncomingMessage[];
   readonly ended: readonly { readonly task: string; readonly state: string }[];
 }
 
@@ -184,9 +182,7 @@ export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): 
   const all = unpack(message) ?? [message];
   const outdated = await Promise.all(all.map((one) => outdatedTask(tasks, one)));
   const ended = outdated.flatMap((task) => (task === undefined ? [] : [{ task: task.id, state: task.status }]));
-  if (ended.length === 0) return { rest: message, ended };
-  const left = all.filter((_, i) => outdated[i] === undefined);
-  return { rest: left.length > 1 ? { ...message, body: pack(left).body } : left[0], ended };
+  return { rest: all.filter((_, i) => outdated[i] === undefined), ended };
 }
 
 /**

@@ -123,7 +123,6 @@ export class Intake {
       attempt,
       ackAfterMs,
     });
-    const hasPacks = config.MUSTER_PACK.length > 0;
     const followQueues = (): void => {
       this.#queues.configure();
       update();
@@ -136,7 +135,6 @@ export class Intake {
       scheduler,
       clock,
       emitter,
-      hasPacks,
       maxPayload: config.MUSTER_MAX_PAYLOAD,
       onWork,
       onChange: update,

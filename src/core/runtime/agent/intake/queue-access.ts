@@ -5,7 +5,7 @@ import { type FailureEmitter, reportFailure } from '../../../../base/async/servi
 import { ACCESS_REFUSED, causeCode, reason } from '../../../../base/bus/amqp-errors.js';
 import type { ConsumeOptions, Delivery, Subscription } from '../../../../base/bus/port.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
-import type { Batch, TaskQueues } from '../../../queue/tasks/dispatch/packs/unpacker.js';
+import type { Batch, TaskQueues } from '../../../queue/tasks/dispatch/task-queues.js';
 import type { Source } from './round-robin.js';
 
 /** RabbitMQ logs an error and closes a channel for each refusal. */

@@ -2,7 +2,7 @@
 // left.
 
 import type { Delivery, Subscription } from '../../../../base/bus/port.js';
-import type { TaskQueues } from '../../../queue/tasks/dispatch/packs/unpacker.js';
+import type { TaskQueues } from '../../../queue/tasks/dispatch/task-queues.js';
 
 export class QueueConsumer {
   readonly #queues: TaskQueues;

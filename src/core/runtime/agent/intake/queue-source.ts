@@ -14,7 +14,7 @@ import type { Delivery } from '../../../../base/bus/port.js';
 import { INBOX_READ_AHEAD } from '../../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
-import type { Batch } from '../../../queue/tasks/dispatch/packs/unpacker.js';
+import type { Batch } from '../../../queue/tasks/dispatch/task-queues.js';
 import type { LazyQueues } from './lazy-queues.js';
 import { LocalWork } from './local-tasks.js';
 import type { QueueAccess } from './queue-access.js';
@@ -27,8 +27,6 @@ import type { Scheduler } from './scheduler.js';
  * large one.
  */
 const MAX_FETCH = 128;
-/** Any message may turn out to be a pack, whose surplus tasks lose their position in the queue. */
-const MAX_FETCH_WITH_PACKS = 32;
 /** While slots are being filled, an empty result is trusted for this long. Then the queue is watched. */
 const TRUST_EMPTY_MS = 100;
 /** A fetch continues without a queue that has not responded within this time, such as one that is electing a leader. */
@@ -44,8 +42,6 @@ export interface QueueSourceDeps {
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly emitter: FailureEmitter;
-  /** Whether this installation packs tasks. */
-  readonly hasPacks: boolean;
   readonly maxPayload: number;
   readonly onWork: (work: LocalWork) => void;
   /** Called when update() has something to do, although the scheduler has not changed. */
@@ -242,11 +238,11 @@ export class QueueSource {
   }
 
   #plan(): Plan {
-    const { scheduler, hasPacks } = this.#deps;
+    const { scheduler } = this.#deps;
     const counts = new Map<Queue, number>();
     const isUncertain = this.#byClass.map((queues) => queues.some(hasUnknownDepth));
     const hasMore = (queue: Queue): boolean => queue.state === 'backlog' && (counts.get(queue) ?? 0) < queue.depth;
-    let left = hasPacks ? MAX_FETCH_WITH_PACKS : MAX_FETCH;
+    let left = MAX_FETCH;
     for (const priority of scheduler.demand()) {
       if (isUncertain[priority]) return { counts, blockedBy: priority };
       const queue = this.#nextInTurn(priority, hasMore);
@@ -332,7 +328,7 @@ export class QueueSource {
           // RabbitMQ reports an unresponsive queue as empty. Read it instead, without making a slot wait for it.
           if (queue.state === 'slow' && isEmpty)
             void this.#take(queue, 1).then((late) => this.#receiveLate(queue, late));
-          // Only one message is fetched at first: it shows the depth, and whether the queue holds packs.
+          // Only one message is fetched at first: it shows the depth.
           else if (queue.state === 'slow' || queue.state === 'inspecting') this.#setDepth(queue, isEmpty ? 0 : 1);
           onChange();
         });

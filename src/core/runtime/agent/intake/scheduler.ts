@@ -7,7 +7,7 @@ import { COPY_HEADER } from '../../../../base/bus/names.js';
 import { INBOX_READ_AHEAD, INBOX_TTL_MS } from '../../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../../../base/time/clock.js';
-import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/packs/unpacker.js';
+import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/task-queues.js';
 import { NO_PICKS, type PickCounts } from '../../../queue/tasks/rules/pick-lists.js';
 import { NEW_TURNS, nextTurn, type Turns, withTurnRestored } from '../../../queue/tasks/rules/turns.js';
 import type { LocalTasks, LocalWork } from './local-tasks.js';

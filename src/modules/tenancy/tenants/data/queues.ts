@@ -19,7 +19,7 @@ import { BrokerRefused, BrokerUnavailable } from '../../../../base/errors/errors
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { fieldsOfBody } from '../../../../base/json/body.js';
 import { count } from '../../../../base/wording.js';
-import { pack, unpack } from '../../../../core/queue/tasks/dispatch/packs/message.js';
+import { unpack } from '../../../../core/queue/tasks/dispatch/release-0.6/unpack.js';
 import { copyOf } from '../../../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Survey } from './stop.js';
 import type { Fields } from './store.js';
@@ -123,8 +123,7 @@ async function siftQueue(
       return !isOwn;
     });
     const keepOnly = async (rest: readonly IncomingMessage[]): Promise<void> => {
-      const copy = rest.length > 1 ? { ...message, body: pack(rest).body } : rest[0];
-      if (copy !== undefined) await bus.publish(copyOf({ message: copy }, message.exchange, message.routingKey));
+      await Promise.all(rest.map((one) => bus.publish(copyOf({ message: one }, message.exchange, message.routingKey))));
       delivery.ack();
     };
     let isReplaced = false;

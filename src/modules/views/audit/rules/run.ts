@@ -58,16 +58,14 @@ export interface QueueCounts {
   readonly messages: number | undefined;
   /** Upper bound on the messages that agents have received but not claimed. */
   readonly prefetched: number;
-  /** Maximum number of tasks per message. Default: 1. */
-  readonly perMessage?: number;
 }
 
 /**
  * Fewer messages than confirmed tasks means that some were purged or lost. A surplus is harmless: duplicates, or
  * messages from other programs.
  */
-export function checkQueue({ queue, confirmed, messages, prefetched, perMessage = 1 }: QueueCounts): Finding[] {
-  const there = ((messages ?? 0) + prefetched) * perMessage;
+export function checkQueue({ queue, confirmed, messages, prefetched }: QueueCounts): Finding[] {
+  const there = (messages ?? 0) + prefetched;
   if (confirmed <= there) return [];
   const what = messages === undefined ? 'the queue does not exist' : `it holds ${messages}`;
   const hands = prefetched === 0 ? '' : `, and agents have prefetched at most ${prefetched}`;
