@@ -267,7 +267,6 @@ const connection: ConnectOptions = {
     MUSTER_SIGNALS: '',
     MUSTER_MAX_DESCENDANTS: '',
     MUSTER_ASSIGN: '',
-    MUSTER_PACK: '',
     MUSTER_LLM_URL: '',
     MUSTER_LLM_KEY: '',
     MUSTER_LLM_MODEL: '',
@@ -589,7 +588,6 @@ const plan: SimulationPlan = {
   latency: { share: 0.5, mostMs: 5 },
   loadMs: 1000,
   drainMs: 1000,
-  packs: true,
 };
 const tampering: Tampering = {
   store: (store) => store,

@@ -5,7 +5,7 @@
 
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
-import type { Delivery, Subscription } from '../../base/bus/port.js';
+import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import {
   agentAddress,
   deadLetterQueue,

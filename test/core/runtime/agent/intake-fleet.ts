@@ -126,7 +126,7 @@ export class Fleet {
         if (fails) throw new Error('The dependency is down.');
       }),
     );
-    const instance = await this.until(Instance.open(ports, this.#config, id));
+    const instance = await this.until(Instance.open(ports, config, id));
     return this.until(RunningAgent.start(id, offers, options, instance, async () => undefined));
   }
 
