@@ -171,10 +171,9 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
     schema: report,
     io: 'input',
     examples: [
-      { type: 'agent.register', agent: cardExample },
-      { type: 'agent.heartbeat', agent_id: 'reviewer', in_flight: 1 },
+      { type: 'agent.register', agent: { ...cardExample, asks_to_start: true } },
+      { type: 'agent.heartbeat', agent_id: 'reviewer', holding: ['pr-17'] },
       { type: 'agent.leave', agent_id: 'reviewer' },
-      { type: 'task.started', task_id: 'pr-17', agent_id: 'reviewer', redelivered: false },
       { type: 'task.progressed', task_id: 'pr-17', agent_id: 'reviewer', fraction: 0.5, note: 'half of the files' },
       { type: 'task.completed', task_id: 'pr-17', agent_id: 'reviewer', output: { findings: 0 } },
       {

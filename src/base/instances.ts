@@ -8,10 +8,6 @@ export const BUS_ONLY = 'bus:';
 /** The prefix of an HTTP agent. An API process claims and settles on its behalf. */
 export const OVER_HTTP = 'http:';
 
-/** An eager agent is a bus-only agent that does not ask before it starts. It runs every message that it receives. */
-export const isEager = (instance: string, asks: boolean | undefined): boolean =>
-  asks !== true && instance.startsWith(BUS_ONLY);
-
 /**
  * The agent's id. '<agent>-<six characters>' has its own connections to Redis and RabbitMQ; 'bus:<agent>' and
  * 'http:<agent>-<six characters>' lack one or both.

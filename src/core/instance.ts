@@ -177,7 +177,6 @@ export abstract class CoreInstance {
       bus,
       tasks,
       agents,
-      registry: () => this.agents(),
       clock,
       prefix,
       cloudEvents: config.MUSTER_CLOUDEVENTS === 'binary',

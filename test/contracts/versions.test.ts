@@ -151,18 +151,6 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
   report: [
     { type: 'agent.register', agent: card },
     { type: 'agent.heartbeat', agent_id: 'ann', in_flight: 1, holding: ['a'] },
-    {
-      type: 'task.started',
-      task_id: 'a',
-      agent_id: 'ann',
-      attempt: 2,
-      redelivered: true,
-      copy: 0,
-      routing_key: 'task.code-review.p1',
-      task,
-    },
-    { type: 'task.started', task_id: 'a', agent_id: 'ann', task: debounced },
-    { type: 'task.started', task_id: 'a', agent_id: 'ann', task: large },
     { type: 'task.progressed', task_id: 'a', agent_id: 'ann', attempt: 2, fraction: 1, note: 'n' },
     { type: 'task.completed', task_id: 'a', agent_id: 'ann', attempt: 2, output: {} },
     {

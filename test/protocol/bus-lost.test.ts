@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { Channel, ChannelModel } from 'amqplib';
 import { exchangeName } from '../../src/base/bus/topology.js';
 import { strangerAt } from '../support/amqp.js';
+import { forwarded } from '../support/amqp-agent.js';
 import { eventually } from '../support/eventually.js';
 import { sharedAmqpUrl } from '../support/shared-servers.js';
 import { type World, world } from '../support/world.js';
@@ -13,7 +14,7 @@ let link: ChannelModel;
 let channel: Channel;
 beforeEach(async () => {
   // The agent is lost after three intervals, which must not happen before it has started a task.
-  w = await world({ settings: { MUSTER_HEARTBEAT_MS: 3000 } });
+  w = await world({ settings: { MUSTER_HEARTBEAT_MS: 9000 } });
   await w.manager();
   link = await strangerAt(sharedAmqpUrl());
   channel = await link.createChannel();
@@ -40,11 +41,17 @@ async function said(type: string, fields: object): Promise<unknown> {
 
 it('learns which tasks it lost, and rejoins without registering again', async () => {
   w.note('shy', ['mill']);
-  const agent = { agent_id: 'shy', agent_name: 'Shy', capabilities: [{ name: 'mill' }], capacity: 3 };
-  expect(await said('agent.register', { agent })).toEqual({ status: 'accepted' });
+  const agent = { agent_id: 'shy', agent_name: 'Shy', capabilities: [{ name: 'mill' }], capacity: 3, asks_to_start: true };
+  expect(await said('agent.register', { agent })).toEqual({ status: 'accepted', heartbeat_seconds: 3 });
   const task = await w.client.submit('mill', {});
   const of = { task_id: task.id, agent_id: 'shy', attempt: 1 };
-  expect(await said('task.started', of)).toEqual({ status: 'accepted' });
+  const taken = await eventually(
+    () => w.client.instance.ports.bus.get(w.queueOf('mill')),
+    (delivery) => delivery !== undefined,
+  );
+  const response = await said('task.started', { agent_id: 'shy', delivery: forwarded(taken!.message) });
+  expect(response).toMatchObject({ status: 'accepted', task: { id: task.id } });
+  taken!.ack();
   await w.until('task.rescued', { task: task.id, agent: 'shy' }, 90_000);
   expect(await said('task.completed', { ...of, output: 1 })).toEqual({ status: 'stale', task_id: task.id });
   const beat = await said('agent.heartbeat', { agent_id: 'shy', holding: [task.id] });
@@ -73,11 +80,7 @@ it('asks an unknown agent to register, and explains why a report is invalid', as
   };
   await refused('task.completed', { result: { v: 1 } }, "unknown field 'result'; use 'output'");
   await refused('task.completed', { output: 1 }, "'theirs' was never started");
-  await refused('task.started', {}, "send the message it came with as 'task'");
-  await refused('task.started', { task: { capability: 'x', input: 1 } }, "use 'parameters'");
-  const task = { capability: 'x', parameters: 1 };
-  expect(await said('task.started', { ...of, task })).toEqual({ status: 'accepted' });
-  await refused('task.started', { task: { ...task, parameters: 2 } }, 'different body', 'IDEMPOTENCY_CONFLICT');
-  expect(await said('task.completed', { ...of, output: 1 })).toEqual({ status: 'accepted' });
-  expect(await w.client.result('theirs')).toBe(1);
+  const agent = { agent_id: 'stranger', agent_name: 'Stranger', capabilities: [{ name: 'x' }] };
+  await refused('agent.register', { agent }, 'set "asks_to_start": true in its card');
+  await refused('task.started', {}, "report task.started with the message as 'delivery'");
 });

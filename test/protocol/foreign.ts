@@ -18,7 +18,6 @@ import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 import { missingProgram } from '../support/skip.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
-export const EAGER_AGENT = path.join(__dirname, 'eager-agent.sh');
 export const PYTHON = '/usr/bin/python3';
 const works = (command: string, args: string[]): boolean => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { capability } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { describeUnless, itUnless } from '../support/skip.js';
-import { EAGER_AGENT, Foreign, missing } from './foreign.js';
+import { Foreign, missing } from './foreign.js';
 
 jest.setTimeout(180_000);
 
@@ -301,21 +301,4 @@ describeIf('an agent in Python', () => {
     const task = await foreign.client.submit('shout', { text: 'mine' }, { assignedTo: 'pika' });
     expect(await foreign.client.result(task)).toEqual({ text: 'MINE', by: 'pika' });
   });
-});
-
-// The eager agent sends no user_id, and so cannot have a login of its own.
-itUnless(missing('pika') ?? missing('amqp-tools'))('a shell agent runs the task of a Python program', async () => {
-  const foreign = await Foreign.open();
-  try {
-    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
-    const { out: id } = await foreign.run('publish_task.py', ['count', '{"x":2}']);
-    await eventually(
-      () => foreign.client.task(id),
-      (found) => found !== undefined,
-      { withinMs: 60_000 },
-    );
-    expect(await foreign.client.outcome(id)).toMatchObject({ status: 'completed', agent: 'bus:sh-agent' });
-  } finally {
-    await foreign.close();
-  }
 });

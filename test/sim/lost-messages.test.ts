@@ -3,9 +3,8 @@
 
 import { agent } from '../../src/app/agent/define.js';
 import type { Delivery } from '../../src/base/bus/port.js';
-import { exchangeName, taskQueue } from '../../src/base/bus/topology.js';
+import { taskQueue } from '../../src/base/bus/topology.js';
 import { agentCard } from '../../src/core/queue/registry/contract.js';
-import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
 import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
 
@@ -34,7 +33,7 @@ async function take(): Promise<Delivery> {
   return taken;
 }
 
-/** Only the tasks of agents that claim get spare messages. This one takes none. */
+/** An agent that takes no task. */
 async function joinBusyAgent(): Promise<void> {
   const card = agentCard.parse({ agent_id: 'busy', agent_name: 'Busy', capabilities: [{ name: 'work' }] });
   await world.client.instance.ports.agents.join(card, 'http:busy-abcdef', 'http', 86_400_000);
@@ -77,15 +76,14 @@ it('a message lost from a queue that is never empty is republished, and the othe
 
 it('a requeued duplicate does not take a task from a bus-only agent, but the original delivery does', async () => {
   const { ids, first } = await backlog();
-  const { bus, tasks } = world.client.instance.ports;
-  const { MUSTER_PREFIX: prefix } = world.client.instance.config;
+  const { agents, tasks } = world.client.instance.ports;
+  const card = agentCard.parse({ agent_id: 'cat', agent_name: 'Cat', capabilities: [{ name: 'work' }] });
+  await agents.join(card, 'bus:cat', 'bus', 90_000);
   await joinBusyAgent();
   for (const id of ids) await world.client.instance.dispatcher.replaceMessage(id);
   await world.advance(1000);
-  const began = { type: 'task.started', task_id: ids[0], agent_id: 'cat', attempt: 1, copy: 0 };
-  const body = Buffer.from(JSON.stringify(began));
-  await world.until(bus.publish({ exchange: exchangeName(prefix, 'result'), routingKey: began.type, body }));
-  await world.advance(1000);
+  // As release 0.6.0 recorded the start of an agent that did not ask.
+  await tasks.claim({ id: ids[0]!, holder: 'bus:cat', redelivered: false, attempt: 1, copy: 0 });
   // Another consumer takes all messages, and requeues them.
   const others = await Promise.all(Array.from({ length: 7 }, take));
   expect(others.filter(({ message }) => message.messageId === ids[0])).toHaveLength(1);
@@ -99,17 +97,6 @@ it('a requeued duplicate does not take a task from a bus-only agent, but the ori
   expect(await world.until(world.client.result(ids[0]!), 5000)).toBe('done');
   expect([runs, (await tasks.find(ids[0]!))?.lost_attempts]).toEqual([4, 1]);
   await world.until(hand.stop());
-});
-
-it('a duplicate that reaches the working bus-only agent is stale, but a repeated report of the original is not', async () => {
-  const { ids } = await backlog();
-  const reports = await reportsOf(world.client.instance);
-  const of = { task_id: ids[0]!, agent_id: 'cat', attempt: 1 };
-  const begin = (copy: number) => reports.handle({ type: 'task.started', ...of, copy });
-  expect(await begin(0)).toEqual({ status: 'accepted' });
-  expect(await begin(0)).toEqual({ status: 'accepted' });
-  expect(await begin(1_766_038_682_000)).toEqual({ status: 'stale', task_id: ids[0] });
-  expect(await reports.handle({ type: 'task.completed', ...of, output: 'done' })).toEqual({ status: 'accepted' });
 });
 
 it('a retry whose agent died before publishing it is sent within seconds, although its queue is not empty', async () => {

@@ -1,4 +1,4 @@
-// A bus-only agent with one slot, in both forms of docs/integrations/protocol.md. It uses only a broker connection.
+// A bus-only agent as described in docs/integrations/protocol.md. It uses only a broker connection.
 import { randomUUID } from 'node:crypto';
 import type { Bus, Delivery, IncomingMessage } from '../../src/base/bus/port.js';
 import type { Cancel, Clock } from '../../src/base/time/clock.js';
@@ -6,14 +6,19 @@ import type { ReportResponse } from '../../src/core/queue/tasks/bus-only/contrac
 
 const REPEAT_MS = 30_000;
 
+interface Offer {
+  readonly name: string;
+  readonly [field: string]: unknown;
+}
+
 export interface AmqpAgentOptions {
   readonly bus: Bus;
   readonly clock: Pick<Clock, 'after'>;
   readonly prefix: string;
   readonly id: string;
-  readonly capability: { readonly name: string; readonly [field: string]: unknown };
-  /** false: the agent is eager, like the examples of release 0.2. */
-  readonly asks: boolean;
+  readonly capability: Offer | readonly Offer[];
+  /** Default: 1. */
+  readonly slots?: number;
   readonly tags?: readonly string[];
   readonly prefetch?: number;
   /** It consumes nothing while it runs a task, so that no message waits for its slot. */
@@ -38,12 +43,13 @@ export const forwarded = (message: IncomingMessage) => ({
 });
 
 export async function startAmqpAgent(options: AmqpAgentOptions) {
-  const { bus, clock, prefix, id, capability, asks, prefetch = 1 } = options;
+  const { bus, clock, prefix, id, slots = 1, prefetch = 1 } = options;
+  const capabilities = [options.capability].flat();
   const card = {
     agent_id: id,
     agent_name: `Agent ${id}`,
-    capabilities: [capability],
-    asks_to_start: asks || undefined,
+    capabilities,
+    asks_to_start: true,
     tags: options.tags,
     defaults: options.defaults,
   };
@@ -56,11 +62,10 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
   const unacknowledged = new Set<Delivery>();
   let state: 'running' | 'stopping' | 'stopped' = 'running';
 
-  async function send(type: string, fields: object | string, correlationId?: string): Promise<void> {
+  async function send(type: string, fields: object | string, correlationId: string): Promise<void> {
     if (state === 'stopped') return;
     const text = typeof fields === 'string' ? fields : JSON.stringify({ agent_id: id, ...fields });
-    const reply = correlationId === undefined ? {} : { replyTo, correlationId };
-    await bus.publish({ exchange: `${prefix}.result`, routingKey: type, type, body: Buffer.from(text), ...reply });
+    await bus.publish({ exchange: `${prefix}.result`, routingKey: type, type, body: Buffer.from(text), replyTo, correlationId });
   }
 
   async function ask(type: string, fields: object | string): Promise<ReportResponse> {
@@ -85,28 +90,19 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     const about = { agent_id: id, task_id: task.id, attempt: task.attempt };
     const end = await options.work(task);
     const fields = typeof end === 'string' ? `{${end},${JSON.stringify(about).slice(1)}` : { ...about, ...end };
-    await (asks ? ask : send)(typeof end === 'object' && 'error' in end ? 'task.failed' : 'task.completed', fields);
+    await ask(typeof end === 'object' && 'error' in end ? 'task.failed' : 'task.completed', fields);
     holding.delete(task.id);
   }
 
   async function take(delivery: Delivery): Promise<void> {
     if (state !== 'running' || !unacknowledged.has(delivery)) return;
-    const { body, headers, redelivered, routingKey, messageId } = delivery.message;
-    const acknowledge = () => unacknowledged.delete(delivery) && delivery.ack();
-    if (asks) {
-      const response = await ask('task.started', { delivery: forwarded(delivery.message) });
-      if (!acknowledge() || response.status !== 'accepted') return;
-      if (options.pausesWhileBusy) await unsubscribe();
-      await run(response.task!);
-      if (options.pausesWhileBusy && state === 'running') subscribed = subscribe();
-      return;
-    }
-    const task = JSON.parse(String(body));
-    const about = { task_id: task.id ?? messageId, attempt: Number(headers['x-muster-attempt'] ?? 1) };
-    const copy = headers['x-muster-copy'] ?? 0;
-    await send('task.started', { ...about, redelivered, copy, routing_key: routingKey, task });
-    await run({ id: about.task_id, attempt: about.attempt, parameters: task.parameters });
-    acknowledge();
+    const response = await ask('task.started', { delivery: forwarded(delivery.message) });
+    if (!unacknowledged.delete(delivery)) return;
+    delivery.ack();
+    if (response.status !== 'accepted') return;
+    if (options.pausesWhileBusy) await unsubscribe();
+    await run(response.task!);
+    if (options.pausesWhileBusy && state === 'running') subscribed = subscribe();
   }
 
   const bindings = [{ exchange: `${prefix}.reply`, queue: mailbox, routingKey: replyTo }];
@@ -114,7 +110,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
   await bus.consume(mailbox, { prefetch: 1, noAck: true }, ({ message }) =>
     waiting.get(message.correlationId)?.(JSON.parse(String(message.body))),
   );
-  const { heartbeat_seconds: seconds = 30 } = await ask('agent.register', { agent: card });
+  const { heartbeat_seconds: seconds } = await ask('agent.register', { agent: card });
   const scheduleHeartbeat = (): Cancel =>
     clock.after(Number(seconds) * 1000, () => {
       cancelHeartbeat = scheduleHeartbeat();
@@ -122,11 +118,22 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     });
   let cancelHeartbeat = scheduleHeartbeat();
 
-  let served = Promise.resolve();
-  const queues = [...[0, 1, 2, 3].map((n) => `${prefix}.task.${capability.name}.p${n}`), `${prefix}.inbox.${id}`];
+  const served = new Set<Promise<void>>();
+  const waitingForSlot: Delivery[] = [];
+  const serve = (): void => {
+    while (served.size < slots && waitingForSlot.length > 0) {
+      const taking = take(waitingForSlot.shift()!).then(() => {
+        served.delete(taking);
+        serve();
+      });
+      served.add(taking);
+    }
+  };
+  const queues = [...capabilities.flatMap(({ name }) => [0, 1, 2, 3].map((n) => `${prefix}.task.${name}.p${n}`)), `${prefix}.inbox.${id}`];
   const receive = (delivery: Delivery): void => {
     unacknowledged.add(delivery);
-    served = served.then(() => take(delivery));
+    waitingForSlot.push(delivery);
+    serve();
   };
   const subscribe = () => Promise.all(queues.map((queue) => bus.consume(queue, { prefetch }, receive)));
   let subscribed = subscribe();
@@ -146,7 +153,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
 
   async function stop(): Promise<void> {
     state = 'stopping';
-    await served;
+    await Promise.all(served);
     await ask('agent.leave', {});
     await kill();
   }

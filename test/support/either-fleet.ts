@@ -3,7 +3,6 @@ import type { RunningAgent } from '../../src/app/agent/agent.js';
 import { agent } from '../../src/app/agent/define.js';
 import type { Client } from '../../src/app/client/client.js';
 import { connect } from '../../src/app/client/connect.js';
-import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
 import type { Offer } from '../../src/core/runtime/agent/capability.js';
 import { eventually } from './eventually.js';
 import { type World, world } from './world.js';
@@ -33,19 +32,6 @@ export class Fleet {
     const running = await agent(id, offers, { concurrency }).start(this.client);
     this.#agents.push(running);
     return running;
-  }
-
-  /** Registers an agent that would consume the queues itself. */
-  async registerBusOnly(offered: { readonly name: string; readonly limits?: string[] }): Promise<void> {
-    this.#world?.note('bus', [offered.name]);
-    const card = {
-      agent_id: 'bus',
-      agent_name: 'bus',
-      capacity: 1,
-      tags: [],
-      capabilities: [{ ...offered, parameters: {} }],
-    };
-    await (await reportsOf(this.client.instance)).handle({ type: 'agent.register', agent: card as never });
   }
 
   /** Publishes a task as another program would. */

@@ -3,7 +3,6 @@
  * with a manual clock. The store can execute a call and lose its response.
  */
 
-import { createHash } from 'node:crypto';
 import { agent } from '../../src/app/agent/define.js';
 import type { EventName, EventRecord } from '../../src/app/catalog.js';
 import { Client } from '../../src/app/client/client.js';
@@ -60,7 +59,7 @@ export interface TestAgent {
   stop(): Promise<void>;
 }
 
-export const KINDS = ['with the SDK', 'over HTTP', 'with RabbitMQ alone', 'that asks over RabbitMQ'] as const;
+export const KINDS = ['with the SDK', 'over HTTP', 'with RabbitMQ alone'] as const;
 export type Kind = (typeof KINDS)[number];
 
 export class Fleet {
@@ -160,9 +159,7 @@ export class Fleet {
       case 'over HTTP':
         return this.until(this.#overHttp());
       case 'with RabbitMQ alone':
-        return this.until(this.#onBus(false));
-      case 'that asks over RabbitMQ':
-        return this.until(this.#onBus(true));
+        return this.until(this.#onBus());
     }
   }
 
@@ -246,7 +243,7 @@ export class Fleet {
     };
   }
 
-  async #onBus(asks: boolean): Promise<TestAgent> {
+  async #onBus(): Promise<TestAgent> {
     const { bus } = this.#client.instance.ports;
     const prefix = this.#config.MUSTER_PREFIX;
     const [answers, key] = [`answers-${AGENT}`, `reply.${AGENT}`];
@@ -265,49 +262,28 @@ export class Fleet {
         await this.#pause();
       }
     };
-    await report('agent.register', { agent: { ...cardOf(), asks_to_start: asks } });
+    await report('agent.register', { agent: { ...cardOf(), asks_to_start: true } });
     const beat = (): void => {
       const body = Buffer.from(JSON.stringify({ type: 'agent.heartbeat', agent_id: AGENT, holding: [...holding] }));
       void bus.publish({ exchange: exchangeName(prefix, 'result'), routingKey: 'agent.heartbeat', body });
       this.clock.after(10_000, beat);
     };
     const holding = new Set<string>();
-    if (asks) beat();
+    beat();
     const begin = async (delivery: Delivery): Promise<Work | undefined> => {
-      const { body, headers, redelivered, messageId, routingKey } = delivery.message;
-      const task = JSON.parse(Buffer.from(body).toString());
-      const attempt = Number(headers['x-muster-attempt'] ?? 1);
-      const { cloudEvents_id: event, cloudEvents_source: source } = headers;
-      const of = { task_id: task.id ?? event ?? messageId, agent_id: AGENT, attempt };
-      const copy = Number(headers['x-muster-copy'] ?? 0);
-      const begin = () =>
-        report(
-          'task.started',
-          asks
-            ? { agent_id: AGENT, delivery: forwarded(delivery.message) }
-            : { ...of, redelivered, copy, routing_key: routingKey, task },
-        );
-      let begun = await begin();
-      if (begun.status === 'refused' && begun.error.code === 'IDEMPOTENCY_CONFLICT' && event !== undefined) {
-        const name = createHash('sha256').update(`${source} ${event}`).digest('hex');
-        of.task_id = `event-${name.slice(0, 40)}`;
-        begun = await begin();
-      }
-      if (begun.status !== 'accepted') {
-        delivery.ack();
-        return undefined;
-      }
-      if (begun.task !== undefined) Object.assign(of, { task_id: begun.task.id, attempt: begun.task.attempt });
+      const begun = await report('task.started', { agent_id: AGENT, delivery: forwarded(delivery.message) });
+      delivery.ack();
+      if (begun.status !== 'accepted') return undefined;
+      const of = { task_id: begun.task!.id, agent_id: AGENT, attempt: begun.task!.attempt };
       holding.add(of.task_id);
       const say = async (type: string, fields: object): Promise<Heard> => {
         const { status } = await report(type, { ...of, ...fields });
-        if (type !== 'task.progressed') delivery.ack();
         return status === 'accepted' ? 'counts' : 'lost';
       };
       return {
         id: of.task_id,
         attempt: of.attempt,
-        parameters: (begun.task ?? task).parameters,
+        parameters: begun.task!.parameters,
         complete: (output) => say('task.completed', { output }),
         fail: (failure) => say('task.failed', reported(failure)),
         progress: (fraction) => say('task.progressed', { fraction }),

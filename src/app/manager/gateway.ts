@@ -23,7 +23,7 @@ import { deadLetterMalformed } from '../../core/queue/tasks/attempts/dead-letter
 import type { SettleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { hasNoRoom, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
 import type { ReportResponse, StartRequest } from '../../core/queue/tasks/bus-only/contract.js';
-import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
+import { Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
 import type { RunSpec } from '../../core/queue/tasks/contract.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
@@ -44,6 +44,7 @@ export interface GatewayDeps extends ReportsDeps, ParkedDeps {
   /** The manager's instance id. Dead letters name it. */
   readonly instance: string;
   readonly names: Names;
+  readonly maxPayload: number;
   readonly held: HeldMessages;
 }
 
@@ -57,7 +58,7 @@ export function gateway(instance: Instance, settling: SettleForDeps, held: HeldM
     instance: instance.id,
     prefix: config.MUSTER_PREFIX,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
-    limits: { maxPayload: config.MUSTER_MAX_PAYLOAD },
+    maxPayload: config.MUSTER_MAX_PAYLOAD,
     identity: config.MUSTER_IDENTITY,
     user: brokerUserOf(config.AMQP_URL),
     isOffered: (capability) => registry.isOfferedNow(capability),
@@ -109,7 +110,7 @@ class Gateway implements Service {
    * RabbitMQ is unavailable. `name` identifies the queue in logs and dead letters.
    */
   async #handle(delivery: Delivery, name: string, handle: (delivery: Delivery) => Promise<void>): Promise<void> {
-    const { clock, emitter, bus, prefix, limits, instance, names } = this.#deps;
+    const { clock, emitter, bus, prefix, maxPayload, instance, names } = this.#deps;
     while (!delivery.lost && !this.#stopped) {
       try {
         await handle(delivery);
@@ -123,7 +124,7 @@ class Gateway implements Service {
           emitter.emit('message.malformed', { queue: delivery.message.queue, problem: record.message, id });
           try {
             await deadLetterMalformed(
-              { bus, prefix, clock, names, maxPayload: limits.maxPayload, by: instance },
+              { bus, prefix, clock, names, maxPayload, by: instance },
               delivery,
               name,
               error,
@@ -142,10 +143,7 @@ class Gateway implements Service {
 
   async #report(delivery: Delivery): Promise<void> {
     try {
-      const response = await this.#reports.take(delivery, {
-        start: (request) => this.#start(request, delivery),
-        defer: () => this.#defer(delivery, 'result', DEFERRED_KEY),
-      });
+      const response = await this.#reports.take(delivery, (request) => this.#start(request, delivery));
       if (response !== undefined) this.#reply(delivery, response, 'report_response');
     } catch (error) {
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error), 'report_response');
@@ -185,7 +183,7 @@ class Gateway implements Service {
       // The children of accepted tasks may be behind this run.
       if (hasNoRoom(error) && run !== undefined && !isOrdered) {
         if (await this.#waitlist(run, message, error)) return;
-        return this.#defer(delivery, 'submit', message.routingKey);
+        return this.#defer(delivery);
       }
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
       throw error;
@@ -208,11 +206,11 @@ class Gateway implements Service {
     }
   }
 
-  /** Moves a message that must wait to the end of its queue, so that it does not block others. */
-  async #defer(delivery: Delivery, exchange: 'submit' | 'result', routingKey: string): Promise<undefined> {
+  /** Moves a run that must wait to the end of its queue, so that it does not block others. */
+  async #defer(delivery: Delivery): Promise<void> {
     const { bus, clock, prefix } = this.#deps;
     await sleep(clock, RETRY_DELAY_MS);
-    if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, exchange), routingKey));
+    if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
   }
 
   #reply({ message }: Delivery, body: object, type?: string): void {

@@ -8,22 +8,17 @@
 import { reportAndWait } from '../../base/async/retry-call.js';
 import { type Loop, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { Turns } from '../../base/async/turns.js';
-import { addressOf, plainKey, taskQueue } from '../../base/bus/names.js';
+import { addressOf, plainKey } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
-import { isEager } from '../../base/instances.js';
-import type { Cancel } from '../../base/time/clock.js';
 import { enlist, refusalTime, taskEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
 import { ticketOf } from '../../core/queue/backlog/waitlist/store.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
-import { classOfKey, isInWrongQueue, needsOwnMessage, storeCopy } from '../../core/queue/tasks/attempts/store-copy.js';
+import { classOfKey, isInWrongQueue, storeCopy } from '../../core/queue/tasks/attempts/store-copy.js';
 import { isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
-import type { TaskMessage } from '../../core/queue/tasks/contract.js';
 import { orderedBy } from '../../core/queue/tasks/dispatch/arrival-order.js';
 import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
-import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import type { Instance } from '../instance.js';
 import type { HeldMessages } from './held-messages.js';
 
@@ -40,9 +35,6 @@ class Ingest implements Service {
   readonly #turns = new Turns();
   readonly #opening: Loop;
   #subscription: Subscription | undefined;
-  /** The capabilities whose latest agent was eager. Its record is gone while it restarts. */
-  readonly #lastEager = new Set<string>();
-  #stopFollowing: Cancel | undefined;
   #stopped = false;
 
   constructor(instance: Instance, held: HeldMessages) {
@@ -54,18 +46,8 @@ class Ingest implements Service {
   }
 
   async start(): Promise<void> {
-    const { registry, ports } = this.#instance;
-    for (const agent of registry.all()) this.#remember(agent);
-    this.#stopFollowing = await ports.agents.onChange((change) => 'agent' in change && this.#remember(change.agent));
     // A topology that an earlier version applied lacks the queue. The loop reports that, and the manager runs without it.
     await this.#open().catch(() => this.#opening.start());
-  }
-
-  #remember({ instance, asks_to_start: asks, capabilities }: AgentRecord): void {
-    for (const { name } of capabilities) {
-      if (isEager(instance, asks)) this.#lastEager.add(name);
-      else this.#lastEager.delete(name);
-    }
   }
 
   async #open(): Promise<void> {
@@ -83,7 +65,6 @@ class Ingest implements Service {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#stopFollowing?.();
     await this.#opening.stop();
     await this.#subscription?.cancel();
   }
@@ -118,18 +99,6 @@ class Ingest implements Service {
     }
   }
 
-  /** A consumer of a capability that no registered agent offers can only be an eager agent. */
-  async #hasEagerAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
-    const { registry, ports, config } = this.#instance;
-    const address = addressOf(message);
-    const { kind } = takersOf(registry, { capability, assignedTo: address });
-    if (kind !== 'unknown') return kind === 'eager';
-    if (this.#lastEager.has(capability)) return true;
-    if (address !== undefined) return false;
-    const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
-    return (queue?.consumers ?? 0) > 0;
-  }
-
   /** Never rejects. */
   async #handle(task: TaskToClaim, delivery: Delivery, giveUpAt: number): Promise<void> {
     const { ports, emitter } = this.#instance;
@@ -148,7 +117,6 @@ class Ingest implements Service {
 
   async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
     const { dispatcher } = this.#instance;
-    if (isUnsafeForEagerAgent(task.message, message) && (await this.#hasEagerAgent(task.message, message))) return;
     const ready = (await storeCopy(this.#instance, task, message))?.ready;
     if (ready !== undefined && isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
   }
@@ -158,12 +126,10 @@ class Ingest implements Service {
     const { ports, emitter } = this.#instance;
     const list = waitlistFor({ task }, refusal);
     if (list === undefined) throw refusal;
-    const [since, hasEagerAgent, known] = await Promise.all([
+    const [since, known] = await Promise.all([
       refusalTime(this.#instance),
-      this.#hasEagerAgent(task.message, message),
       ports.tasks.changeTicket(ticketOf(task), { kind: 'read' }),
     ]);
-    if (hasEagerAgent) return ports.tasks.addOverflow(task.message.capability);
     if (known !== undefined) return;
     await enlist(this.#instance, list, taskEntry(task, message, since), 'queued').catch((error) => {
       if (isWorthRetrying(error)) throw error;
@@ -171,10 +137,4 @@ class Ingest implements Service {
       return ports.tasks.addOverflow(task.message.capability);
     });
   }
-}
-
-/** Whether an eager agent would run the stored task twice, or under another id, or without its reports counting. */
-function isUnsafeForEagerAgent(task: TaskMessage, message: IncomingMessage): boolean {
-  const { order_key, unique, event_source, locks = [] } = task;
-  return (order_key ?? unique ?? event_source) !== undefined || locks.length > 0 || needsOwnMessage(task, message);
 }

@@ -9,7 +9,6 @@ import { toClaim } from '../../core/queue/tasks/attempts/claim.js';
 import { storeDelivery } from '../../core/queue/tasks/attempts/store-message.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
-import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
@@ -45,9 +44,6 @@ async function rescuePublished(instance: Instance, delivery: Delivery): Promise<
   if (task !== undefined) await dispatchAgain(instance, task);
 }
 
-async function dispatchAgain({ ports, registry, dispatcher }: Instance, task: Task): Promise<void> {
-  const { id, capability, assigned_to: assignedTo } = task;
-  await ports.tasks.dispatched([{ id, priority: toClass(task.priority), isGone: true }], 0);
-  // For an eager agent, a relay would first look for evidence that the message is gone.
-  if (takersOf(registry, { capability, assignedTo }).kind === 'eager') await dispatcher.replaceMessage(id);
+async function dispatchAgain({ ports }: Instance, { id, priority }: Task): Promise<void> {
+  await ports.tasks.dispatched([{ id, priority: toClass(priority), isGone: true }], 0);
 }

@@ -214,7 +214,7 @@ export const settings = z.object({
   }),
   MUSTER_HEARTBEAT_MS: number(30_000, 100, 3_600_000).meta({
     description:
-      'Heartbeat interval of bus-only agents, or a third of it for those that ask to start. An agent is stale after three intervals.',
+      'The lease of a bus-only agent, which sends a heartbeat every third of it. The lease of an HTTP agent is three times as long by default.',
   }),
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
     description:

@@ -36,7 +36,6 @@ export const REFUSALS = {
   untrusted: refusal('UNTRUSTED', 'it is untrusted work, which the target refuses'),
   spread: refusal('PARTITION', `it may be in any partition, and the target is not in MUSTER_SPREAD; ${AGAIN}`),
   expiring: refusal('EXPIRING', 'its AMQP message has an expiration; cancel it and publish it again'),
-  eager: refusal('EAGER_AGENT', 'an AMQP agent that does not ask to start would run its old message too'),
   changed: refusal('CHANGED', 'it changed at the same time, or its run is still being submitted; repeat this'),
 };
 

@@ -142,7 +142,6 @@ it("of a published task has a span for each attempt of a bus-only agent, in the 
     prefix: w.prefix,
     id: 'bob',
     capability: { name: 'mail' },
-    asks: true,
     work: async ({ attempt }) =>
       attempt === 1 ? { type: 'task.failed', error: { code: 'BOUNCED', message: 'no' } } : {},
   });

@@ -34,7 +34,6 @@ export const amqpAgent: Way = {
       prefix: instance.config.MUSTER_PREFIX,
       id: agentId(setup),
       capability: { name: 'bank' },
-      asks: true,
       work({ id, parameters }) {
         const call = parameters as { tool: string };
         return callBank(setup, call.tool, call, id).then(

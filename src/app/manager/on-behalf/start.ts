@@ -73,8 +73,6 @@ export async function answerStart(
   sent: ReportedDelivery,
   report: Pick<Delivery, 'lost'>,
 ): Promise<ReportResponse | undefined> {
-  if (agent.asks_to_start !== true)
-    throw InvalidInput('The report', "'delivery' requires 'asks_to_start' in the agent's card");
   const delivery = new ForwardedDelivery(messageOf(instance, agent, sent), report);
   const packed = unpack(delivery.message)?.map(({ messageId }) => messageId!);
   if (packed !== undefined) {

@@ -67,11 +67,11 @@ local function unavailability(instance, via)
   if not online[instance] then return 'offline' end
 end
 
--- -> { name, instance, capacity, is_eager }
+-- -> { name, instance, capacity }
 local function parse_offer(name, offer)
-  local capacity, instance, is_eager = decode_offer(offer)
+  local capacity, instance = decode_offer(offer)
   names[instance] = name
-  return { name = name, instance = instance, capacity = capacity, is_eager = is_eager }
+  return { name = name, instance = instance, capacity = capacity }
 end
 
 local function offer_of(capability, name)
@@ -108,13 +108,13 @@ end
 
 local refusal
 
--- Whether a retry waits for an agent that has not failed it. Not beside an eager agent, which may ignore its inbox.
+-- Whether a retry waits for an agent that has not failed it.
 local function awaits_peer(id, task)
   local ready_at = tonumber(task.state == 'retrying' and task.due_at or task.ready_at)
   local failures = tonumber(task.failed_attempts) or 0
   local is_last = failures >= 2 and failures + 1 >= tonumber(task.max_attempts)
   local until_at = ready_at + (is_last and LAST_AVOID_MS or AVOID_MS)
-  if task.assigned_to or now >= until_at or lazy.limits.has_bus_only_agent(task.capability) then return false end
+  if task.assigned_to or now >= until_at then return false end
   for _, peer in ipairs(offering(task.capability, MAX_PEERS)) do
     if not has_failed(peer.instance, task) and not refusal(peer.instance, id, task, 'choice') then return true end
   end

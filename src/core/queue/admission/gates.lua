@@ -122,7 +122,7 @@ end
 -- -> the gate that keeps the task from starting | nil
 local function blocking_start(id, task) return first_refusing(id, task, lets_start) end
 
--- Call it for a task that starts. A bus-only agent also starts tasks that a gate would have refused.
+-- Call it for a task that starts.
 local function started(id, task)
   for _, gate in ipairs(gates_of(id, task)) do
     if now >= closed(gate).probe_at and lets_start(gate, id) then give_ticket(gate, id, task, closed(gate).max_ms) end

@@ -122,22 +122,19 @@ local function withdraw_invitation(key, id)
   return true
 end
 
--- -> { window, has_bus_only: an eager agent is registered, or has recently started a task (claim.lua) }
-local agents = {}
-local function agents_of(capability)
-  if not agents[capability] then
+local windows = {}
+local function window_of(capability)
+  if not windows[capability] then
     local key = KEY.offers(capability)
     local count, slots = redis.call('HLEN', key), 0
-    local has_bus_only = (tonumber(redis.call('GET', KEY.busOnly(capability)) or '') or 0) > now
     local offers = redis.call('HRANDFIELD', key, count <= MAX_WINDOW and MAX_WINDOW or OFFER_SAMPLE, 'WITHVALUES')
     for i = 2, #offers, 2 do
-      local capacity, _, is_eager = decode_offer(offers[i])
-      slots, has_bus_only = slots + capacity, has_bus_only or is_eager
+      slots = slots + decode_offer(offers[i])
     end
     local window = math.max(MIN_WINDOW, math.min(2 * math.max(slots, count), MAX_WINDOW))
-    agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only }
+    windows[capability] = count == 0 and DEFAULT_WINDOW or window
   end
-  return agents[capability]
+  return windows[capability]
 end
 
 -- The capacity that the limit keeps for a task other than `id`, see lanes.lua.
@@ -172,7 +169,7 @@ local function ms_until_room_on(route, key, id, task)
   local limit = read_limit(key)
   if wait or not (limit.concurrency or limit.tokens) then return wait end
   local slots, tokens, own, changes_in = promised(key, id, task, route)
-  if slots >= free or own >= MIN_WINDOW and own >= agents_of(task.capability).window then return changes_in end
+  if slots >= free or own >= MIN_WINDOW and own >= window_of(task.capability) then return changes_in end
   local weight = weight_at(task, key)
   wait = ms_until_tokens(limit, weight)
   if not limit.tokens or weight == 0 or tokens == 0 then return wait end
@@ -186,18 +183,14 @@ local function ms_until_room(key, id, task) return ms_until_room_on(route_of(tas
 -- The same, as if the task's agents had taken all older invitations.
 local function ms_until_shared_room(key, id, task) return ms_until_room_on(nil, key, id, task) end
 
--- Called for a task that has room at all its limits, and is about to become ready. An eager agent starts
--- whatever is published, so for its capabilities that is the moment of the start.
+-- Called for a task that has room at all its limits, and is about to become ready.
 local function invite(id, task)
-  local takers = agents_of(task.capability)
   local ends = now + HOLD_MS * 4 ^ math.min(tonumber(task.refusals) or 0, MAX_REFUSALS)
   local slot_ends = task.rescued_at and math.max(ends, task.rescued_at + RESCUE_HOLD_MS) or ends
   for _, use in ipairs(uses_of(task.limit)) do
     local limit = read_limit(use.key)
     if lender_at(use.key, task) then withdraw_invitation(use.key, task.lender) end
-    if takers.has_bus_only then
-      take_slot(use.key, id, weight_at(task, use.key))
-    elseif limit.concurrency or limit.tokens then
+    if limit.concurrency or limit.tokens then
       add_invitation(use.key, id, weight_at(task, use.key), limit.concurrency and slot_ends or ends, route_of(task))
     end
   end

@@ -5,8 +5,6 @@
 -- @include core/queue/tasks/redis/lua/common
 -- @include core/queue/tasks/redis/lua/cancel-gate
 
--- By record: the tasks that an eager agent is already running, which no gate or limit can refuse.
-local has_started = {}
 -- By record: the tasks that are claimed with their message.
 local is_delivered = {}
 -- By record: the cached workflows that continue under their token (resume-cached.lua).
@@ -17,17 +15,16 @@ local keeps_token = {}
 --   | 'refused', and the reason from agents.lua | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
-  local may_refuse = not has_started[task]
-  if may_refuse and is_late(task.start_by) and lazy.can_expire(task) then return 'ended' end
+  if is_late(task.start_by) and lazy.can_expire(task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
-  if may_refuse and (task.withheld_by or has_gates() and lazy.gates.blocking_start(id, task)) then return 'gate' end
+  if task.withheld_by or has_gates() and lazy.gates.blocking_start(id, task) then return 'gate' end
   local via = is_delivered[task] and 'message' or 'request'
-  local refusal = instance and may_refuse and lazy.agents.refusal(instance, id, task, via)
+  local refusal = instance and lazy.agents.refusal(instance, id, task, via)
   if refusal then return 'refused', refusal end
-  if task.lost_alone and instance and may_refuse and not lazy.suspects.may_start(id, task, instance) then
+  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then
     return 'gate'
   end
-  if task.limit and may_refuse and not lazy.limits.has_room(id, task) then return 'limit' end
+  if task.limit and not lazy.limits.has_room(id, task) then return 'limit' end
   if task.locks and not lazy.task_locks.has_all(id, task.locks) then return 'locks' end
 end
 
@@ -163,8 +160,6 @@ local function meet_obstacle(id, task, holder, level, ready, obstacle, refusal)
   task.state = 'limited'
   store_waiting(id, 'limited')
   redis.call('ZREM', KEY.ready(task.priority), id)
-  -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
-  if has_started[task] then redis.call('HSET', KEY.task(id), TASK.queued_for, next_attempt(task)) end
   release_reservation(id, task)
 end
 

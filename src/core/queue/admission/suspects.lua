@@ -17,9 +17,6 @@ local MOVE_MS = 5000
 -- The size of the samples: agents per capability, agents for a task with `assigned_to`, and processes per review.
 local MAX_COMPARED, MAX_OFFERS, MAX_REVIEWED = 64, 1000, 200
 
--- An eager agent starts whatever RabbitMQ delivers, and must not get a second message.
-local function runs_apart(task) return is_suspect(task) and not lazy.limits.has_bus_only_agent(task.capability) end
-
 -- Agents that report the same `process_id` crash together.
 local function process_of(instance)
   local agent = redis.call('HGET', KEY.owners, instance)
@@ -124,12 +121,12 @@ local function goes_before(a, b)
   return a.position < b.position
 end
 
-local function may_publish(id, task) return not runs_apart(task) or choose(id, task) ~= nil end
+local function may_publish(id, task) return not is_suspect(task) or choose(id, task) ~= nil end
 
 -- Seats a suspect that is about to be published, or withholds it.
 -- -> whether it may be published; and the agent to which its message goes, unless it takes its usual route
 local function invite(id, task)
-  if not runs_apart(task) then return true end
+  if not is_suspect(task) then return true end
   local agent = choose(id, task)
   if not agent then
     lazy.gates.withhold(id, task, SUSPECTS)
@@ -141,12 +138,12 @@ local function invite(id, task)
 end
 
 local function may_start(id, task, instance)
-  return not runs_apart(task) or has_room(process_of(instance), id, task, true)
+  return not is_suspect(task) or has_room(process_of(instance), id, task, true)
 end
 
 -- Call it for a suspect that starts.
 local function started(id, task, instance)
-  local is_alone = runs_apart(task)
+  local is_alone = is_suspect(task)
   for _, other in ipairs(take_seat(id, task, process_of(instance), instance)) do
     if other.state == 'running' then
       is_alone = false
@@ -220,7 +217,7 @@ end
 
 -- Withholds a suspect that was lost or declined, so that the gate decides when it goes next. -> whether it did
 local function put_back(id, task)
-  if not runs_apart(task) then return false end
+  if not is_suspect(task) then return false end
   if task.limit then lazy.limits.free_slots(id, task.limit) end
   task.ready_at = NOW
   lazy.gates.withhold(id, task, SUSPECTS)

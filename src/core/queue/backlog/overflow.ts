@@ -1,5 +1,5 @@
-// Counts the published tasks that a cap has refused and that cannot be waitlisted, because an eager agent would run them
-// regardless, or the manager may not declare the queue. Until an agent takes them, only their task queues know them.
+// Counts the published tasks that a cap has refused and that cannot be waitlisted, because the manager may not
+// declare the queue. Until an agent takes them, only their task queues know them.
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { Bus } from '../../../base/bus/port.js';
 import { taskQueue } from '../../../base/bus/topology.js';

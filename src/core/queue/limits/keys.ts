@@ -15,7 +15,7 @@ export const limitKeys = {
   ),
   using: key(
     (limit: string) => `using:${limit}`,
-    'set per limit; the tasks that hold a slot: running tasks, and ready tasks that a bus-only agent may take',
+    'set per limit; the tasks that hold a slot: running tasks, and ready tasks that releases up to 0.6 admitted',
   ),
   turns: key(
     (priority: PriorityClass, limit: string) => `turns:p${priority}:${limit}`,
@@ -48,7 +48,7 @@ export const limitKeys = {
   ),
   busOnly: key(
     (capability: string) => `turns:bus:${capability}`,
-    'string per capability; ms until which publishing one of its tasks counts as its start, because a bus-only agent started one; 30 days',
+    'string per capability; written only by releases up to 0.6, for a bus-only agent that started a task unasked; 30 days',
   ),
   declaredLimits: key(
     'turns:declared',

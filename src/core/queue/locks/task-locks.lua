@@ -73,9 +73,9 @@ local function tickets_of(id, names)
   return tickets, locks
 end
 
--- Lets the grant of a task that becomes ready lapse, unless an agent may start the task without asking.
+-- Lets the grant of a task that becomes ready lapse.
 local function invite(id, task)
-  if not task.locks or lazy.limits.has_bus_only_agent(task.capability) then return end
+  if not task.locks then return end
   for _, ticket in ipairs((tickets_of(id, task.locks))) do
     -- Tickets of earlier versions have no route.
     local t = HMGET(KEY.lockTicket(ticket), TICKET.route, TICKET.token)

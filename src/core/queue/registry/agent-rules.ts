@@ -22,7 +22,6 @@ export interface Offering {
   readonly name: string;
   readonly instance: string;
   readonly capacity: number;
-  readonly asks?: boolean;
 }
 
 export interface Condition {

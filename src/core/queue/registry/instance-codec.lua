@@ -8,16 +8,15 @@ local function is_http_agent(instance) return string.sub(instance, 1, 5) == 'htt
 -- The replicas of an HTTP agent share its id. -> that id | nil: it is no HTTP agent
 local function http_agent_of(instance) return string.match(instance, '^http:(.*)%-%w+$') end
 
--- '<capacity>.0 <instance>'. A bus-only agent that asks before it starts a task has '.00', and is not eager. Earlier
--- versions read the same number.
-local function encode_offer(capacity, instance, asks_to_start)
-  return capacity .. (asks_to_start and '.00 ' or '.0 ') .. instance
+-- '<capacity>.0 <instance>'. A bus-only agent has '.00', without which release 0.6 assumes that it starts tasks unasked.
+local function encode_offer(capacity, instance)
+  return capacity .. (is_bus_only(instance) and '.00 ' or '.0 ') .. instance
 end
 
--- -> the capacity, the instance, and whether the agent is eager
+-- -> the capacity and the instance
 local function decode_offer(offer)
   local capacity, instance = string.match(offer, '^(%S+) (%S+)')
-  return tonumber(capacity or ''), instance, string.find(offer, '^%d+%.?0? bus:') ~= nil
+  return tonumber(capacity or ''), instance
 end
 
 -- The member of KEY.queues for the inbox of an agent. Other members are capabilities.

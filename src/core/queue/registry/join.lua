@@ -52,12 +52,11 @@ if old and old.instance ~= instance and redis.call('HEXISTS', KEY.owners, old.in
   announce_left(agent, old.instance, 'replaced')
 end
 
-local asks_to_start = kind == 'bus' and cjson.decode('{' .. card).asks_to_start == true
 local offered = {}
 for i = 11, #ARGV do
   local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
   offered[capability] = true
-  redis.call('HSET', KEY.offers(capability), agent, encode_offer(digits(capacity), instance, asks_to_start))
+  redis.call('HSET', KEY.offers(capability), agent, encode_offer(digits(capacity), instance))
   declare_limits(capability, agent, limits)
 end
 for _, capability in ipairs(old and old.capabilities or {}) do

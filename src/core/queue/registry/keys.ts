@@ -50,7 +50,7 @@ export const registryKeys = {
   owners: key('owners', 'hash; instance -> agent id'),
   offers: key(
     (capability: string) => `offers:${capability}`,
-    'hash per capability; agent id -> "<capacity> <instance>" of each agent that offers it; the capacity ends with .0 if the agent charges limits at the start, and with .00 if it is bus-only and asks to start',
+    'hash per capability; agent id -> "<capacity> <instance>" of each agent that offers it; the capacity ends with .0, or with .00 if the agent is bus-only',
   ),
   queues: key(
     'queues',

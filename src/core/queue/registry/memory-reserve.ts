@@ -1,6 +1,5 @@
 // Reserves a slot for a task at the best agent. The model of reserve.lua and learned.lua.
 
-import { isEager } from '../../../base/instances.js';
 import type { Random } from '../../../base/time/clock.js';
 import { fleetBreaker } from '../breakers/rules.js';
 import { choose, type Demand, type Offering, refusal, withFailure } from './agent-rules.js';
@@ -23,9 +22,7 @@ export function reserve(world: MemoryRegistryWorld, random: Random, { capability
   const unanswered = chosen === undefined || isLost ? earlier : withFailure(earlier, chosen);
   const demand = { ...(placing?.demand ?? { needs: { capability }, leastConnections: true }), unansweredBy };
   const offers = world.offers(demand.needs.capability);
-  const holder = offers.find(({ name }) => name === chosen);
   const hasJustExpired = !isLost && placing?.isListed !== true;
-  if (hasJustExpired && holder !== undefined && isEager(holder.instance, holder.asks)) return { none: 'reserved' };
   world.releaseReserved(id);
   if (world.isPastReserving(id)) return { none: 'all_full' };
   const best = placing?.isBehind ? undefined : findAgent(world, random, id, demand);
@@ -40,7 +37,7 @@ export function reserve(world: MemoryRegistryWorld, random: Random, { capability
     placing?.take(best.name);
     world.chosenFor.set(id, { agent: best.name, unanswered });
     world.reserved.set(best.name, (world.reserved.get(best.name) ?? new Set<string>()).add(id));
-    return { agent: best.name, ...(isEager(best.instance, best.asks) && { isEager: true }) };
+    return { agent: best.name };
   }
   if (placing?.hasRoute) {
     // It has no slot there, but the next choice ranks that agent lower too.

@@ -200,7 +200,6 @@ export class MemoryRegistryWorld {
         name: card.agent_id,
         instance,
         capacity: card.capacity,
-        asks: card.asks_to_start,
       }));
   }
 

@@ -175,7 +175,7 @@ export class RedisAgentStore implements AgentStore {
     const replies = (await this.#run('reserve', args)) as [string, string][];
     return replies.map(([outcome, what]) => {
       if (outcome === 'none') return { none: what } as Choice;
-      return outcome === 'eager' ? { agent: what, isEager: true } : { agent: what };
+      return { agent: what };
     });
   }
 

@@ -4,8 +4,8 @@
 --
 -- ARGV[4]: a random integer
 -- ARGV[5..], per task: capability, id, 1 if its earlier message is known to be lost | 0
--- Reply, per task: {"agent" | "eager", agent}
---   | {"none", "no_agent" | "all_full" | "reserved" | "listed": see routes/waiting.lua}
+-- Reply, per task: {"agent", agent}
+--   | {"none", "no_agent" | "all_full" | "listed": see routes/waiting.lua}
 
 -- @include core/queue/tasks/redis/lua/prelude
 -- @include core/queue/routes/waiting
@@ -106,12 +106,7 @@ local function reserve(capability, id, is_lost)
   if not task.state then task = { capability = capability, least_connections = '1' } end
   local unanswered_by = is_lost ~= '1' and task.reserved_agent
   local has_just_expired = unanswered_by and not is_route(task.listed_in)
-  if task.reserved_agent then
-    local offer = has_just_expired and lazy.agents.offer_of(task.capability, unanswered_by)
-    -- An eager agent would run a second message too.
-    if offer and offer.is_eager then return { 'none', 'reserved' } end
-    give_up_reservation(id, task, unanswered_by)
-  end
+  if task.reserved_agent then give_up_reservation(id, task, unanswered_by) end
   -- Already claimed or finished, so the slot would never be released.
   if task.state and task.state ~= 'ready' then return { 'none', 'all_full' } end
   local route = task.state and route_for(id, task)
@@ -122,7 +117,7 @@ local function reserve(capability, id, is_lost)
     occupied[best.name] = occupied[best.name] + redis.call('SADD', KEY.reserved(best.name), id)
     if task.state then record_choice(id, task, best.name) end
     if is_route(task.listed_in) then take_from_list(id, task, best.name) end
-    return { best.is_eager and 'eager' or 'agent', best.name }
+    return { 'agent', best.name }
   end
   if not route then return { 'none', has_agent(id, task) and 'all_full' or 'no_agent' } end
   if task.withheld_by then return { 'none', 'listed' } end

@@ -45,8 +45,8 @@ export interface Pause {
 }
 
 export type Reservation =
-  | { readonly agent: string; readonly isEager?: true }
-  | { readonly none: 'no_agent' | 'all_full' | 'reserved' | 'listed' };
+  | { readonly agent: string }
+  | { readonly none: 'no_agent' | 'all_full' | 'listed' };
 
 export interface LeftGuard {
   readonly agent: string;
@@ -98,8 +98,7 @@ export interface AgentStore {
   setLent(instance: string, count: number): Promise<void>;
   /**
    * Atomically reserves a slot for a task at the best agent that may take it (agent-rules.ts), in place of an
-   * earlier reservation. An eager agent would run a second message too, so a reservation there stands, with the result
-   * 'reserved', unless its message `isLost`. A task with a route that gets no slot is 'listed': it waits in the route's
+   * earlier reservation. `isLost`: the earlier agent is not to blame for a missing claim. A task with a route that gets no slot is 'listed': it waits in the route's
    * pick list, and needs no further call.
    */
   reserve(capability: string, taskId: string, isLost?: boolean): Promise<Reservation>;

@@ -152,8 +152,7 @@ export class TaskCommands {
     if (answer.outcome === 'unknown' && (await backup?.recover(id)))
       answer = await tasks.setPriority(id, toClass(priority));
     if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
-    if (answer.outcome !== 'set')
-      throw answer.outcome === 'unknown' ? TaskNotFound(id) : PriorityFixed(id, 'published');
+    if (answer.outcome === 'unknown') throw TaskNotFound(id);
     const { capability, ready, delayed } = answer;
     if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
     this.release(ready);

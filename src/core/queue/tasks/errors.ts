@@ -127,10 +127,8 @@ export const UntrustedRefused = defineError(
 
 const WHY_FIXED: Readonly<Record<string, string>> = {
   running: 'an agent is running it. Try again when it is suspended or waits for a retry',
-  published:
-    'its message is in RabbitMQ, and an agent that consumes the queues itself would run it twice. Cancel it, and submit it again with the new priority',
 };
-/** `why`: 'published', or the state of the task. */
+/** `why`: the state of the task. */
 export const PriorityFixed = defineError(
   'PRIORITY_FIXED',
   { status: 409, retryable: false },

@@ -150,8 +150,6 @@ export function digestOfPublished({ body }: NewTask): string {
 
 /** A submission as its sender wrote it, before a default priority or an address was filled in. */
 export type Stated = Pick<TaskMessage, 'priority' | 'assigned_to'> & {
-  /** A bus-only agent reported the task without the envelope of a CloudEvent, if it had one. */
-  readonly isUnwrapped?: boolean;
   /** Set if the sender gave a duration. The stored task has only the time at which it ends. */
   readonly delay_ms?: unknown;
   readonly deadline_ms?: unknown;
@@ -175,7 +173,6 @@ export function differingFields(stored: string, again: NewTask, stated: Stated):
     given.tenant = known.tenant;
   // A default priority depends on the parent, the routing key and the version that stored the task.
   if (stated.priority === undefined) given.priority = known.priority;
-  if (stated.isUnwrapped === true) given.event_source ??= known.event_source;
   // Versions before 0.5 store a published task without its address, and with the keys that its publisher wrote.
   if (stated.assigned_to === undefined && known.assigned_to === undefined) given.assigned_to = undefined;
   for (const message of [known, given]) removeTenantFromKeys(message);

@@ -333,10 +333,9 @@ export interface TaskMove extends AsSelected {
 
 export interface BacklogAnswer {
   /**
-   * changed: the task is no longer as the caller saw it. expiring: its published message has an expiry. eager: an agent
-   * would run its old message too.
+   * changed: the task is no longer as the caller saw it. expiring: its published message has an expiry.
    */
-  readonly outcome: 'done' | 'changed' | 'expiring' | 'eager';
+  readonly outcome: 'done' | 'changed' | 'expiring';
   /** The caller must dispatch these. */
   readonly ready: readonly ReadyTask[];
 }
@@ -741,8 +740,7 @@ export type PriorityAnswer =
     >)
   /** The task is running or has ended. */
   | { readonly outcome: 'refused'; readonly state: string }
-  /** 'published': the task has a message, and a bus-only agent would run both that and a new one. */
-  | { readonly outcome: 'published' | 'unknown' };
+  | { readonly outcome: 'unknown' };
 
 /** A dead task to make ready again, with optional edits. */
 export interface Redrive {

@@ -55,7 +55,7 @@ export class Submissions {
   }
 
   /** Whether the task stored under this id is the same task, not another one with the same id. */
-  async isStored(task: NewTask, stated: Stated): Promise<boolean> {
+  async #isStored(task: NewTask, stated: Stated): Promise<boolean> {
     return (await findSame(this.#deps.tasks, task, stated)) !== undefined;
   }
 
@@ -64,7 +64,7 @@ export class Submissions {
     const { tasks } = this.#deps;
     const { labels } = await readJoined(tasks, splitTaskId(id).run);
     const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
-    if (await this.isStored(task, spec)) return;
+    if (await this.#isStored(task, spec)) return;
     const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
     if (body === undefined) throw IdempotencyConflict(key);
     // A handoff changes these two fields.

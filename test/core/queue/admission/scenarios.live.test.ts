@@ -1,4 +1,5 @@
 // A sample of the scenarios of test/sim/admission.test.ts, on real servers with each kind of agent.
+import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CLASSES } from '../../../../src/base/bus/names.js';
 import { exchangeName } from '../../../../src/base/bus/topology.js';
@@ -79,32 +80,18 @@ const overHttp: Join = async (w, worker, play, timing) => {
   };
 };
 
-/** Starts whatever it receives, without waiting for a response to its report. */
 const withAmqp: Join = async (w, worker, play, timing) => {
-  const channel = await (await w.amqp()).createChannel();
-  const report = (type: string, fields: object): boolean =>
-    channel.publish(exchangeName(w.prefix, 'result'), type, Buffer.from(JSON.stringify({ type, ...fields })));
-  const capabilities = worker.capabilities.map((name) => ({ name }));
-  report('agent.register', { agent: { agent_id: worker.id, agent_name: worker.id, capabilities } });
-  await eventually(
-    () => w.client.agents(),
-    (agents) => JSON.stringify(agents).includes(`"${worker.id}"`),
-  );
-  for (const capability of worker.capabilities)
-    for (const priority of CLASSES) {
-      const queue = w.queueOf(capability, priority);
-      await channel.consume(queue, async (message) => {
-        if (message === null) return;
-        const task = JSON.parse(message.content.toString());
-        const attempt = Number(message.properties.headers?.['x-muster-attempt'] ?? 1);
-        const about = { task_id: task.id, agent_id: worker.id, attempt };
-        report('task.started', about);
-        const failure = await failureOf(play.handle(worker, task.parameters, timing));
-        report(failure ? 'task.failed' : 'task.completed', { ...about, ...(failure ?? { output: null }) });
-        channel.ack(message);
-      });
-    }
-  return () => channel.close();
+  const { bus, clock } = (await w.connect()).instance.ports;
+  const agent = await startAmqpAgent({
+    bus,
+    clock,
+    prefix: w.prefix,
+    id: worker.id,
+    capability: worker.capabilities.map((name) => ({ name })),
+    slots: worker.slots,
+    work: async ({ parameters }) => (await failureOf(play.handle(worker, parameters as never, timing))) ?? {},
+  });
+  return agent.kill;
 };
 
 const KINDS: [string, Join, Shape][] = [

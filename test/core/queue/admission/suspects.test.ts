@@ -23,7 +23,7 @@ async function loseAgentOf(id: string): Promise<void> {
   await fleet.until(rescueAll({ tasks: ports.tasks, taskCommands, emitter }, holder, 'agent_gone', { own: true }));
 }
 
-describe.each(KINDS.filter((kind) => kind !== 'with RabbitMQ alone'))('an agent %s', (kind) => {
+describe.each(KINDS)('an agent %s', (kind) => {
   let ann: TestAgent;
   const next = () => fleet.until(ann.next());
   async function lose(...running: Work[]): Promise<void> {

@@ -1,5 +1,6 @@
 // A capability fails on agents that do not use the SDK: HTTP agents, whose attempts any API server or manager settles,
 // and bus-only agents. Their failures count like any other, and breakers withhold tasks from them where possible.
+import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import type { Channel } from 'amqplib';
 import { exchangeName } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
@@ -174,33 +175,16 @@ it('does not open for a single bad task, invalid input, or a card that disables 
 });
 
 describe('with a bus-only agent', () => {
-  let channel: Channel;
-  const report = (body: object): void => {
-    channel.publish(exchangeName(w.prefix, 'result'), '', Buffer.from(JSON.stringify(body)), { persistent: true });
-  };
-  beforeEach(async () => {
-    channel = await (await w.amqp()).createChannel();
-    w.note('pika', ['mill']);
-    report({
-      type: 'agent.register',
-      agent: { agent_id: 'pika', agent_name: 'pika', capabilities: [{ name: 'mill' }] },
-    });
-    await w.until('agent.joined', { agent: 'pika' });
-  });
-
+  let agent: { kill(): Promise<void> };
   // Must run before its queues are removed.
-  afterEach(() => channel.close());
+  afterEach(() => agent.kill());
 
   /** Consumes tasks and reports the result of `end` for each. */
   async function works(end: () => object): Promise<void> {
-    await channel.prefetch(1);
-    await channel.consume(w.queueOf('mill'), (message) => {
-      if (message === null) return;
-      const about = { task_id: message.properties.messageId, agent_id: 'pika' };
-      report({ type: 'task.started', ...about, redelivered: message.fields.redelivered });
-      report({ ...about, ...end() });
-      channel.ack(message);
-    });
+    w.note('pika', ['mill']);
+    const { bus, clock } = (await w.connect()).instance.ports;
+    const capability = { name: 'mill' };
+    agent = await startAmqpAgent({ bus, clock, prefix: w.prefix, id: 'pika', capability, work: async () => end() });
   }
 
   it('counts its reports, and treats its first task after the wait as the probe', async () => {

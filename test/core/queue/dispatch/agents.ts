@@ -81,7 +81,6 @@ const overAmqp = ({ instance }: Client, { id, tags, work }: Member): Promise<Run
     prefix: instance.config.MUSTER_PREFIX,
     id,
     tags,
-    asks: true,
     pausesWhileBusy: true,
     capability: { name: 'job' },
     work: async ({ parameters }) => ((await work(parameters as Job)) ? {} : { error: FAILURE }),

@@ -109,12 +109,6 @@ describe.each(PLACES)('%s', (place) => {
     }
   });
 
-  it('publishes no more tasks to a bus-only agent than its declaration allows', async () => {
-    await client.limits.set('api', { concurrency: 1 });
-    await fleet.registerBusOnly({ name: 'ask', limits: ['api'] });
-    await fleet.untilState('dispatched', await client.submit('ask', {}));
-    await fleet.untilState('limited', await client.submit('ask', {}));
-  });
 });
 
 it('refuses an invalid declaration', () => {

@@ -165,44 +165,6 @@ it('a third-party message waits at its limit, and runs when a slot is free', asy
   expect(ran).toEqual([{ n: 1 }]);
 });
 
-it('a third-party message started by a bus-only agent runs once although its limit was full', async () => {
-  await w.client.limits.set('gpu', { concurrency: 0 });
-  await w.manager();
-  const channel = await (await w.amqp()).createConfirmChannel();
-  const report = async (type: string, fields: object): Promise<void> => {
-    const body = Buffer.from(JSON.stringify({ type, ...fields }));
-    channel.publish(`${w.prefix}.result`, type, body, { type });
-    await channel.waitForConfirms();
-  };
-  w.note('guest', ['work']);
-  await report('agent.register', {
-    agent: { agent_id: 'guest', agent_name: 'guest', capabilities: [{ name: 'work' }] },
-  });
-  await w.until('agent.joined', { agent: 'guest' });
-  const task = {
-    id: 'foreign-2',
-    capability: 'work',
-    parameters: { n: 1 },
-    limits: ['gpu'],
-    not_before: new Date(Date.now() + 3_600_000),
-  };
-  channel.publish(`${w.prefix}.task`, 'task.work.p2', Buffer.from(JSON.stringify(task)), { messageId: task.id });
-  await channel.waitForConfirms();
-  const taken = await eventually(
-    () => channel.get(w.queueOf('work')),
-    (message) => message !== false,
-  );
-  const about = { agent_id: 'guest', task_id: task.id, attempt: 1 };
-  await report('task.started', { ...about, task });
-  await w.until('task.started', { task: task.id });
-  expect((await w.client.limits.get('gpu'))?.in_use).toBe(1);
-  await report('task.completed', { ...about, output: 'done' });
-  expect(await w.client.outcome(task.id)).toMatchObject({ status: 'completed', attempt: 1, output: 'done' });
-  if (taken !== false) channel.ack(taken);
-  expect((await w.client.limits.get('gpu'))?.in_use).toBe(0);
-  await channel.close();
-});
-
 it('rejects an invalid limit and stores nothing', async () => {
   const { limits } = w.client;
   for (const key of ['', '#', '*', 'Ü', 'a{b}', 'a b', '__proto__', 'x'.repeat(64), 'a\0b']) {

@@ -384,7 +384,6 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
         expect(await statuses()).toEqual(['active', 'active']);
         expect(await store.reserve('code-review', 't1')).toEqual({
           agent: 'bot',
-          isEager: kind === 'bus' || undefined,
         });
       },
     );

@@ -67,7 +67,7 @@ describe('on virtual time', () => {
   });
   afterEach(() => world.close());
 
-  it.each([true, false])('a backlog reaches only the bus-only agent with the tag (asks to start: %s)', async (asks) => {
+  it('a backlog reaches only the bus-only agent with the tag', async () => {
     const { client, clock } = world;
     const runs: string[] = [];
     const start = (id: string, tags: string[]) =>
@@ -77,7 +77,6 @@ describe('on virtual time', () => {
         prefix: 'muster',
         id,
         tags,
-        asks,
         capability: { name: 'build' },
         async work() {
           runs.push(id);

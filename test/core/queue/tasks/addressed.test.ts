@@ -56,13 +56,12 @@ const overHttp: Start = async (id, work) => {
   return { stop };
 };
 
-const overAmqp = (asks: boolean, id: string, work: Work) =>
+const overAmqp = (id: string, work: Work) =>
   startAmqpAgent({
     bus: world.client.instance.ports.bus,
     clock: world.clock,
     prefix: 'muster',
     id,
-    asks,
     capability: { name: 'print' },
     work: async (task) => ((await work(task.id, task.attempt)) ? {} : { error: FAILURE }),
   });
@@ -70,8 +69,7 @@ const overAmqp = (asks: boolean, id: string, work: Work) =>
 const AGENTS: Record<string, Start> = {
   'an SDK agent': withSdk,
   'an HTTP agent': overHttp,
-  'a bus-only agent': (...given) => overAmqp(true, ...given),
-  'an eager agent': (...given) => overAmqp(false, ...given),
+  'a bus-only agent': overAmqp,
 };
 
 function publish(key: string, id: string, fields: object = {}): Promise<void> {

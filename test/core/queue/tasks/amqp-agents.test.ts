@@ -1,9 +1,9 @@
 // Bus-only agents under generated work, judged by the handler calls that they make.
 import fc from 'fast-check';
+import { startManager } from '../../../../src/app/manager/manager.js';
 import { sleep } from '../../../../src/base/time/clock.js';
+import { agentCard } from '../../../../src/core/queue/registry/contract.js';
 import { isFinal } from '../../../../src/core/queue/tasks/contract.js';
-import { NO_LIMITS, prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
-import { RECHECK_MS } from '../../../../src/core/queue/tasks/rules/outbox.js';
 import { type AmqpAgentOptions, startAmqpAgent } from '../../../support/amqp-agent.js';
 import { caseCount } from '../../../support/seeds.js';
 import { Fleet } from '../../../support/three-agents.js';
@@ -35,7 +35,7 @@ async function open() {
     publish: (id: string, fields = {}) =>
       fleet.publish({ messageId: id, body: Buffer.from(JSON.stringify({ capability: 'work', ...fields })) }),
     loseMessage: async () => (await fleet.until(bus.get('muster.task.work.p2')))!.ack(),
-    join(agent: string, options: Partial<AmqpAgentOptions> & { asks: boolean; ms?: number; end?: string }) {
+    join(agent: string, options: Partial<AmqpAgentOptions> & { ms?: number; end?: string } = {}) {
       const { ms = 1000, end = '"output":1' } = options;
       const work: AmqpAgentOptions['work'] = async ({ id }) => {
         runs.push({ id, agent, from: clock.now(), to: clock.now() + ms });
@@ -89,7 +89,7 @@ describe('an agent that asks', () => {
       }
       await agents.setPaused('work', pauseMs > 0);
       let responses = 0;
-      const options = { asks: true, prefetch, losesResponse: () => ++responses === lostResponse + 4 };
+      const options = { prefetch, losesResponse: () => ++responses === lostResponse + 4 };
       const first = await join('ann', options);
       await join('bob', options);
       await pass(pauseMs, 250);
@@ -116,7 +116,7 @@ describe('an agent that asks', () => {
 
   it('excludes the next task until it reports the end of a cancelled one, with defaults 0.3', async () => {
     const { fleet, client, runs, pass, submit, join, finish } = await open();
-    for (const name of ['ann', 'bob']) await join(name, { asks: true, ms: 10_000, defaults: '0.3' });
+    for (const name of ['ann', 'bob']) await join(name, { ms: 10_000, defaults: '0.3' });
     const first = await submit({ locks: ['file:a'] });
     await submit({ locks: ['file:a'] });
     await pass(1000, 250);
@@ -128,10 +128,10 @@ describe('an agent that asks', () => {
 
   it('keeps a long task, but loses one that it no longer lists after a restart', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();
-    const first = await join('ann', { asks: true, ms: 60 * MINUTE });
+    const first = await join('ann', { ms: 60 * MINUTE });
     const id = await submit();
     await pass(MINUTE);
-    await join('ann', { asks: true });
+    await join('ann');
     await pass(2 * MINUTE);
     expect(ran()).toEqual([id]);
     await fleet.until(first.kill());
@@ -141,7 +141,7 @@ describe('an agent that asks', () => {
 
   it('keeps its task while RabbitMQ carries no heartbeats', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();
-    await join('ann', { asks: true, ms: 4 * MINUTE });
+    await join('ann', { ms: 4 * MINUTE });
     const id = await submit();
     await pass(20_000);
     fleet.setBrokerBlocked(true);
@@ -153,229 +153,99 @@ describe('an agent that asks', () => {
 
   it('leaves its tasks to others while it drains', async () => {
     const { agents, runs, pass, publish, join, finish } = await open();
-    await join('ann', { asks: true });
+    await join('ann');
     await agents.setDraining('ann', true);
     await publish('a');
     await pass(5000, 250);
-    await join('bob', { asks: true });
+    await join('bob');
     await finish(250);
     expect(runs).toMatchObject([{ id: 'a', agent: 'bob' }]);
   });
 });
 
-describe('an eager agent', () => {
-  const work = fc.oneof(
-    fc.record({
-      published: fc.constantFrom(
-        {},
-        { tenant: 'acme' },
-        { limits: ['one'] },
-        { order_key: 'k' },
-        { locks: ['file:a'] },
-      ),
-    }),
-    fc.record({
-      submitted: fc.constantFrom({}, { route: 'least-connections' }, { assignedTo: 'ann' }, { priority: 'P3' }),
-    }),
-  );
-  const plan = fc.record({
-    tasks: fc.array(work, { minLength: 6, maxLength: 8 }),
-    prefetch: fc.constantFrom(1, 250),
-    ms: fc.constantFrom(1000, 4 * MINUTE),
-    agents: fc.constantFrom(['ann'], ['ann'], ['ann', 'bob']),
-    wait: fc.constantFrom('none', 'absent', 'paused'),
-  });
-
-  it('gets one message per task, however long the task waits', async () => {
-    const check = fc.asyncProperty(plan, async ({ tasks, prefetch, ms, agents: names, wait }) => {
-      const { fleet, client, agents, ran, pass, submit, publish, join, finish } = await open();
-      await fleet.until(client.limits.set('one', { concurrency: 1 }));
-      await fleet.until(client.tenants.create({ name: 'acme', concurrency: 1 }));
-      const joinAll = async () => {
-        for (const name of names) await join(name, { asks: false, prefetch, ms });
-      };
-      if (wait !== 'absent') await joinAll();
-      const ids: string[] = [];
-      for (const [n, task] of tasks.entries()) {
-        if ('published' in task) await publish(`t${n}`, task.published);
-        ids.push('published' in task ? `t${n}` : await submit(task.submitted));
-      }
-      await agents.setPaused('work', wait === 'paused');
-      await pass({ none: 0, absent: 21, paused: 11 }[wait] * MINUTE);
-      await agents.setPaused('work', false);
-      if (wait === 'absent') await joinAll();
-      for (let minute = 0; minute < 60 && ran().length < ids.length; minute++) await pass(MINUTE);
-      await finish();
-      expect(ran()).toEqual(ids.sort());
+describe('an agent that does not ask', () => {
+  const card = { agent_id: 'old', agent_name: 'Old', capabilities: [{ name: 'work' }] };
+  const report = (fleet: Fleet, type: string, fields: object) =>
+    fleet.publish({
+      exchange: 'muster.result',
+      routingKey: type,
+      body: Buffer.from(JSON.stringify({ type, agent_id: 'old', ...fields })),
     });
-    await fc.assert(check, { numRuns: caseCount(24), endOnFailure: true });
-  });
+  const problems = (fleet: Fleet) => fleet.seen('message.malformed').map(({ problem }) => problem);
+  const remedy = expect.stringMatching(/agent 'old' must ask.*"asks_to_start": true/);
+  /** As a manager of release 0.6.0 did. */
+  const store = (fleet: Fleet) => fleet.client.instance.ports.agents.join(agentCard.parse(card), 'bus:old', 'bus', 90_000);
 
-  it('gets one message for a task that expires in its inbox during a pause', async () => {
-    const { agents, ran, pass, submit, join, finish } = await open();
-    await join('ann', { asks: false, ms: 3.75 * MINUTE });
-    const ids: string[] = [];
-    for (let n = 0; n < 4; n++) ids.push(await submit({ assignedTo: 'ann' }));
-    await agents.setPaused('work', true);
-    await pass(11 * MINUTE);
-    await agents.setPaused('work', false);
-    await pass(10 * MINUTE);
-    await finish();
-    expect(ran()).toEqual(ids.sort());
-  });
-
-  it('gets one message for a task whose confirm is stored after a pause has withheld it', async () => {
-    const { fleet, client, agents, ran, pass, submit, join, finish } = await open();
-    await join('ann', { asks: false, prefetch: 250, ms: MINUTE });
-    const ids = [await submit()];
-    await pass(5000, 250);
-    // A submitter under load. Its message waits behind the first task.
-    const { tasks, bus } = client.instance.ports;
-    const task = { id: 'late', capability: 'work', priority: 2, body: '{"id":"late","capability":"work"}' } as const;
-    const context = { owner: '', traceparent: '', root: 'late', hops: 0 };
-    await tasks.submit({ ...task, maxAttempts: 3, dependencies: [], requiresApproval: false }, context, 'd', false);
-    const message = { exchange: 'muster.task', routingKey: 'task.work.p2', messageId: 'late', appId: 'muster' };
-    await fleet.until(bus.publish({ ...message, body: Buffer.from(task.body) }));
-    await agents.setPaused('work', true);
-    await pass(5000, 250);
-    await tasks.dispatched([{ id: 'late', priority: 2, attempt: 1, isNew: true }], RECHECK_MS);
-    await agents.setPaused('work', false);
-    await pass(5000, 250);
-    await finish();
-    expect(ran()).toEqual([...ids, 'late'].sort());
-  });
-
-  it.each([
-    ['idle', 0],
-    ['never without a backlog', 3],
-  ])('that is %s gets a task whose message was lost', async (_, backlog) => {
-    const { fleet, ran, pass, submit, loseMessage, join, finish } = await open();
-    const ids = [await submit()];
-    await fleet.advance(1500);
-    await loseMessage();
-    await join('ann', { asks: false, ms: MINUTE });
-    for (let minute = 0; minute < 45 && !ran().includes(ids[0]!); minute++) {
-      while (ids.length - 1 - ran().length < backlog) ids.push(await submit());
-      await pass(MINUTE);
-    }
-    expect(ran()).toContain(ids[0]);
-    await finish();
-    expect(ran()).toEqual(ids.sort());
-  });
-
-  it.each([{ locks: ['file:a'] }, { order_key: 'k' }])(
-    'keeps the result of a task that should have waited: %j',
-    async (fields) => {
-      const { fleet, ran, publish, join, finish } = await open();
-      for (const id of 'ab') await publish(id, fields);
-      await fleet.advance(100);
-      await join('ann', { asks: false, ms: MINUTE });
-      await join('bob', { asks: false });
-      await finish();
-      expect(ran()).toEqual(['a', 'b']);
-    },
-  );
-
-  it('that skips a stale task gets it again when its lock is free', async () => {
-    const { fleet, publish } = await open();
-    const ann = await fleet.start('with RabbitMQ alone');
-    for (const id of 'ab') await publish(id, { locks: ['file:a'] });
-    const first = await fleet.until(ann.next());
-    const second = ann.next();
+  it('cannot register, and the log says what to change', async () => {
+    const { fleet, agents } = await open();
+    await report(fleet, 'agent.register', { agent: card });
     await fleet.advance(1000);
-    await fleet.until(first.complete(1));
-    expect(await fleet.until(second)).toMatchObject({ id: 'b' });
+    expect(await agents.find('old')).toBeUndefined();
+    expect(problems(fleet)).toEqual([remedy]);
     await fleet.close();
   });
 
-  it('gets no second message from a change of priority while it is absent', async () => {
-    const { fleet, client, ran, pass, submit, join, finish } = await open();
-    const ann = await join('ann', { asks: false });
-    const first = await submit();
-    await pass(5000, 250);
-    await fleet.until(ann.stop());
-    await pass(65 * MINUTE);
-    const second = await submit();
-    await expect(fleet.until(client.setPriority(second, 'P0'))).rejects.toMatchObject({ code: 'PRIORITY_FIXED' });
-    await join('ann', { asks: false });
-    await finish();
-    expect(ran()).toEqual([first, second].sort());
+  it('keeps a manager from starting while it is online', async () => {
+    const { fleet, client, pass } = await open();
+    const { ports, config } = client.instance;
+    const start = () => fleet.until(startManager(ports, config, 0, async () => undefined));
+    await store(fleet);
+    await expect(start()).rejects.toMatchObject({
+      code: 'INVALID_CONFIG',
+      message: expect.stringMatching(/without asking: old\..*"asks_to_start": true/),
+    });
+    await pass(MINUTE);
+    await fleet.until((await start()).stop());
+    await fleet.close();
   });
 
-  it('runs tasks once that were published while it restarted', async () => {
-    const { fleet, ran, pass, publish, join, finish } = await open();
-    await fleet.until((await join('ann', { asks: false })).stop());
-    await publish('a', { assigned_to: 'ann' });
-    await publish('b', { priority: 'P0' });
-    await publish('c', { route: 'least-connections' });
-    await pass(20_000);
-    await join('ann', { asks: false });
-    await finish();
-    expect(ran()).toEqual(['a', 'b', 'c']);
-  });
-
-  it.each(['queue', 'least-connections'] as const)(
-    'gets a task whose submitter died before publishing it, while another agent is busy: %s',
-    async (route) => {
-      const { fleet, client, agents, ran, pass, submit, join } = await open();
-      await join('ann', { asks: false, ms: 60 * MINUTE });
-      await submit();
-      await pass(10_000);
-      await join('bob', { asks: false });
-      const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
-      const task = prepareTask('a', { capability: 'work', route }, traceparent, NO_LIMITS);
-      await client.instance.ports.tasks.submit(task, { owner: '', traceparent, root: 'a', hops: 0 }, '');
-      if (route !== 'queue') await agents.reserve('work', 'a');
-      await pass(MINUTE);
-      expect(ran().filter((id) => id === 'a')).toEqual(['a']);
-      await fleet.close();
-    },
-  );
-
-  it.each([1, 250])(
-    'with prefetch %i runs a task once whose submitter exited after publishing it',
-    async (prefetch) => {
-      const { fleet, client, ran, pass, submit, join, finish } = await open();
-      await join('ann', { asks: false, prefetch, ms: 3 * MINUTE });
-      const first = await submit();
-      await pass(10_000);
-      const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
-      const task = prepareTask('a', { capability: 'work' }, traceparent, NO_LIMITS);
-      await client.instance.ports.tasks.submit(task, { owner: '', traceparent, root: 'a', hops: 0 }, '');
-      await fleet.publish({ messageId: 'a', appId: 'muster', body: Buffer.from(task.body) });
-      await pass(7 * MINUTE);
-      await finish();
-      expect(ran()).toEqual([first, 'a'].sort());
-    },
-  );
-
-  it('runs a task once whose lock passed to another holder before the agent joined', async () => {
-    const { fleet, client, ran, pass, submit, join, finish } = await open();
-    const id = await submit({ locks: ['file:a'] });
-    await pass(10_000);
-    const held = client.locks.acquire('file:a', () => sleep(fleet.clock, MINUTE));
-    await pass(5000, 250);
-    await join('ann', { asks: false });
-    await pass(MINUTE, 500);
-    await held;
-    await finish();
-    expect(ran()).toEqual([id]);
-  });
-
-  it('repeats only the interrupted attempt after it was down for longer than its lease', async () => {
-    const { fleet, ran, pass, submit, join, finish } = await open();
-    const first = await join('ann', { asks: false, ms: MINUTE });
+  it('cannot renew a stored registration, so its task goes to another agent', async () => {
+    const { fleet, client, runs, pass, submit, loseMessage, join, finish } = await open();
+    await store(fleet);
     const id = await submit();
-    await pass(10_000);
-    await fleet.until(first.kill());
-    await pass(3 * MINUTE);
-    await join('ann', { asks: false });
+    await fleet.advance(100);
+    await loseMessage();
+    await client.instance.ports.tasks.claim({ id, holder: 'bus:old', redelivered: false });
+    await join('ann');
+    for (let beat = 0; beat < 4; beat++) {
+      await report(fleet, 'agent.heartbeat', { holding: [id] });
+      await pass(30_000);
+    }
+    expect(problems(fleet)).toContainEqual(remedy);
+    expect(runs).toMatchObject([{ id, agent: 'ann' }]);
     await finish();
-    expect(ran()).toEqual([id, id]);
+  });
+
+  it('keeps the result of a task that only its queued reports contain', async () => {
+    const { fleet, client } = await open();
+    await report(fleet, 'task.started', { task_id: 'a', task: { capability: 'work', order_key: 'k' } });
+    await report(fleet, 'task.progressed', { task_id: 'a', fraction: 0.5 });
+    await report(fleet, 'task.completed', { task_id: 'a', output: 'done' });
+    await fleet.advance(1000);
+    expect(await client.task('a')).toMatchObject({ status: 'completed', attempt: 1, output: 'done' });
+    expect(problems(fleet)).toEqual([remedy]);
+    await fleet.close();
+  });
+
+  it('does not lose a task whose message it has taken', async () => {
+    const { fleet, ran, join, finish } = await open();
+    await report(fleet, 'task.started', { task_id: 'a', task: { capability: 'work' } });
+    await join('ann');
+    await finish();
+    expect(ran()).toEqual(['a']);
+  });
+
+  it('cannot complete a task that must wait', async () => {
+    const { fleet, client, submit } = await open();
+    const id = await submit({ delayMs: 60 * MINUTE });
+    await report(fleet, 'task.completed', { task_id: id, output: 'early' });
+    await fleet.advance(1000);
+    expect(await client.task(id)).toMatchObject({ status: 'scheduled' });
+    await fleet.close();
   });
 });
 
-describe.each([true, false])('with asks_to_start: %s', (asks) => {
+describe('reports', () => {
   it.each([
     ['"output":{"at":1766038682123456789}', 1, 'more digits'],
     ['"output":[NaN,{"task_id":"other"}]', 1, 'NaN'],
@@ -384,7 +254,7 @@ describe.each([true, false])('with asks_to_start: %s', (asks) => {
     ['"type":"task.failed","error":"no","retryable":false', 1, 'error'],
   ])('the refused report %s ends its attempt', async (end, attempt, why) => {
     const { fleet, client, submit, join } = await open();
-    await join('ann', { asks, end, ms: 0 });
+    await join('ann', { end, ms: 0 });
     const outcome = await fleet.until(client.outcome(await submit({ retry: { max_attempts: 2, base_ms: 1 } })));
     expect(outcome).toMatchObject({ status: 'dead', attempt, error: { message: expect.stringContaining(why) } });
     await fleet.close();
@@ -393,7 +263,6 @@ describe.each([true, false])('with asks_to_start: %s', (asks) => {
   it('tasks, runs and reports may have aliases and nulls', async () => {
     const { fleet, client, publish, join } = await open();
     await join('ann', {
-      asks,
       ms: 0,
       end: '"type":"task.failed","error":{"code":"E","message":"","stack":null},"retryable":null',
     });
@@ -424,11 +293,11 @@ describe.each([true, false])('with asks_to_start: %s', (asks) => {
 
   it('a publisher cannot set the level of defaults', async () => {
     const { fleet, client, publish, join } = await open();
-    await join('ann', { asks, ms: 0 });
+    await join('ann', { ms: 0 });
     await publish('a', { defaults: '0.3' });
     await fleet.advance(1000);
     expect((await client.task('a'))?.defaults).toBeUndefined();
-    expect(fleet.seen('message.malformed')).toHaveLength(asks ? 1 : 0);
+    expect(fleet.seen('message.malformed')).toHaveLength(1);
     await fleet.close();
   });
 });

@@ -36,35 +36,6 @@ describe.each(KINDS)('with an agent %s', (kind) => {
   });
 });
 
-it.each([
-  {},
-  { not_before: '2999-01-01T00:00:00Z' },
-  { order_key: 'k' },
-  { unique: { key: 'k' } },
-  { priority: 'P0' },
-  { limits: ['api'] },
-])('a bus-only agent gets one message per task, and its results count: %j', async (fields) => {
-  const fleet = await Fleet.open();
-  await fleet.until(fleet.client.limits.set('api', { concurrency: 1 }));
-  const worker = await fleet.start('with RabbitMQ alone');
-  for (const messageId of ['a', 'b']) await fleet.publish({ messageId, body: work(fields) });
-  await fleet.advance(3000);
-  for (const _ of 'ab') expect(await fleet.until((await fleet.until(worker.next())).complete(1))).toBe('counts');
-  await fleet.advance(3000);
-  expect(fleet.seen('task.dispatched')).toEqual([]);
-  await fleet.close();
-});
-
-it('the result of a bus-only agent counts for a scheduled task that was stored before the agent joined', async () => {
-  const fleet = await Fleet.open();
-  await fleet.publish({ messageId: 'a', body: work({ not_before: '2999-01-01T00:00:00Z' }) });
-  await fleet.advance(100);
-  expect(await fleet.client.task('a')).toMatchObject({ status: 'scheduled' });
-  const worker = await fleet.start('with RabbitMQ alone');
-  expect(await fleet.until((await fleet.until(worker.next())).complete(1))).toBe('counts');
-  await fleet.close();
-});
-
 /** A fleet whose managers come and go. */
 async function open(retentionMs = 86_400_000) {
   const clock = new ManualClock();
@@ -130,17 +101,6 @@ it.each<[string, Partial<OutgoingMessage>]>([
   await advance(1000);
   expect(world.broker.messagesIn(malformedQueue('muster'))).toHaveLength(1);
   expect((await client.tasks()).map(({ id }) => id)).toEqual(['first']);
-});
-
-it('an unregistered bus-only agent gets one message for a task that must wait', async () => {
-  const { bus, advance, until, manager, publish } = await open();
-  await manager();
-  await until(bus.declare(capabilityTopology('muster', 'work')));
-  const received: unknown[] = [];
-  await until(bus.consume('muster.task.work.p2', { prefetch: 10 }, ({ message }) => received.push(message.messageId)));
-  await publish({ messageId: 'a', body: work({ unique: { key: 'k', debounce_ms: 500 } }) });
-  await advance(3000);
-  expect(received).toEqual(['a']);
 });
 
 it('agents run published tasks while no manager runs, and a later manager stores those that are still queued', async () => {

@@ -68,7 +68,6 @@ describe('with a manager', () => {
       prefix: w.prefix,
       id: 'http',
       capability: { name: 'work' },
-      asks: true,
       work: async ({ id }) => ({ output: id }),
     });
     expect(await results(tasks)).toEqual(tasks);

@@ -1,6 +1,7 @@
 // Retry policies on real servers: by error code, per task and per capability, for SDK agents, bus-only agents and the
 // rescuer.
 
+import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import { exchangeName, taskQueue } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { eventually } from '../../../support/eventually.js';
@@ -99,31 +100,16 @@ it('an agent whose clock is an hour fast starts a directly assigned task that ha
 
 describe('a bus-only agent', () => {
   it("has its card's policy applied to the failures that it reports", async () => {
-    const channel = await (await w.amqp()).createConfirmChannel();
-    const report = async (type: string, fields: object): Promise<void> => {
-      channel.publish(exchangeName(w.prefix, 'result'), type, Buffer.from(JSON.stringify({ type, ...fields })), {
-        type,
-      });
-      await channel.waitForConfirms();
-    };
-    const card = {
-      agent_id: 'guest',
-      agent_name: 'guest',
-      capabilities: [{ name: 'guest-work', retry: { never_retry: ['GONE'] } }],
-    };
     w.note('guest', ['guest-work']);
-    await report('agent.register', { agent: card });
-    await w.until('agent.joined', { agent: 'guest' });
+    const agent = await startAmqpAgent({
+      ...(await w.connect()).instance.ports,
+      prefix: w.prefix,
+      id: 'guest',
+      capability: { name: 'guest-work', retry: { never_retry: ['GONE'] } },
+      work: async () => ({ error: { code: 'GONE', message: 'it is gone' } }),
+    });
     const task = await w.client.submit('guest-work', {});
-    const got = await eventually(
-      () => channel.get(taskQueue(w.prefix, 'guest-work', 2)),
-      (message) => message !== false,
-    );
-    const about = { agent_id: 'guest', task_id: task.id, attempt: 1 };
-    await report('task.started', about);
-    await report('task.failed', { ...about, error: { code: 'GONE', message: 'it is gone' } });
     expect(await w.client.outcome(task)).toMatchObject({ status: 'dead', reason: 'not_retryable', attempt: 1 });
-    if (got !== false) channel.ack(got);
-    await channel.close();
+    await agent.stop();
   });
 });

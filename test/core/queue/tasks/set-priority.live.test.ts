@@ -161,7 +161,5 @@ describe.each(PLACES)('%s', (place) => {
     expect(await refusal(task)).toMatch(/^PRIORITY_FIXED .* it is completed/);
     expect(await refusal('never')).toMatch(/^TASK_NOT_FOUND/);
     await expect(client.setPriority(task, 'P9' as never)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    await fleet.registerBusOnly({ name: 'work' });
-    expect(await refusal((await submit('a'))[0])).toMatch(/^PRIORITY_FIXED .* would run it twice/);
   });
 });

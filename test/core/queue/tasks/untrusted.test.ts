@@ -157,14 +157,6 @@ describe('a guard', () => {
     expect(await client.request('any', 'relay')).toBe('deployed');
   });
 
-  it('keeps an agent that uses only RabbitMQ from registering', async () => {
-    await start('ann', deploy('ask'));
-    const reports = await reportsOf(client.instance);
-    for (const offered of [{ name: 'deploy' }, { name: 'pay', untrusted: 'ask' }]) {
-      const card = { agent_id: 'bus', agent_name: 'bus', capabilities: [offered] };
-      await expect(reports.handle({ type: 'agent.register', agent: card as never })).rejects.toThrow('is guarded');
-    }
-  });
 });
 
 describe('the mark', () => {

@@ -4,7 +4,6 @@ import { AVOID_MS, type Demand, LAST_AVOID_MS, unavailability, type Via } from '
 import { agentsOf } from '../../tasks/memory/assign.js';
 import { needsOfTask } from '../../tasks/memory/choice.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
-import { hasBusOnlyAgent } from './invitations.js';
 
 export function demandOf(model: TaskModel, record: TaskRecord): Demand {
   const { task, state, dueAt, readyAt, failedOn } = record;
@@ -12,8 +11,7 @@ export function demandOf(model: TaskModel, record: TaskRecord): Demand {
   const mayAwaitPeer =
     failedOn !== undefined &&
     task.assignedTo === undefined &&
-    model.now < ((state === 'retrying' && dueAt) || readyAt!) + (isLast ? LAST_AVOID_MS : AVOID_MS) &&
-    !hasBusOnlyAgent(model, task.capability);
+    model.now < ((state === 'retrying' && dueAt) || readyAt!) + (isLast ? LAST_AVOID_MS : AVOID_MS);
   return { needs: needsOfTask(model, record), leastConnections: task.leastConnections, failedOn, mayAwaitPeer };
 }
 

@@ -134,7 +134,7 @@ export function mayPublish(model: TaskModel, record: TaskRecord): boolean {
   return true;
 }
 
-/** Call it for a task that starts. A bus-only agent also starts tasks that a gate would have refused. */
+/** Call it for a task that starts. */
 export function gatesStarted(model: TaskModel, record: TaskRecord): void {
   for (const gate of gatesOf(model, record))
     if (isProbeDue(model, gate) && letsStart(model, gate, record))

@@ -1,11 +1,10 @@
 // Decides how many tasks of a limit may be ready at once. The model of invitations.lua, which explains the rules.
 
-import { isEager } from '../../../../base/instances.js';
 import { burstOf } from '../../limits/rules.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { Invitation, LimitRecord, TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import type { NewTask } from '../../tasks/store-types.js';
-import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, pausedMs, takeSlot, termsOf, weightAt } from './capacity.js';
+import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, pausedMs, termsOf, weightAt } from './capacity.js';
 import { blockingStart } from './gates.js';
 
 export const HOLD_MS = 250;
@@ -43,13 +42,6 @@ function windowOf(model: TaskModel, capability: string): number {
   const offers = agentsOf(model).offers(capability);
   const slots = offers.reduce((sum, { capacity }) => sum + capacity, 0);
   return offers.length === 0 ? DEFAULT_WINDOW : Math.max(MIN_WINDOW, Math.min(2 * slots, MAX_WINDOW));
-}
-
-export function hasBusOnlyAgent(model: TaskModel, capability: string): boolean {
-  const offers = agentsOf(model).offers(capability);
-  return (
-    (model.busOnly.get(capability) ?? 0) > model.now || offers.some(({ instance, asks }) => isEager(instance, asks))
-  );
 }
 
 /** Whether a pause or a breaker stops a task, so that holding capacity for it would be a waste. */
@@ -133,7 +125,6 @@ export function dropLapsedLoans(model: TaskModel, key: string): void {
 /** Called for a task that has room at all its limits, and is about to become ready. */
 export function invite(model: TaskModel, record: TaskRecord): void {
   const { task, refusals = 0, rescuedAt } = record;
-  const isStart = hasBusOnlyAgent(model, task.capability);
   const ends = model.now + HOLD_MS * 4 ** Math.min(refusals, MAX_REFUSALS);
   const slotEnds = rescuedAt === undefined ? ends : Math.max(ends, rescuedAt + RESCUE_HOLD_MS);
   for (const key of keysOf(record)) {
@@ -141,8 +132,7 @@ export function invite(model: TaskModel, record: TaskRecord): void {
     const weight = weightAt(record, key);
     const lender = lenderAt(model, key, record);
     if (lender !== undefined) withdrawInvitation(model, key, lender);
-    if (isStart) takeSlot(model, key, task.id, weight);
-    else if ((concurrency ?? rate) !== undefined)
+    if ((concurrency ?? rate) !== undefined)
       addInvitation(model, key, task.id, {
         weight,
         ends: concurrency === undefined ? ends : slotEnds,

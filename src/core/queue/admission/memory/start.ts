@@ -1,7 +1,6 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { levelField } from '../../../../base/defaults.js';
-import { isEager } from '../../../../base/instances.js';
 import { type Refusal, refusal } from '../../registry/agent-rules.js';
 import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
@@ -18,16 +17,12 @@ import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
 import { isApart, isSuspect, suspectStarted } from './suspects.js';
 
-export type Starter = Pick<ClaimRequest, 'holder' | 'defaults' | 'nonce'> & {
+export type Starter = Pick<ClaimRequest, 'holder' | 'defaults'> & {
   /** The attempt continues cached code. */
   readonly keepsToken?: true;
   /** The agent has received the task's message. */
   readonly isDelivered?: true;
 };
-
-/** An eager agent reports a task after starting it, so no gate or limit can refuse it. */
-export const hasStarted = (agent?: Starter): boolean =>
-  agent !== undefined && isEager(agent.holder, agent.nonce !== undefined);
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
 export type Obstacle = 'ended' | 'outdated' | 'gate' | 'refused' | 'limit' | 'locks' | 'agents';
@@ -45,13 +40,12 @@ export const refusalOf = (
  */
 export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
-  const mayRefuse = !hasStarted(agent);
-  if (mayRefuse && canExpire(record) && record.task.startBy! <= model.now) return 'ended';
+  if (canExpire(record) && record.task.startBy! <= model.now) return 'ended';
   if (hasOutdatedLimits(model, record)) return 'outdated';
-  if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
-  if (mayRefuse && agent !== undefined && refusalOf(model, record, agent) !== undefined) return 'refused';
-  if (mayRefuse && agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';
-  if (mayRefuse && !hasRoom(model, record)) return 'limit';
+  if ((record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
+  if (agent !== undefined && refusalOf(model, record, agent) !== undefined) return 'refused';
+  if (agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';
+  if (!hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   // Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
   if (agent === undefined && (record.declared !== undefined || isSuspect(record))) return 'agents';

@@ -8,7 +8,6 @@ import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
 import { demandOf, isUnavailable } from './agents.js';
 import { checkLater, withhold } from './gates.js';
-import { hasBusOnlyAgent } from './invitations.js';
 import { freeSlots } from './slots.js';
 
 const TURN_MS = 30_000;
@@ -24,9 +23,6 @@ interface Candidate {
 
 export const isSuspect = ({ lostAlone, lost }: TaskRecord): boolean =>
   lostAlone !== undefined && lost >= SUSPECT_LOSSES;
-
-const runsApart = (model: TaskModel, record: TaskRecord): boolean =>
-  isSuspect(record) && !hasBusOnlyAgent(model, record.task.capability);
 
 /** The suspects that run in a process or are on their way to it. Drops the entries of all others. */
 function seatedIn(model: TaskModel, process: string): TaskRecord[] {
@@ -86,14 +82,14 @@ export function compareTurns(a: TaskRecord | undefined, b: TaskRecord | undefine
 }
 
 export const findsSeat = (model: TaskModel, record: TaskRecord): boolean =>
-  !runsApart(model, record) || chooseSeat(model, record) !== undefined;
+  !isSuspect(record) || chooseSeat(model, record) !== undefined;
 
 /**
  * Seats a suspect that is about to be published. Returns the fields that address its message, or undefined if it is
  * withheld.
  */
 export function inviteSuspect(model: TaskModel, record: TaskRecord): { readonly assignedTo?: string } | undefined {
-  if (!runsApart(model, record)) return {};
+  if (!isSuspect(record)) return {};
   const agent = chooseSeat(model, record);
   if (agent === undefined) return void withhold(model, record, SUSPECTS);
   takeSeat(model, record, agent.process, agent.instance);
@@ -101,14 +97,14 @@ export function inviteSuspect(model: TaskModel, record: TaskRecord): { readonly 
 }
 
 export const isApart = (model: TaskModel, record: TaskRecord, instance: string): boolean =>
-  !runsApart(model, record) || hasRoom(model, agentsOf(model).processOf(instance), record, true);
+  !isSuspect(record) || hasRoom(model, agentsOf(model).processOf(instance), record, true);
 
 /** Call it for a suspect that starts. */
 export function suspectStarted(model: TaskModel, record: TaskRecord, instance: string): void {
   const others = takeSeat(model, record, agentsOf(model).processOf(instance), instance);
   const running = others.filter(({ state }) => state === 'running');
   for (const other of running) other.aloneIn = undefined;
-  record.aloneIn = running.length === 0 && runsApart(model, record) ? record.attempt + 1 : undefined;
+  record.aloneIn = running.length === 0 && isSuspect(record) ? record.attempt + 1 : undefined;
 }
 
 /** Records a loss that `record.lost` already includes. */
@@ -145,7 +141,7 @@ export function forgiveCompany(model: TaskModel, record: TaskRecord): void {
 
 /** Withholds a suspect that was lost or declined, so that the gate decides when it goes next. Returns whether it did. */
 export function putBack(model: TaskModel, record: TaskRecord): boolean {
-  if (!runsApart(model, record)) return false;
+  if (!isSuspect(record)) return false;
   freeSlots(model, record);
   record.readyAt = model.now;
   withhold(model, record, SUSPECTS);

@@ -279,7 +279,7 @@ async function waitToRetry(
 }
 
 /**
- * Finds the attempt that a bus-only agent's report refers to, or claims the task if this is the agent's first report.
+ * Finds the attempt that a bus-only agent's report refers to, or claims the task if the store has no record of its start.
  * Resolves to undefined if another agent holds the task or it has finished. `task` is the record from before the
  * report.
  */
@@ -291,20 +291,18 @@ export async function claimReported(
     taskCommands,
   }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter' | 'taskCommands'>,
   task: Task,
-  by: Omit<ClaimRequest, 'id'>,
+  by: Pick<ClaimRequest, 'holder' | 'attempt' | 'nonce'>,
 ): Promise<Pick<Grant, 'attempt' | 'token' | 'emitted'> | undefined> {
-  const { holder, redelivered, copy } = by;
-  // A report with `copy` goes through the claim, which checks whether the agent started from another copy.
-  if (task.status === 'running' && task.agent === holder && !redelivered && copy === undefined) {
+  const { holder } = by;
+  if (task.status === 'running' && task.agent === holder) {
     const token = await tasks.token(task.id, holder, 'running', by.attempt);
     return token === undefined ? undefined : { attempt: task.attempt, token };
   }
   const held = async (): Promise<Grant | undefined> => (await heldTask(tasks, task.id, holder))?.grant;
-  const claim = (): Promise<ClaimAnswer> => tasks.claim({ id: task.id, ...by });
+  const claim = (): Promise<ClaimAnswer> => tasks.claim({ id: task.id, redelivered: false, ...by });
   const answer = await claim().catch(async (): Promise<ClaimAnswer> => {
     await sleep(clock, RETRY_DELAY_MS);
-    // If the claim was granted but its response lost, use that grant: with `redelivered`, a second claim would end the
-    // attempt that the first one started.
+    // The claim may have been granted, and its response lost.
     const grant = await held();
     return grant !== undefined && grant.attempt > task.attempt ? { outcome: 'granted' as const, ...grant } : claim();
   });

@@ -179,10 +179,7 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
 /** The name under which an attempt of an HTTP agent reserves probes, so that any process can report their result. */
 export const proberOf = (holder: string, token: number): string => `${holder}#${token}`;
 
-/**
- * Counts the attempt as a probe if it has reserved one. An eager agent reserves none: its attempt is the probe if it
- * started when one was due.
- */
+/** Counts the attempt as a probe if it has reserved one. */
 async function wasProbe(
   { breakers }: CoreInstance,
   of: AgentCapability & { readonly holder: string; readonly token: number; readonly beganAt: number },
@@ -191,16 +188,13 @@ async function wasProbe(
   const { known } = breakers;
   let was = false;
   for (const name of namesOf(of)) {
-    const { state, since, tryAt, probe } = known.state(name) ?? {};
+    const { state, since, probe } = known.state(name) ?? {};
     // An earlier version reserves the probe before the claim, and so without the token. The start of an attempt is
     // stored in whole ms, whereas a manual clock has fractions.
     const prefix = of.beganAt >= Math.floor(since ?? 0) ? `${of.holder}#` : `${proberOf(of.holder, of.token)}#`;
     if (state === 'half_open' && probe?.holder.startsWith(prefix) === true) {
       was = true;
       await breakers.probed(name, probe.holder, result, error);
-    } else if (known.admission(name) === 'probe' && of.beganAt >= tryAt! && result !== 'released') {
-      was = true;
-      await (await breakers.probe(name))?.end(result, error);
     }
   }
   return was;

@@ -25,7 +25,7 @@ export function isInWrongQueue(task: TaskMessage, message: IncomingMessage): boo
 }
 
 /** Whether the task starts only from a message of Muster, once it is stored. */
-export const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>
+const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>
   task.unique?.debounce_ms !== undefined ||
   task.constraints?.requires_approval === true ||
   isInWrongQueue(task, message);

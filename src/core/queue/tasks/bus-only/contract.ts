@@ -14,11 +14,11 @@ const ofTask = {
   agent_id: agentName,
   attempt: z.int().min(1).optional().meta({
     description:
-      'The `attempt` of the accepted task. Without `asks_to_start`: the x-muster-attempt header of the task message, or 1 if absent. Lets the manager ignore a late report from an earlier attempt.',
+      'The `attempt` of the accepted task. Lets the manager ignore a late report from an earlier attempt.',
   }),
 };
 
-/** A task message, as an agent with `asks_to_start` received it. */
+/** A task message, as the agent received it. */
 const delivery = z.looseObject({
   nonce: z.string().min(1).max(256).meta({
     description: 'A new random string for each delivery. Keep it when repeating the report.',
@@ -41,7 +41,7 @@ const delivery = z.looseObject({
 });
 export type ReportedDelivery = z.infer<typeof delivery>;
 
-/** The form of 'task.started' with which an agent asks whether it may run the task of a message. */
+/** The report with which an agent asks whether it may run the task of a message. */
 export const startRequest = z.looseObject({ type: z.literal('task.started'), agent_id: agentName, delivery });
 export type StartRequest = z.infer<typeof startRequest>;
 
@@ -72,28 +72,10 @@ export const report = z.discriminatedUnion('type', [
     in_flight: z.int().min(0).optional(),
     holding: z.array(taskId).max(10_000).optional().meta({
       description:
-        'The tasks that the agent is running. With reply_to, the response lists those it has lost. Required with `asks_to_start`.',
+        'The tasks that the agent is running. With reply_to, the response lists those it has lost. A heartbeat without it is refused.',
     }),
   }),
   z.looseObject({ type: z.literal('agent.leave'), agent_id: agentName }),
-  z.looseObject({
-    type: z.literal('task.started'),
-    ...ofTask,
-    redelivered: z.boolean().optional().meta({
-      description: 'The `redelivered` flag of the delivery. If true, the attempt started by the earlier delivery ends.',
-    }),
-    copy: z.int().min(0).optional().meta({
-      description:
-        'The x-muster-copy header of the task message, or 0 if absent. If this field is omitted, this attempt also ends when RabbitMQ redelivers another copy of the message.',
-    }),
-    routing_key: z.string().optional().meta({
-      description: 'The routing key of the delivery. It supplies the priority of a task whose message states none.',
-    }),
-    task: taskMessage.optional().meta({
-      description:
-        'The task message as delivered. Required for tasks published by another program, which may not be stored yet.',
-    }),
-  }),
   z.looseObject({
     type: z.literal('task.progressed'),
     ...ofTask,
@@ -116,9 +98,9 @@ export type Report = z.infer<typeof report>;
 export const reportResponse = z.discriminatedUnion('status', [
   z.looseObject({
     status: z.literal('accepted'),
-    task: acceptedTask.optional().meta({ description: 'For `task.started` with `delivery`: the task to run.' }),
+    task: acceptedTask.optional().meta({ description: 'For `task.started`: the task to run.' }),
     heartbeat_seconds: z.number().optional().meta({
-      description: 'For a registration with `asks_to_start`: the interval of its heartbeats.',
+      description: 'For a registration: the interval of its heartbeats.',
     }),
     rejoined: z.boolean().optional().meta({
       description:

@@ -10,29 +10,28 @@ import { REPORT_ALIASES, translate } from '../../../../base/wire/requests.js';
 import { type Fields, isFields } from '../../../../base/wire/values.js';
 import { misnamedIn, parseBody } from '../dispatch/read-message.js';
 import { isStartRequest, type Report, report as reportSchema, type StartRequest, startRequest } from './contract.js';
+import { type UnaskedStart, unaskedStart } from './release-0.6/unasked-start.js';
 
 /** Unknown fields are allowed, unless they are among these names for a known one. */
 const SYNONYMS = {
   output: ['result', 'results', 'value', 'returnvalue', 'response'],
   error: ['exception'],
-  task: ['message'],
   holding: ['held'],
 } as const;
 
 /** Throws MALFORMED or INVALID_INPUT. */
-export function readReport(message: IncomingMessage): Report | StartRequest {
+export function readReport(message: IncomingMessage): Report | StartRequest | UnaskedStart {
   const body = parseBody(message);
   if (!isFields(body)) return validate(reportSchema, body, 'The report');
   // The type may be in the AMQP property only.
   const type = body.type ?? message.type;
   const typed: Fields = { ...body, type };
   if (isStartRequest(typed)) return validate(startRequest, translate({}, startRequest, typed), 'The report');
+  if (type === 'task.started')
+    return body.task_id == null
+      ? validate(startRequest, typed, 'The report')
+      : validate(unaskedStart, translate(REPORT_ALIASES, unaskedStart, typed), 'The report');
   const schema = reportSchema.options.find(({ shape }) => shape.type.value === type);
-  if (schema !== undefined && 'task_id' in schema.shape && body.task_id == null)
-    throw InvalidInput(
-      'The report',
-      "it has no task_id. If the message of the task has no id in its body, its publisher must set the field 'id'",
-    );
   const report = validate(reportSchema, schema ? translate(REPORT_ALIASES, schema, typed) : typed, 'The report');
   const misnamed = misnamedIn(report, new Set(Object.keys(schema!.shape)), SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The report', misnamed);

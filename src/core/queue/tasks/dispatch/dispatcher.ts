@@ -2,8 +2,7 @@
 // servers. The dispatcher publishes the message, and then records the publisher confirm in the store.
 //
 // After a crash between the two steps the task is republished, and the claim drops the duplicate. A task that cannot be
-// published stays due in the store, and a manager's relay (relay.ts) publishes it later. takers.ts has the rule for
-// agents that do not claim.
+// published stays due in the store, and a manager's relay (relay.ts) publishes it later.
 
 import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
@@ -13,7 +12,6 @@ import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../
 import {
   agentKey,
   exchangeName,
-  inboxQueue,
   ladderEntrance,
   ladderTopology,
   taskKey,
@@ -22,14 +20,12 @@ import {
 import { within } from '../../../../base/bus/within.js';
 import { BrokerRefused } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
-import { agentOf, BUS_ONLY } from '../../../../base/instances.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../../base/priority.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import { dispatchSpan } from '../../../spans.js';
 import type { PendingWork } from '../../pending-work/indexes.js';
-import type { Registry } from '../../registry/registry.js';
 import type { AgentStore, Reservation } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
@@ -39,9 +35,7 @@ import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
-import { LossWatch } from './loss-watch.js';
 import { type RelayOutlet, relay } from './relay.js';
-import { takersOf } from './takers.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
@@ -57,7 +51,6 @@ export interface DispatcherDeps {
   readonly bus: Bus;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
-  readonly registry: () => Promise<Registry>;
   readonly clock: Clock;
   readonly prefix: string;
   /** Whether task messages carry CloudEvents binary-mode headers. */
@@ -81,7 +74,6 @@ export class Dispatcher {
   readonly #deps: DispatcherDeps;
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
-  readonly #lossWatch: LossWatch;
   /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
   readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
   /** The tasks of the relay that are being published. They become due again if the confirm is slow. */
@@ -102,7 +94,6 @@ export class Dispatcher {
   constructor(deps: DispatcherDeps) {
     this.#deps = deps;
     this.#confirmations = new Confirmations(deps);
-    this.#lossWatch = new LossWatch(deps, this.#confirmations, (id) => this.replaceMessage(id));
   }
 
   /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
@@ -219,10 +210,8 @@ export class Dispatcher {
 
   async #publish(task: Sending, tries: number): Promise<void> {
     const { bus, clock, prefix, emitter, cloudEvents } = this.#deps;
-    const mayHaveMessage = tries === 0 && (task.hasMessage === true || task.elsewhere === true);
-    if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.#confirmations.add(messageOf(task));
     // The message outlasts a pause, unless the queue was purged. A relay finds that out.
-    if (mayHaveMessage && (await this.#isInBacklog(task)))
+    if (tries === 0 && task.hasMessage === true && (await this.#isInBacklog(task)))
       return this.#confirmations.add(messageOf(task), SECOND_CHECK_MS);
     // On a retry the broker may already have the message, so it is marked as a copy.
     const copy = tries === 0 ? undefined : clock.now();
@@ -238,11 +227,9 @@ export class Dispatcher {
         exchange = exchangeName(prefix, 'agent');
         routingKey = choice.agent;
         // The agent may stop, stall or fill the slot before the message arrives.
-        if (agent === undefined && !choice.isEager) recheckMs = reservationMs(task.checks);
+        if (agent === undefined) recheckMs = reservationMs(task.checks);
       } else if (choice.none === 'listed') {
         return;
-      } else if (choice.none === 'reserved') {
-        return this.#lossWatch.isConfirmOverdue(task) ? this.#publish({ ...task, isLost: true }, tries) : undefined;
       } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
     }
     try {
@@ -282,9 +269,9 @@ export class Dispatcher {
     return reserving;
   }
 
-  /** Whether the task has an unclaimed message in a shared queue that is not empty. */
-  async #isInBacklog({ hasMessage, assignedTo, leastConnections, capability, priority }: Sending): Promise<boolean> {
-    if (hasMessage !== true || assignedTo !== undefined || leastConnections === true) return false;
+  /** Whether the task's message goes to a shared queue that is not empty. */
+  async #isInBacklog({ assignedTo, leastConnections, capability, priority }: Sending): Promise<boolean> {
+    if (assignedTo !== undefined || leastConnections === true) return false;
     const { bus, prefix } = this.#deps;
     const queue = taskQueue(prefix, capability, priority);
     const inspection =
@@ -295,20 +282,6 @@ export class Dispatcher {
       if (errorRecord(error).code !== BrokerRefused.code) throw error;
     });
     return (state?.messages ?? 0) > 0;
-  }
-
-  /** Whether an eager agent could run the task from a message that RabbitMQ already has. */
-  async #hasEarlierMessage(task: Sending): Promise<boolean> {
-    const { registry, tasks, bus, prefix } = this.#deps;
-    const { kind } = takersOf(await registry(), task);
-    if (task.hasMessage === true) return kind !== 'claiming';
-    if (kind !== 'eager') return false;
-    // The message of a lost eager agent has returned to its queue, unless that agent is still connected.
-    const holder = (await tasks.find(task.id))?.agent;
-    if (holder?.startsWith(BUS_ONLY) !== true) return false;
-    const queues = [taskQueue(prefix, task.capability, task.priority), inboxQueue(prefix, agentOf(holder))];
-    const states = await Promise.all(queues.map((queue) => bus.inspect(queue)));
-    return states.some((state) => state !== undefined && state.messages > 0);
   }
 
   /**
@@ -356,7 +329,6 @@ export class Dispatcher {
   relay(pending?: PendingWork): Service {
     const outlet: RelayOutlet = {
       confirmations: this.#confirmations,
-      lossWatch: this.#lossWatch,
       isSending: (task) => this.#relaying.has(task.id) || this.#confirmations.has(task),
       isFull: () => this.#waiting.length > 0,
       send: (tasks) => this.dispatch(tasks, LAST_TRY),
@@ -373,7 +345,6 @@ export class Dispatcher {
     this.#deps.assigned.stop();
     this.#stopped = true;
     this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
-    this.#lossWatch.stop();
     this.#confirmations.stop();
   }
 }

@@ -15,8 +15,6 @@ import type { DueTask, ReadyTask } from '../store-types.js';
 import { type Confirmations, messageOf } from './confirmations.js';
 import { DeferredChecks } from './deferred-checks.js';
 import type { DispatcherDeps, Sending } from './dispatcher.js';
-import type { LossWatch } from './loss-watch.js';
-import { destinationOf, type Takers, takersOf } from './takers.js';
 
 const RELAY_MS = 250;
 const RELAY_BATCH = 256;
@@ -24,7 +22,6 @@ const RELAY_BATCH = 256;
 /** The parts of the dispatcher that a relay uses. */
 export interface RelayOutlet {
   readonly confirmations: Confirmations;
-  readonly lossWatch: LossWatch;
   isFull(): boolean;
   /** Whether this process is publishing the task, or has yet to record its confirm. */
   isSending(task: ReadyTask): boolean;
@@ -47,59 +44,45 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet, deferred: De
   if (bus.state !== 'ready' || outlet.isFull()) return false;
   const due = await tasks.due(RELAY_BATCH);
   if (due.length === 0) return false;
-  const registry = await deps.registry();
-  const destinations = new Map<string, { readonly takers: Takers; readonly queue: Memoized<QueueState | undefined> }>();
+  const queues = new Map<string, Memoized<QueueState | undefined>>();
   const send: Sending[] = [];
-  const watch: DueTask[] = [];
   for (const one of due) {
     const { task } = one;
     if (outlet.isSending(task)) continue;
-    const queued = { ...task, priority: one.queuedIn ?? task.priority };
-    const destination = destinations.get(destinationOf(queued)) ?? {
-      takers: takersOf(registry, task),
-      queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, queued.priority))),
-    };
-    destinations.set(destinationOf(queued), destination);
-    const action = await relayAction(one, destination.takers, () => destination.queue.get());
-    if (action === 'await confirm' && !(destination.takers.kind === 'eager' && outlet.lossWatch.isConfirmOverdue(task)))
-      continue;
+    const name = taskQueue(deps.prefix, task.capability, one.queuedIn ?? task.priority);
+    const queue = queues.get(name) ?? new Memoized(() => bus.inspect(name));
+    queues.set(name, queue);
+    const action = await relayAction(one, () => queue.get());
+    if (action === 'await confirm') continue;
     if (one.checks > 0 && action !== 'defer' && task.assignedTo === undefined) deferred.doubt(task);
     const { checks, nextInMs } = recheck(one.checks);
     if (action === 'send') send.push(task);
     else if (action === 'send with backoff') send.push({ ...task, checks });
     else if (action === 'recheck') outlet.confirmations.add(messageOf(task, checks), nextInMs);
-    else if (action === 'defer') outlet.confirmations.add(messageOf(task, checks), RECHECK_MS + DEFERRED_MS);
-    else watch.push(one);
+    else outlet.confirmations.add(messageOf(task, checks), RECHECK_MS + DEFERRED_MS);
   }
   outlet.send(send);
-  await outlet.lossWatch.add(watch);
   return due.length === RELAY_BATCH;
 }
 
 /**
  * What a relay does with a due task. 'recheck': its message is probably queued. 'defer': the same, in a long queue.
- * 'watch': see loss-watch.ts.
  */
 async function relayAction(
   { task, confirmed, checks, overtakenByMs = 0, isRecent, isRequeued, queuedIn = task.priority }: DueTask,
-  { kind }: Takers,
   readQueue: () => Promise<QueueState | undefined>,
-): Promise<'send' | 'send with backoff' | 'await confirm' | 'recheck' | 'defer' | 'watch'> {
-  const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
+): Promise<'send' | 'send with backoff' | 'await confirm' | 'recheck' | 'defer'> {
   // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
   const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
-  if (kind === 'eager' && isSent) return 'watch';
-  if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
   if (needsAgent && confirmed) return 'send with backoff';
   if (needsAgent || task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
   const hasBacklog = queue !== undefined && queue.messages > 0;
   // The sender of a burst is late with its confirms. Waiting for them costs nothing while older tasks are queued.
-  if (!isSent) return isRecent && task.attempt === 1 && hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
+  if (!confirmed) return isRecent && task.attempt === 1 && hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
   if (queue === undefined) return recheck(checks).copy ? 'send with backoff' : 'recheck';
   // Checks are restored by the order of the backlog index, so that must be the order of the queue.
   const isInOrder = overtakenByMs <= REORDER_MS && !isRequeued && queuedIn === task.priority;
   if (queue.messages >= LONG_QUEUE && isInOrder) return 'defer';
-  if (kind === 'claiming') return hasBacklog && overtakenByMs <= REORDER_MS ? 'recheck' : 'send';
-  return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
+  return hasBacklog && overtakenByMs <= REORDER_MS ? 'recheck' : 'send';
 }

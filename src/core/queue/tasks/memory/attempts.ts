@@ -6,8 +6,8 @@ import { isUnavailable } from '../../admission/memory/agents.js';
 import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, checkNow, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
-import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
-import { hasStarted, refusalOf, type Starter, tryStart } from '../../admission/memory/start.js';
+import { freeSlots, giveBack, stepBack } from '../../admission/memory/slots.js';
+import { refusalOf, type Starter, tryStart } from '../../admission/memory/start.js';
 import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
 import { withFailure } from '../../registry/agent-rules.js';
 import { isFromMessage } from '../rules/from-message.js';
@@ -53,8 +53,6 @@ import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
 const QUEUED_MS = 60_000;
-/** For this long, the store assumes that an eager agent may take any task of the capability. */
-const BUS_ONLY_MS = 3_600_000;
 
 /** The last response lists the tasks that were admitted into the room that the whole batch made. */
 export function claim(model: TaskModel, requests: readonly ClaimRequest[]): ClaimAnswer[] {
@@ -68,17 +66,17 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
   const { id, holder, deaths, attempt, copy, nonce, fingerprint } = request;
   const record = model.tasks.get(id);
   if (record && fingerprint !== undefined && !hasFingerprint(record, fingerprint)) return { outcome: 'unknown' };
-  if (isSpare(model, record, request) && !hasStarted(request)) return { outcome: 'obsolete', state: 'picked' };
+  if (isSpare(model, record, request)) return { outcome: 'obsolete', state: 'picked' };
   if (record === undefined) return { outcome: 'unknown' };
   recordDelivery(model, record, request);
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
   if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
-  const isOwn = hasStarted(request) || (record.state === 'running' && record.holder === holder);
+  const isOwn = record.state === 'running' && record.holder === holder;
   if (record.finishedAt === undefined && !isOwn && isUnavailable(model, holder, 'message'))
     return { outcome: 'draining' };
-  // The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
-  if (!hasStarted(request)) record.queuedFor = undefined;
+  // The claim uses up the message.
+  record.queuedFor = undefined;
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
@@ -96,7 +94,6 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
   if (holder.startsWith(BUS_ONLY)) {
     record.beganWith = source;
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
-    if (hasStarted(request)) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
   return {
     outcome: 'granted',
@@ -137,14 +134,6 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
   } else if (isReturnedRetry(model, record)) {
     model.timers.delete(request.id);
     record.readyAt = Math.min(model.now, record.dueAt!);
-  } else if (record.state === 'limited' && record.task.locks === undefined && hasStarted(request)) {
-    // The agent has started it. Rejecting the claim would run the task twice.
-    stopWaiting(model, record);
-    record.readyAt = model.now;
-  } else if (record.state === 'scheduled' && record.task.locks === undefined && hasStarted(request)) {
-    // Likewise, from the message of another publisher.
-    model.timers.delete(request.id);
-    record.readyAt = model.now;
   } else return false;
   moveTo(record, 'ready');
   return true;
@@ -176,8 +165,6 @@ export function startOrWait(
     } else {
       record.withheldBy = undefined;
       moveTo(record, 'limited');
-      // An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
-      if (hasStarted(agent)) record.queuedFor = record.attempt + 1;
       model.ready[record.task.priority].delete(record.task.id);
       model.slotsFreed.push(record.task.id);
     }

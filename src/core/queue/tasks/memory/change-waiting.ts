@@ -6,7 +6,7 @@ import { isFinalState } from '../rules/states.js';
 import type { AsSelected, BacklogAnswer, TaskMove } from '../store-types.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, canExpire, makeReady, newChanges } from './moves.js';
-import { markSpare, mayGetEagerAgent } from './old-messages.js';
+import { markSpare } from './old-messages.js';
 import { unlist } from './pick-lists.js';
 import { inheritPin } from './pins.js';
 
@@ -28,7 +28,6 @@ export function move(model: TaskModel, request: TaskMove): BacklogAnswer {
   if (canExpire(record)) return { outcome: 'expiring', ready: [] };
   const { state, task } = record;
   if (state === 'ready' || record.queuedFor !== undefined) {
-    if (mayGetEagerAgent(model, task.capability)) return { outcome: 'eager', ready: [] };
     markSpare(model, id, 1);
     model.leftovers.set(task.capability, (model.leftovers.get(task.capability) ?? 0) + 1);
   }
@@ -55,7 +54,6 @@ export function runNow(model: TaskModel, request: AsSelected & { readonly id: st
   if (record?.state !== 'scheduled' && record?.state !== 'retrying') return { outcome: 'changed', ready: [] };
   if (!isAsSelected(record, request)) return { outcome: 'changed', ready: [] };
   if (record.state === 'retrying' && record.dueAt !== undefined) {
-    if (mayGetEagerAgent(model, record.task.capability)) return { outcome: 'eager', ready: [] };
     markSpare(model, id, record.attempt + 1);
   }
   if (canExpire(record)) advanceExpiry(model, record);

@@ -1,6 +1,6 @@
 // Connects the task model to the lock store, whose state is outside the model. The model of task-locks.lua.
 import { partitionOf } from '../../../../base/partitions.js';
-import { hasBusOnlyAgent, routeOf } from '../../admission/memory/invitations.js';
+import { routeOf } from '../../admission/memory/invitations.js';
 import type { LockNeeds, TaskLocks } from '../../locks/task-locks.js';
 import { LOCK_TARGET } from '../rules/reserved-keys.js';
 import { losesAge } from '../rules/turns.js';
@@ -63,9 +63,9 @@ export function lockNeedsOf({ task, refusals = 0, attempt, deaths, failed, submi
   return { id: task.id, locks: task.locks ?? [], priority: task.priority, route: routeOf(task), refusals, since };
 }
 
-/** Lets the grant of a task that becomes ready lapse, unless an agent may start the task without asking. */
+/** Lets the grant of a task that becomes ready lapse. */
 export function inviteToLocks(model: TaskModel, { task }: TaskRecord): void {
-  if (!hasBusOnlyAgent(model, task.capability)) locksOf(model).invite(task.id, task.locks ?? []);
+  locksOf(model).invite(task.id, task.locks ?? []);
 }
 
 export function hasLocks(model: TaskModel, record: TaskRecord): boolean {

@@ -225,7 +225,7 @@ function dispatched(
     if (attempt !== undefined && ((record?.attempt ?? 0) + 1 !== attempt || (record?.deaths ?? 0) !== deaths)) continue;
     const index = model.ready[priority];
     if (isGone) {
-      if (record !== undefined) record.queuedFor = record.withheldBy === undefined ? undefined : UNCONFIRMED;
+      if (record !== undefined) record.queuedFor = undefined;
       if (index.has(id)) index.set(id, model.now);
       continue;
     }

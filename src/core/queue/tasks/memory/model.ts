@@ -381,8 +381,6 @@ export interface TaskModel {
   readonly using: Map<string, Set<string>>;
   /** By limit key and task. */
   readonly invitations: Map<string, Map<string, Invitation>>;
-  /** By capability: until when publishing one of its tasks counts as its start, because of a bus-only agent. */
-  readonly busOnly: Map<string, number>;
   /** By capability: the limits that its agents declare. */
   readonly declared: Map<string, string>;
   /** The records of tenants, which the tenant store changes. */
@@ -470,7 +468,6 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     lanesAt: new Map(),
     using: new Map(),
     invitations: new Map(),
-    busOnly: new Map(),
     declared: new Map(),
     tenants: new Map(),
     refills: new Map(),

@@ -3,7 +3,6 @@
 import { CLASSES } from '../../../../base/bus/names.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { isUnavailable } from '../../admission/memory/agents.js';
-import { hasBusOnlyAgent } from '../../admission/memory/invitations.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { refusalOf, tryStart } from '../../admission/memory/start.js';
 import { isRoute, readRoute } from '../../routes/names.js';
@@ -14,7 +13,7 @@ import { agentsOf } from './assign.js';
 import { startOrWait } from './attempts.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { describe, newChanges } from './moves.js';
-import { ABSENT_MS, markSpare } from './old-messages.js';
+import { markSpare } from './old-messages.js';
 import { pickListOf, removeEntry, unlist } from './pick-lists.js';
 import { fleetOf, makeDue, routesFor } from './routes.js';
 
@@ -70,17 +69,11 @@ function firstListed(model: TaskModel, request: PickRequest, isStarted: boolean)
   return first;
 }
 
-/** An eager agent would run the spare message. One that has left may return. */
-const hasEagerAgent = (model: TaskModel, capability: string): boolean =>
-  hasBusOnlyAgent(model, capability) ||
-  (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now;
-
 function isPickable(model: TaskModel, record: TaskRecord, list: string, { priority }: PickRequest): boolean {
   const { state, dueAt, task } = record;
   const isDue = state === 'retrying' && dueAt !== undefined && dueAt <= model.now;
   if ((state !== 'ready' && !isDue) || task.priority !== priority) return false;
-  if (list !== pickListOf(record) && list !== listOfAgent(agentsOf(model).reservedAt(task.id) ?? '')) return false;
-  return task.assignedTo !== undefined || !hasEagerAgent(model, task.capability);
+  return list === pickListOf(record) || list === listOfAgent(agentsOf(model).reservedAt(task.id) ?? '');
 }
 
 /** The record of the task may be deleted before its message arrives, which would then store and run the task again. */

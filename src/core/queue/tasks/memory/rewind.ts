@@ -1,7 +1,6 @@
 // Detects that Redis lost recent writes: its counters are then lower than those the managers remember. The model of
 // detect-data-loss.lua and reconcile.lua.
 
-import { hasBusOnlyAgent } from '../../admission/memory/invitations.js';
 import type { DataLossCheck } from '../recovery/repair-store.js';
 import { isConfirmed, undeferred } from '../rules/outbox.js';
 import type { TaskModel } from './model.js';
@@ -43,11 +42,7 @@ export function reconcile(
   for (const index of model.ready) {
     const confirmed = [...index].filter(([, at]) => at > now && undeferred(at, now) < until + recheckMs + 1);
     confirmed.sort(([a, atA], [b, atB]) => atA - atB || (a < b ? -1 : 1));
-    for (const [id, entry] of confirmed.slice(0, limit - count)) {
-      const record = model.tasks.get(id);
-      // An eager agent would run both messages.
-      if (record && isConfirmed(entry) && hasBusOnlyAgent(model, record.task.capability))
-        record.queuedFor = record.attempt + 1;
+    for (const [id] of confirmed.slice(0, limit - count)) {
       index.set(id, now);
       count += 1;
     }

@@ -12,7 +12,6 @@ import type { PriorityAnswer } from '../store-types.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, type Changes, describe, moveTo, newChanges, placeReady } from './moves.js';
-import { mayGetEagerAgent } from './old-messages.js';
 import { enlist } from './pick-lists.js';
 
 const PRIORITY_IN_BODY = /"priority":"P(\d)"/;
@@ -37,8 +36,6 @@ export function setPriority(
   if (priority === previous) return answer;
   const dueAt = state === 'retrying' ? record.dueAt : undefined;
   const gate = state === 'ready' ? record.withheldBy : undefined;
-  const hasMessage = dueAt !== undefined || (state === 'ready' && gate === undefined);
-  if (hasMessage && mayGetEagerAgent(model, capability)) return { outcome: 'published' };
   if (gate !== undefined) {
     model.ready[previous].delete(id);
     storeClass(model, record, priority);

@@ -51,9 +51,6 @@ export function checksOf(entry: number): number {
 export const undeferred = (entry: number, now: number): number =>
   entry > now + MAX_UNDEFERRED_MS ? entry - DEFERRED_MS : entry;
 
-/** The least time since a message was published, at the check that follows `checks` earlier ones. */
-export const minAgeMs = (checks: number): number => Math.max(0, checks - 1) * RECHECK_MS;
-
 export interface Recheck {
   /** Number of checks, including this one. */
   readonly checks: number;

@@ -27,7 +27,7 @@ export interface Published
   readonly task: PublishedTask;
   readonly stated: Stated;
   /**
-   * new: another program has published it. begun: an eager agent is already running it. restored: Muster has published
+   * new: another program has published it. begun: see bus-only/release-0.6/unasked-start.ts. restored: Muster has published
    * it. replayed: it comes from a dead letter.
    */
   readonly kind: 'new' | 'begun' | 'restored' | 'replayed';

@@ -190,7 +190,7 @@ function checkHolder(seen: TaskSnapshot, { state, holder, began, reserved }: Rec
   if (state === 'running' && holder === undefined) {
     findings.push(found(seen, 'lease', 'it is running, but has no holder', { next: `muster task cancel ${seen.id}` }));
   } else if (state === 'running' && !seen.leased && holder!.startsWith(BUS_ONLY)) {
-    // Bus-only agents need no lease. RabbitMQ redelivers their tasks, unless a delivery was acked too early or lost.
+    // Releases up to 0.6 let such an agent start without a lease. RabbitMQ redelivers its task, unless it was acked.
     if (began !== undefined && seen.now - began.at > UNACKED_MS) {
       const what = `${holder} has no lease, and has been running it for longer than the RabbitMQ consumer timeout`;
       const repair = { do: 'hand_back', id: seen.id, holder: holder!, token: began.token } as const;

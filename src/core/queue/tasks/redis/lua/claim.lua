@@ -32,10 +32,6 @@ local EARLY_MS = 50
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
 local QUEUED_MS = 60000
--- For this long, the store assumes that an eager agent may take any task of the capability (admission/invitations.lua).
-local BUS_ONLY_MS = 3600000
--- For this much longer, it assumes that while no agent is registered (old-messages.lua).
-local ABSENT_MS = 30 * 86400000
 
 -- Whether both values are known and different.
 local function differ(a, b) return a ~= '' and b ~= '' and a ~= b end
@@ -49,8 +45,8 @@ local function begun_with(task)
   return attempt, copy
 end
 
--- An eager agent acks a message only when its task is done, so a redelivery means that it has abandoned the task,
--- even with a valid lease: the agent may have restarted. Redelivery of a different copy proves nothing.
+-- Up to release 0.6, a bus-only agent could start a task from a message without asking, and without a lease. It acked the
+-- message only at the end, so a redelivery means that it has abandoned the task. That of another copy proves nothing.
 local function is_abandoned(task, redelivered, attempt, copy)
   if task.state ~= 'running' or redelivered ~= '1' or not is_bus_only(task.holder) then return false end
   local begun_attempt, begun_copy = begun_with(task)
@@ -91,13 +87,6 @@ local function make_claimable(id, task, redelivered, attempt, copy)
   elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
     -- The broker returns a retry when it is due.
     task.ready_at = digits(math.min(now, tonumber(task.due_at)))
-  elseif task.state == 'limited' and not task.locks and has_started[task] then
-    -- The agent has started it. Rejecting the claim would run the task twice.
-    lazy.limits.stop_waiting(id, task)
-    task.ready_at = NOW
-  elseif task.state == 'scheduled' and not task.locks and has_started[task] then
-    -- Likewise, from the message of another publisher.
-    task.ready_at = NOW
   else
     return false
   end
@@ -152,23 +141,19 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
     return { 'unknown' }
   end
-  -- A bus-only agent that asks before it starts sends a nonce.
-  local is_eager = is_bus_only(holder) and nonce == ''
-  if is_spare(id, task, attempt, deaths) and not is_eager then return { 'obsolete', 'picked' } end
+  if is_spare(id, task, attempt, deaths) then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
   if queue ~= '' then record_delivery(queue, task, copy) end
   -- The task was redriven or moved since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
   is_delivered[task] = true
-  -- An eager agent already runs the task, so no gate, limit or rule about agents can refuse it.
-  has_started[task] = is_eager
-  local is_own = has_started[task] or task.state == 'running' and task.holder == holder
+  local is_own = task.state == 'running' and task.holder == holder
   if not task.finished_at and not is_own and lazy.agents.unavailability(holder, 'message') then
     return { 'draining' }
   end
-  -- The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
-  if task.queued_for and not has_started[task] then
+  -- The claim uses up the message.
+  if task.queued_for then
     task.queued_for = nil
     redis.call('HDEL', KEY.task(id), TASK.queued_for)
   end
@@ -184,7 +169,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   end
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', KEY.timers, id) end
-  -- An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
+  -- A bus-only agent starts from its request, not from a message, so no redelivery ends its attempt.
   if nonce ~= '' then
     attempt, copy = grant and string.match(grant, '^%d+') or '', nonce
   end
@@ -202,10 +187,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
     redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.pcall('SET', KEY.queued(task.capability), now + QUEUED_MS, 'PX', QUEUED_MS)
   end
-  if has_started[task] then
-    -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
-    redis.call('SET', KEY.busOnly(task.capability), now + BUS_ONLY_MS, 'PX', digits(BUS_ONLY_MS + ABSENT_MS))
-  elseif not leased[holder] then
+  if not leased[holder] then
     leased[holder] = true
     redis.call('ZADD', KEY.instances, 'NX', '1', holder)
   end

@@ -35,8 +35,6 @@ local function confirm(class, id, attempt, deaths, kind, checks)
   if attempt ~= '' and not waits_for(task, attempt, deaths) then return end
   if kind == 'gone' then
     redis.call('HDEL', key, TASK.queued_for)
-    -- An eager agent gets a replacement even so (rescue-message.ts).
-    if task.withheld_by then redis.call('HSET', key, TASK.queued_for, UNCONFIRMED) end
     redis.call('ZADD', KEY.ready(class), 'XX', NOW, id)
   elseif kind == 'waits' then
     if task.state == 'retrying' and task.due_at then redis.call('HSET', key, TASK.confirmed_due_at, task.due_at) end

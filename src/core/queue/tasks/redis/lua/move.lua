@@ -6,7 +6,7 @@
 --
 -- The arguments of each call (calls.lua): id, the body that the caller has judged, the new capability, the new body,
 --   and `states` and `seen` of as-selected.lua
--- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"} | {"eager"}; see BacklogAnswer
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"}; see BacklogAnswer
 
 -- @include prelude
 -- @include old-messages
@@ -24,7 +24,6 @@ local function move(given)
   if redis.call('GET', KEY.body(id)) ~= judged_body then return { 'changed' } end
   if can_expire(task) then return { 'expiring' } end
   if state == 'ready' or task.queued_for then
-    if may_get_eager_agent(task.capability) then return { 'eager' } end
     mark_spare(id, task)
     redis.pcall('HINCRBY', KEY.leftovers, task.capability, 1)
   end

@@ -21,9 +21,3 @@ local function mark_spare(id, task)
   redis.call('ZREMRANGEBYSCORE', KEY.spare, '-inf', digits(now - SPARE_MS))
   redis.call('PEXPIRE', KEY.spare, digits(SPARE_MS))
 end
-
--- An eager agent runs even an obsolete message, and one that has left may return.
-local function may_get_eager_agent(capability)
-  return lazy.limits.has_bus_only_agent(capability)
-    or redis.call('EXISTS', KEY.offers(capability)) == 0 and redis.call('EXISTS', KEY.busOnly(capability)) == 1
-end

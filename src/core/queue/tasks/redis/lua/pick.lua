@@ -87,17 +87,11 @@ local function is_skipped(request, id, task, list)
   return reason ~= nil and reason ~= 'unfit'
 end
 
--- An eager agent would run the spare message. One that has left may return.
-local function has_eager_agent(capability)
-  return lazy.limits.has_bus_only_agent(capability) or redis.call('EXISTS', KEY.busOnly(capability)) == 1
-end
-
 -- An earlier version changes a task without updating its entry.
 local function is_pickable(request, task, list)
   local is_due = task.state == 'retrying' and task.due_at and tonumber(task.due_at) <= now
   if task.state ~= 'ready' and not is_due or task.priority ~= request.class then return false end
-  if list ~= pick_list_of(task) and list ~= '@' .. (task.reserved_agent or '') then return false end
-  return task.assigned_to or not has_eager_agent(task.capability)
+  return list == pick_list_of(task) or list == '@' .. (task.reserved_agent or '')
 end
 
 local function record_spare(id, task)

@@ -20,15 +20,6 @@ local function redispatch(index, after, before)
   if count >= max then return end
   local ids = redis.call('ZRANGEBYSCORE', index, '(' .. digits(after), '(' .. digits(before), 'LIMIT', 0, max - count)
   for _, id in ipairs(ids) do
-    local task = HMGET(KEY.task(id), TASK.capability, TASK.attempt)
-    -- An eager agent would run both messages.
-    if
-      task.capability
-      and lazy.limits.has_bus_only_agent(task.capability)
-      and redis.call('ZSCORE', index, id) % 1 > 0
-    then
-      redis.call('HSET', KEY.task(id), TASK.queued_for, next_attempt(task))
-    end
     redis.call('ZADD', index, now, id)
   end
   count = count + #ids

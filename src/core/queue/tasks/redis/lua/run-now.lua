@@ -2,7 +2,7 @@
 -- The model is memory/change-waiting.ts.
 --
 -- The arguments of each call (calls.lua): id, and `states` and `seen` of as-selected.lua
--- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"eager"}; see BacklogAnswer
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
 
 -- @include prelude
 -- @include old-messages
@@ -27,7 +27,6 @@ local function run_now(given)
   if not is_as_selected(task, states, seen) then return { 'changed' } end
   if task.state == 'retrying' and task.due_at then
     -- Its message still returns from the delay ladder.
-    if may_get_eager_agent(task.capability) then return { 'eager' } end
     mark_spare(id, task)
   end
   if task.not_before and can_expire(task) then advance_expiry(id, task) end

@@ -6,7 +6,6 @@
 -- Reply:
 --   {"set", previous class, capability, {tasks that are now ready}, {ready task, ms until its retry is due} | 0}
 --   {"refused", state}: it is running or has ended
---   {"published"}: a bus-only agent would run both messages
 --   {"unknown"}
 
 -- @include prelude
@@ -21,8 +20,6 @@ if state == 'running' or state == 'completed' or state == 'dead' or state == 'ca
 end
 if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
 local is_delayed = state == 'retrying' and task.due_at
-local has_message = is_delayed or state == 'ready' and not task.withheld_by
-if has_message and may_get_eager_agent(task.capability) then return { 'published' } end
 
 local function store_class()
   task.priority = class
