@@ -16,10 +16,10 @@ import { deadLetterQueue, exchangeName, inboxQueue, malformedQueue, taskQueue } 
 import { capability } from '../../src/core/runtime/agent/capability.js';
 import { type Environment, json, muster } from '../interfaces/cli/terminal.js';
 import { missing } from '../protocol/foreign.js';
-import { packQueued } from '../support/packs.js';
 import { eventually } from '../support/eventually.js';
 import { JaegerCollector } from '../support/jaeger-collector.js';
 import { printed, root, run } from '../support/muster-program.js';
+import { packQueued } from '../support/packs.js';
 import { itUnless } from '../support/skip.js';
 import { LockedWorld } from './locked-world.js';
 // These suites share the servers, each with a separate prefix.

@@ -4,6 +4,9 @@
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
+import { z } from 'zod';
+import { report } from '../../src/core/queue/tasks/bus-only/contract.js';
+import { unaskedStart } from '../../src/core/queue/tasks/bus-only/release-0.6/unasked-start.js';
 import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { type Schema, schemaChanges, withoutSlashes } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
@@ -326,16 +329,19 @@ describe.each(RELEASES)('release %s', (release) => {
 
   describe.each(MESSAGES.filter((name) => name in schemasBefore))('[describe] %s of the previous version', (name) => {
     const before = schemasBefore[name]!;
+    // The start report of an agent that did not ask is still read from queues, but is not part of the protocol.
+    const readers = name === 'report' ? z.discriminatedUnion('type', [...report.options, unaskedStart]) : undefined;
 
     it('requires no field that this version omits, and vice versa', () => {
-      expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
+      const removed = readers === undefined ? [] : ['/type does not take "task.started"'];
+      expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual(removed);
       const back = schemaChanges({ schema: sentTo(release, schemaNow(name)) }, { schema: before }, 'sent');
       // The previous version ignores fields that it does not know.
       expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
     });
 
     it('is read by this version', () => {
-      for (const example of before.examples) expect(CONTRACTS[name]!.schema.safeParse(example).success).toBe(true);
+      for (const example of before.examples) expect((readers ?? CONTRACTS[name]!.schema).safeParse(example).success).toBe(true);
     });
 
     it("accepts this version's messages", () => {

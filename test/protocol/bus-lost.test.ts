@@ -41,7 +41,13 @@ async function said(type: string, fields: object): Promise<unknown> {
 
 it('learns which tasks it lost, and rejoins without registering again', async () => {
   w.note('shy', ['mill']);
-  const agent = { agent_id: 'shy', agent_name: 'Shy', capabilities: [{ name: 'mill' }], capacity: 3, asks_to_start: true };
+  const agent = {
+    agent_id: 'shy',
+    agent_name: 'Shy',
+    capabilities: [{ name: 'mill' }],
+    capacity: 3,
+    asks_to_start: true,
+  };
   expect(await said('agent.register', { agent })).toEqual({ status: 'accepted', heartbeat_seconds: 3 });
   const task = await w.client.submit('mill', {});
   const of = { task_id: task.id, agent_id: 'shy', attempt: 1 };

@@ -39,7 +39,14 @@ it.each([
 it('sends strict requests to a bus-only agent, and reads an error that is a string', async () => {
   const { client, prefix } = fleet;
   const { bus } = client.instance.ports;
-  const card = { agent_id: 'pika', agent_name: 'Pika', capabilities: ['peck'], kind: 'bus', asks_to_start: true, strict_events: true };
+  const card = {
+    agent_id: 'pika',
+    agent_name: 'Pika',
+    capabilities: ['peck'],
+    kind: 'bus',
+    asks_to_start: true,
+    strict_events: true,
+  };
   const { instance } = (await http.ask('POST /register', { body: card })).body;
   const queue = `${prefix}.pika`;
   await bus.declare({

@@ -32,9 +32,7 @@ function plan(seed: number): SimulationPlan {
   if (values.workflows) return tripPlan(seed, travels);
   return values.locks ? lockPlan(seed, seen, values.rewind) : planOf(seed, { rewind: values.rewind });
 }
-const options = (['rewind', 'locks', 'workflows'] as const)
-  .map((name) => (values[name] ? ` --${name}` : ''))
-  .join('');
+const options = (['rewind', 'locks', 'workflows'] as const).map((name) => (values[name] ? ` --${name}` : '')).join('');
 const again = (seed: number): string => `npm run sim -- --seed ${seed}${options} --story`;
 const rejections: unknown[] = [];
 process.on('unhandledRejection', (error) => rejections.push(error));

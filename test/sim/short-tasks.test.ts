@@ -2,11 +2,7 @@
 // faults occur.
 import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
 import type { History } from '../../src/interfaces/testing/simulation/history.js';
-import {
-  type Operation,
-  type SimulationPlan,
-  simulate,
-} from '../../src/interfaces/testing/simulation/simulate.js';
+import { type Operation, type SimulationPlan, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { planOf } from './plan.js';
 
@@ -60,4 +56,3 @@ it('no prefetched task is lost or runs twice', async () => {
   expect(got.claimed).toBeGreaterThan(50);
   expect(got.assigned).toBeGreaterThan(50);
 }, 240_000);
-

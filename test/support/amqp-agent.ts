@@ -65,7 +65,14 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
   async function send(type: string, fields: object | string, correlationId: string): Promise<void> {
     if (state === 'stopped') return;
     const text = typeof fields === 'string' ? fields : JSON.stringify({ agent_id: id, ...fields });
-    await bus.publish({ exchange: `${prefix}.result`, routingKey: type, type, body: Buffer.from(text), replyTo, correlationId });
+    await bus.publish({
+      exchange: `${prefix}.result`,
+      routingKey: type,
+      type,
+      body: Buffer.from(text),
+      replyTo,
+      correlationId,
+    });
   }
 
   async function ask(type: string, fields: object | string): Promise<ReportResponse> {
@@ -129,7 +136,10 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
       served.add(taking);
     }
   };
-  const queues = [...capabilities.flatMap(({ name }) => [0, 1, 2, 3].map((n) => `${prefix}.task.${name}.p${n}`)), `${prefix}.inbox.${id}`];
+  const queues = [
+    ...capabilities.flatMap(({ name }) => [0, 1, 2, 3].map((n) => `${prefix}.task.${name}.p${n}`)),
+    `${prefix}.inbox.${id}`,
+  ];
   const receive = (delivery: Delivery): void => {
     unacknowledged.add(delivery);
     waitingForSlot.push(delivery);

@@ -123,12 +123,7 @@ class Gateway implements Service {
           const id = publishedIn({ source: name }, delivery.message)?.id;
           emitter.emit('message.malformed', { queue: delivery.message.queue, problem: record.message, id });
           try {
-            await deadLetterMalformed(
-              { bus, prefix, clock, names, maxPayload, by: instance },
-              delivery,
-              name,
-              error,
-            );
+            await deadLetterMalformed({ bus, prefix, clock, names, maxPayload, by: instance }, delivery, name, error);
             return;
           } catch (secondError) {
             reportFailure(emitter, name, secondError);
@@ -210,7 +205,8 @@ class Gateway implements Service {
   async #defer(delivery: Delivery): Promise<void> {
     const { bus, clock, prefix } = this.#deps;
     await sleep(clock, RETRY_DELAY_MS);
-    if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
+    if (!delivery.lost)
+      await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
   }
 
   #reply({ message }: Delivery, body: object, type?: string): void {

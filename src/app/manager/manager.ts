@@ -3,8 +3,8 @@
 import { reportFailure, startAll } from '../../base/async/service.js';
 import type { Config } from '../../base/process/config.js';
 import { Instance, type Ports } from '../instance.js';
-import { checkFleet } from './fleet-check.js';
 import type { MetricsEndpoint } from '../telemetry/metrics-endpoint.js';
+import { checkFleet } from './fleet-check.js';
 import { servicesOf } from './services.js';
 
 export interface Manager {

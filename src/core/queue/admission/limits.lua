@@ -356,6 +356,7 @@ return {
   give_back = give_back,
   step_back = step_back,
   give_up = give_up,
+  stop_waiting = stop_waiting,
   invite_again = invite_again,
   wait_again = wait_again,
   lend = lend,

@@ -21,9 +21,7 @@ local function obstacle_of(id, task, instance)
   local via = is_delivered[task] and 'message' or 'request'
   local refusal = instance and lazy.agents.refusal(instance, id, task, via)
   if refusal then return 'refused', refusal end
-  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then
-    return 'gate'
-  end
+  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then return 'gate' end
   if task.limit and not lazy.limits.has_room(id, task) then return 'limit' end
   if task.locks and not lazy.task_locks.has_all(id, task.locks) then return 'locks' end
 end

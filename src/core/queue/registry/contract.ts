@@ -87,7 +87,8 @@ export const agentCard = z.looseObject({
     .optional()
     .meta({ description: 'The level of defaults for the tasks that the agent begins. Default: 0.2.' }),
   asks_to_start: z.boolean().optional().meta({
-    description: 'A bus-only agent must set it to true, and run a task only after a manager has accepted its `task.started`.',
+    description:
+      'A bus-only agent must set it to true, and run a task only after a manager has accepted its `task.started`.',
   }),
   strict_events: z.boolean().optional().meta({
     description:

@@ -44,9 +44,7 @@ export interface Pause {
   readonly since?: number;
 }
 
-export type Reservation =
-  | { readonly agent: string }
-  | { readonly none: 'no_agent' | 'all_full' | 'listed' };
+export type Reservation = { readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'listed' };
 
 export interface LeftGuard {
   readonly agent: string;

@@ -1,12 +1,10 @@
 // A sample of the scenarios of test/sim/admission.test.ts, on real servers with each kind of agent.
-import { startAmqpAgent } from '../../../support/amqp-agent.js';
+
 import { setTimeout as delay } from 'node:timers/promises';
-import { CLASSES } from '../../../../src/base/bus/names.js';
-import { exchangeName } from '../../../../src/base/bus/topology.js';
 import { judge, type Tolerance } from '../../../sim/admission/judge.js';
 import { Failure, Play, type Timing } from '../../../sim/admission/play.js';
 import { drawScenario, type Shape, type Worker } from '../../../sim/admission/scenario.js';
-import { eventually } from '../../../support/eventually.js';
+import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import { serving } from '../../../support/http.js';
 import { type Held, HttpAgent } from '../../../support/http-agent.js';
 import { testSeeds } from '../../../support/seeds.js';

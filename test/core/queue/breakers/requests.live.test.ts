@@ -76,7 +76,13 @@ describe('a bus-only agent', () => {
         },
       );
     });
-    const card = { agent_id: 'pika', agent_name: 'pika', capabilities: [{ name: 'mill' }], capacity: 10, asks_to_start: true };
+    const card = {
+      agent_id: 'pika',
+      agent_name: 'pika',
+      capabilities: [{ name: 'mill' }],
+      capacity: 10,
+      asks_to_start: true,
+    };
     const report = { type: 'agent.register', agent: card };
     channel.publish(exchangeName(w.prefix, 'result'), '', Buffer.from(JSON.stringify(report)), { persistent: true });
     await known('pika');

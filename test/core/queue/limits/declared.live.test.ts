@@ -108,7 +108,6 @@ describe.each(PLACES)('%s', (place) => {
       await http.stop();
     }
   });
-
 });
 
 it('refuses an invalid declaration', () => {

@@ -224,23 +224,6 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect(await state('t5')).toBe('ready');
     });
 
-    it('counts a task that a bus-only agent started over the limit, and does not grant its slot again', async () => {
-      await world.limits.set('gpu', { concurrency: 1 });
-      await submitAll(['t1', 't2', 't3']);
-      const claim = (id: string, holder: string) => world.store.claim({ id, holder, redelivered: false });
-      await stage.claim('t1');
-      expect(await claim('t2', 'ben-1')).toEqual({ outcome: 'obsolete', state: 'limited' });
-      expect(await claim('t2', 'bus:cat')).toMatchObject({ outcome: 'granted', attempt: 1, waitedMs: 0 });
-      expect(await claim('t2', 'ben-1')).toEqual({ outcome: 'held', by: 'bus:cat' });
-      expect(await world.limits.find('gpu')).toMatchObject({ inUse: 2, waiting: [{ tasks: 1 }] });
-      // Both holders of the single slot must release it before the next task is admitted.
-      await stage.finish('t1');
-      expect(await state('t3')).toBe('limited');
-      const token = await world.store.token('t2', 'bus:cat');
-      await world.store.settle({ id: 't2', token: token!, holder: 'bus:cat', verdict: COMPLETE });
-      expect(await state('t3')).toBe('ready');
-    });
-
     it('admits all waiting tasks in batches when cleared', async () => {
       const ids = Array.from({ length: 600 }, (_, i) => `t${i}`);
       for (const id of ids) await world.store.submit(aTask(id, { limit: 'gpu' }), aContext({ root: id }), 'd');

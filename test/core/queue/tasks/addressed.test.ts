@@ -144,7 +144,7 @@ it.each(combinations)(
 
 it('the task of a crashed agent waits for that agent', async () => {
   const bob = await world.until(withSdk('bob', succeed));
-  const crashing = await world.until(overAmqp(true, 'ann', () => new Promise(() => undefined)));
+  const crashing = await world.until(overAmqp('ann', () => new Promise(() => undefined)));
   await publish('ann', 'a');
   await world.advance(1000);
   await world.until(crashing.kill());

@@ -174,7 +174,8 @@ describe('an agent that does not ask', () => {
   const problems = (fleet: Fleet) => fleet.seen('message.malformed').map(({ problem }) => problem);
   const remedy = expect.stringMatching(/agent 'old' must ask.*"asks_to_start": true/);
   /** As a manager of release 0.6.0 did. */
-  const store = (fleet: Fleet) => fleet.client.instance.ports.agents.join(agentCard.parse(card), 'bus:old', 'bus', 90_000);
+  const store = (fleet: Fleet) =>
+    fleet.client.instance.ports.agents.join(agentCard.parse(card), 'bus:old', 'bus', 90_000);
 
   it('cannot register, and the log says what to change', async () => {
     const { fleet, agents } = await open();
@@ -222,7 +223,7 @@ describe('an agent that does not ask', () => {
     await report(fleet, 'task.progressed', { task_id: 'a', fraction: 0.5 });
     await report(fleet, 'task.completed', { task_id: 'a', output: 'done' });
     await fleet.advance(1000);
-    expect(await client.task('a')).toMatchObject({ status: 'completed', attempt: 1, output: 'done' });
+    expect(await fleet.until(client.outcome('a'))).toMatchObject({ status: 'completed', attempt: 1, output: 'done' });
     expect(problems(fleet)).toEqual([remedy]);
     await fleet.close();
   });

@@ -152,7 +152,10 @@ it.each(['HTTP', 'RabbitMQ'])('gives an agent that joins through %s all its queu
   const instance = await Instance.open(ports, { ...config, MUSTER_QUEUES: 'on-demand' }, 'api');
   const card = aCard('bob', { capabilities: NAMES.map((name) => aCapability(name)), queues_on_demand: true });
   if (way === 'HTTP') await world.until(new HttpAgents(instance).register(card));
-  else await world.until((await reportsOf(instance)).handle({ type: 'agent.register', agent: { ...card, asks_to_start: true } }));
+  else
+    await world.until(
+      (await reportsOf(instance)).handle({ type: 'agent.register', agent: { ...card, asks_to_start: true } }),
+    );
   expect(await existing()).toHaveLength(5 * NAMES.length);
   await world.until(instance.close());
 });

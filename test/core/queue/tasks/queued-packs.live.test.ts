@@ -1,12 +1,13 @@
 // Every kind of agent runs the tasks in a pack that release 0.6.0 has left in a queue.
+// As an administrator: it rewrites queues, and starts its manager late.
 
 import { capabilityTopology } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { startAmqpAgent } from '../../../support/amqp-agent.js';
-import { packQueued } from '../../../support/packs.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';
 import { HttpAgent } from '../../../support/http-agent.js';
+import { packQueued } from '../../../support/packs.js';
 import { type World, world } from '../../../support/world.js';
 
 let w: World;
@@ -20,10 +21,11 @@ afterAll(() => w.close());
 
 /** Resolves to the ids of the tasks, which share one message. */
 async function pack(count: number, name = 'work', damage = 0): Promise<readonly string[]> {
-  await bus().declare(capabilityTopology(w.prefix, name));
+  if (name === 'work') await bus().declare(capabilityTopology(w.prefix, name));
   const run = await w.client.run({
     tasks: Array.from({ length: count }, (_, i) => ({ capability: name, parameters: { text: `ü\n${i}` } })),
   });
+  if (name !== 'work') await w.until('message.parked');
   await packQueued(w.client, w.queueOf(name), count, damage);
   return run.tasks;
 }

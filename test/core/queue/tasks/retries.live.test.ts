@@ -1,10 +1,8 @@
 // Retry policies on real servers: by error code, per task and per capability, for SDK agents, bus-only agents and the
 // rescuer.
 
-import { startAmqpAgent } from '../../../support/amqp-agent.js';
-import { exchangeName, taskQueue } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
-import { eventually } from '../../../support/eventually.js';
+import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import { type World, world } from '../../../support/world.js';
 
 let w: World;

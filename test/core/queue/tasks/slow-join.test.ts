@@ -19,7 +19,8 @@ const JOINS: Record<string, (client: Client) => Promise<unknown>> = {
     await (await agent('ann', offers).start(client)).stop();
   },
   HTTP: ({ instance }) => new HttpAgents(instance).register(card),
-  RabbitMQ: async ({ instance }) => (await reportsOf(instance)).handle({ type: 'agent.register', agent: { ...card, asks_to_start: true } }),
+  RabbitMQ: async ({ instance }) =>
+    (await reportsOf(instance)).handle({ type: 'agent.register', agent: { ...card, asks_to_start: true } }),
 };
 
 it.each(Object.keys(JOINS))('keeps the queues of an agent that joins through %s', async (way) => {

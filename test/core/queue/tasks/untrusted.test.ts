@@ -5,7 +5,6 @@ import type { Client } from '../../../../src/app/client/client.js';
 import { connect } from '../../../../src/app/client/connect.js';
 import type { TopicEvent } from '../../../../src/core/queue/events/topics.js';
 import { chainOf } from '../../../../src/core/queue/requests/chain.js';
-import { reportsOf } from '../../../../src/core/queue/tasks/bus-only/reports.js';
 import { passedOn, type Untrusted, untrustedFrom } from '../../../../src/core/queue/tasks/untrusted/contract.js';
 import { chainText } from '../../../../src/core/queue/tasks/untrusted/rules.js';
 import { capability, type Offer } from '../../../../src/core/runtime/agent/capability.js';
@@ -156,7 +155,6 @@ describe('a guard', () => {
     expect(await outside.request('any', 'relay')).toBe('UNTRUSTED_REFUSED');
     expect(await client.request('any', 'relay')).toBe('deployed');
   });
-
 });
 
 describe('the mark', () => {

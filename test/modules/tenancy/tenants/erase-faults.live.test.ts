@@ -14,9 +14,9 @@ import { rewriteStream } from '../../../../src/modules/tenancy/tenants/data/rewr
 import { authenticator, bearer } from '../../../interfaces/api/role-keys.js';
 import { environmentOf, json } from '../../../interfaces/cli/terminal.js';
 import { deleteKeys } from '../../../support/delete-keys.js';
-import { packQueued } from '../../../support/packs.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';
+import { packQueued } from '../../../support/packs.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { type World, world } from '../../../support/world.js';
 import { kindsOf, placesWith } from './places.js';

@@ -13,8 +13,7 @@ const ofTask = {
   task_id: taskId,
   agent_id: agentName,
   attempt: z.int().min(1).optional().meta({
-    description:
-      'The `attempt` of the accepted task. Lets the manager ignore a late report from an earlier attempt.',
+    description: 'The `attempt` of the accepted task. Lets the manager ignore a late report from an earlier attempt.',
   }),
 };
 

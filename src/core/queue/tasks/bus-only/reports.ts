@@ -51,7 +51,7 @@ const MISSED = 3;
 const ACCEPTED = { status: 'accepted' } as const;
 
 export const HOW_TO_ASK =
-  'set "asks_to_start": true in its card, report task.started with the message as \'delivery\', and run the task only if the response is \'accepted\' (docs/integrations/protocol.md#writing-an-agent)';
+  "set \"asks_to_start\": true in its card, report task.started with the message as 'delivery', and run the task only if the response is 'accepted' (docs/integrations/protocol.md#writing-an-agent)";
 
 /** Identifies a claim without a start request, as when Redis has lost the start. */
 const IMPLIED_NONCE = 1;
@@ -152,11 +152,11 @@ export class Reports {
   async #beat(id: string, holding: readonly string[] | undefined): Promise<ReportResponse> {
     const { agent, rejoined } = (await this.renew(id)) ?? {};
     if (agent === undefined) return refused(AgentNotFound(id));
-      if (holding === undefined)
-        return refused(InvalidInput('The heartbeat', "list the running tasks in 'holding', or send [] for none"));
-      // The agent has restarted under its id, or never received the response that granted a task.
-      const heartbeat = { holding, leaseMs: this.#deps.heartbeatMs };
-      await rescueAll(this.#deps, agent.instance, 'agent_gone', { own: true, heartbeat });
+    if (holding === undefined)
+      return refused(InvalidInput('The heartbeat', "list the running tasks in 'holding', or send [] for none"));
+    // The agent has restarted under its id, or never received the response that granted a task.
+    const heartbeat = { holding, leaseMs: this.#deps.heartbeatMs };
+    await rescueAll(this.#deps, agent.instance, 'agent_gone', { own: true, heartbeat });
     const held = new Set(holding.length > 0 ? await this.#deps.tasks.held(agent.instance) : []);
     const lost = holding.filter((task) => !held.has(task));
     return { ...ACCEPTED, ...(rejoined ? { rejoined } : {}), lost };
@@ -209,7 +209,8 @@ export class Reports {
     if (report.type === 'task.completed' && task.status === 'completed' && task.agent === holder && over)
       return report.attempt === task.attempt;
     // Progress starts no attempt for an agent that has no lease to keep it.
-    const mayClaim = isLast || task.agent === holder || this.#deps.registry.get(report.agent_id)?.asks_to_start === true;
+    const mayClaim =
+      isLast || task.agent === holder || this.#deps.registry.get(report.agent_id)?.asks_to_start === true;
     const by = { holder, attempt: report.attempt, nonce: IMPLIED_NONCE };
     const grant = over || !mayClaim ? undefined : await claimReported(this.#deps, task, by);
     if (grant === undefined) {

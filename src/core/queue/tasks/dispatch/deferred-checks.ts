@@ -8,7 +8,6 @@ import type { BacklogStore } from '../../backlog/store.js';
 import { RECHECK_MS } from '../rules/outbox.js';
 import type { DispatchStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
-import { destinationOf } from './takers.js';
 
 /** How many tasks of a queue count as its oldest, and how many one call of the store reads. */
 const PAGE = 250;
@@ -66,3 +65,7 @@ export class DeferredChecks {
       await this.#deps.tasks.restoreChecks(name, page * PAGE, PAGE);
   }
 }
+
+/** Tasks with the same destination have the same queue. */
+const destinationOf = (task: Pick<ReadyTask, 'capability' | 'priority' | 'assignedTo'>): string =>
+  `${task.capability} ${task.priority} ${task.assignedTo ?? ''}`;

@@ -24,8 +24,8 @@ import { copyOf } from '../recovery/left-inboxes.js';
 import { asksForReply } from '../replies/request.js';
 import type { TaskStore } from '../store.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
-import { unpack } from './release-0.6/unpack.js';
 import { type DecodedTask, decodeTask } from './read-message.js';
+import { unpack } from './release-0.6/unpack.js';
 
 /**
  * Once this many capabilities have queues, none is declared for a further capability that no agent offers. Its tasks

@@ -2,7 +2,7 @@
 // detect-data-loss.lua and reconcile.lua.
 
 import type { DataLossCheck } from '../recovery/repair-store.js';
-import { isConfirmed, undeferred } from '../rules/outbox.js';
+import { undeferred } from '../rules/outbox.js';
 import type { TaskModel } from './model.js';
 
 /** Detections by several managers within this time count as the same loss. */

@@ -3,10 +3,10 @@
 import { z } from 'zod';
 import { agentName, taskId } from '../../../../../base/names.js';
 import { newTraceparent } from '../../../../../base/telemetry/tracing.js';
+import type { SettleForDeps } from '../../attempts/settle-on-behalf.js';
 import { taskMessage } from '../../contract.js';
 import { withAddress, withPriorityOfKey } from '../../dispatch/envelope.js';
 import { readForeignTask } from '../../dispatch/read-message.js';
-import type { SettleForDeps } from '../../attempts/settle-on-behalf.js';
 import { placeOf } from '../../lineage.js';
 
 export const unaskedStart = z.looseObject({
