@@ -5,9 +5,9 @@ import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
 import { z } from 'zod';
+import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { report } from '../../src/core/queue/tasks/bus-only/contract.js';
 import { unaskedStart } from '../../src/core/queue/tasks/bus-only/release-0.6/unasked-start.js';
-import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { type Schema, schemaChanges, withoutSlashes } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
 import { RELEASES, readFixture } from '../upgrade/releases.js';
@@ -341,7 +341,8 @@ describe.each(RELEASES)('release %s', (release) => {
     });
 
     it('is read by this version', () => {
-      for (const example of before.examples) expect((readers ?? CONTRACTS[name]!.schema).safeParse(example).success).toBe(true);
+      for (const example of before.examples)
+        expect((readers ?? CONTRACTS[name]!.schema).safeParse(example).success).toBe(true);
     });
 
     it("accepts this version's messages", () => {
