@@ -94,6 +94,8 @@ describe.each(RELEASES)('the data of release %s', (release) => {
     expect({ redriven, refused }).toEqual({ redriven: 4, refused: [] });
     expect(letters.filter(({ task }) => task === undefined)).toMatchObject([
       { reason: 'malformed', excerpt: 'no JSON' },
+      // The queued registration of an agent that does not ask.
+      { source: 'result', error: { message: expect.stringContaining("agent 'pika' must ask") } },
     ]);
 
     const ends = async () =>
@@ -137,7 +139,6 @@ describe.each(RELEASES)('the data of release %s', (release) => {
       'dan',
       'eve',
       'fay',
-      'pika',
     ]);
     const eve = {
       kind: 'http',

@@ -109,7 +109,11 @@ describe('drift in Redis', () => {
   });
 
   it('reports a task of a bus-only agent without a lease once redelivery is due, and spares tasks started later', async () => {
-    const begin = (id: string) => live.store.claim({ id, holder: 'bus:cat', redelivered: false });
+    // As release 0.6.0 recorded the start of an agent that did not ask.
+    const begin = async (id: string) => {
+      await live.store.claim({ id, holder: 'bus:cat', redelivered: false });
+      await live.redis.zrem(live.keys.instances, 'bus:cat');
+    };
     await begin(SUBJECTS.ready);
     live.clock.advance(30 * 60_000);
     await begin(SUBJECTS.confirmed);
