@@ -211,7 +211,6 @@ export abstract class CoreInstance {
     this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
     this.taskCommands = new TaskCommands({
       watermark: this.watermark,
-      defaults: config.MUSTER_DEFAULTS,
       storeTime: () => ports.schedules.now(),
       bus,
       budgets: ports.budgets,

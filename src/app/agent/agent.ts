@@ -8,7 +8,7 @@ import { within } from '../../base/bus/within.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
-import { chosenLevel, wholeEnvironment } from '../../base/process/config.js';
+import { wholeEnvironment } from '../../base/process/config.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
@@ -88,9 +88,8 @@ export class RunningAgent {
     this.#instance = instance;
     instance.agentId = id;
     this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
-    const { defaults = instance.config.MUSTER_DEFAULTS, release = instance.config.MUSTER_RELEASE } = options;
-    // The card names every level except 0.2 by omission, so that `muster doctor` can advise the switch.
-    this.#options = { ...options, release, defaults: options.defaults ?? chosenLevel(instance.config) };
+    const { release = instance.config.MUSTER_RELEASE } = options;
+    this.#options = { ...options, release };
     this.#closePorts = closePorts;
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
@@ -120,7 +119,6 @@ export class RunningAgent {
         middleware: ports.middleware,
         emitter,
         workspaceRoot: config.WORKSPACE_DIR,
-        defaults,
         values: instance.values,
         backup: instance.backup,
         log,
@@ -160,7 +158,6 @@ export class RunningAgent {
       // A stated limit is never exceeded.
       reserveP0: options.requests === undefined ? (options.reserveP0 ?? 0) : 0,
       workspaceRoot: config.WORKSPACE_DIR,
-      defaults,
       log,
       client: this.client,
       isDraining: () => this.#draining.on,

@@ -1,6 +1,6 @@
 // agent(): defines an agent and starts it.
 
-import { defaultsLevel } from '../../base/defaults.js';
+import { defaultsOption } from '../../base/defaults.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
@@ -44,7 +44,7 @@ export function agent(
   options: AgentOptions = {},
 ): AgentDefinition {
   checkOptions('agent', options, AGENT_OPTIONS);
-  validate(defaultsLevel.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
+  validate(defaultsOption.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
   validate(releaseName.optional(), options.release, `The option 'release' of agent '${id}'`);
   const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {

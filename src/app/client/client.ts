@@ -166,13 +166,9 @@ export class Client {
     this.#origin = origin;
   }
 
-  /** @internal The tenant, payer, untrusted mark and level of defaults of this client's caller. */
+  /** @internal The tenant, payer and untrusted mark of this client's caller. */
   get callerContext(): CallerContext {
-    this.#callerContext ??= new CallerContext(
-      this.#instance.ports.tasks,
-      this.#origin,
-      this.#instance.config.MUSTER_DEFAULTS,
-    );
+    this.#callerContext ??= new CallerContext(this.#instance.ports.tasks, this.#origin);
     return this.#callerContext;
   }
 

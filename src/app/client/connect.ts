@@ -4,7 +4,7 @@
 import type { Redis } from 'ioredis';
 import { absentBus } from '../../base/bus/absent-bus.js';
 import { openBus } from '../../base/bus/bus.js';
-import { type DefaultsLevel, defaultsLevel } from '../../base/defaults.js';
+import { type DefaultsLevel, defaultsOption } from '../../base/defaults.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
@@ -51,7 +51,7 @@ export interface ConnectOptions {
   readonly hooks?: Hooks;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
-  /** The level of defaults of this client and the agents that start on it. Overrides MUSTER_DEFAULTS and the project. */
+  /** Has no effect. */
   readonly defaults?: DefaultsLevel;
   /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client', or a name that the login may use. */
   readonly name?: string;
@@ -143,7 +143,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
-  const derived = { source: true, file: true, defaultsFrom: true, keepsAnswers: true, hasTraceSample: true };
+  const derived = { source: true, file: true, keepsAnswers: true, hasTraceSample: true };
   checkOptions<object>('connect: settings', own, {
     ...settings.shape,
     ...derived,
@@ -154,7 +154,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);
-  if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);
+  validate(defaultsOption.optional(), defaults, "The option 'defaults'");
   // An address among the options overrides both of its variables.
   const overridden = SHARED_NAMES.filter((name) => given[name] !== undefined).map((name) => [`MUSTER_${name}`, '']);
   // Likewise, an option for all signals overrides the environment's variable for traces.

@@ -1,6 +1,7 @@
 // The settings: one schema, read once from the environment, .muster/env.json and the project's package.json.
+
 import { z } from 'zod';
-import { BASE_LEVEL, type DefaultsLevel, defaultsLevel } from '../defaults.js';
+import { defaultsOption } from '../defaults.js';
 import { InvalidConfig } from '../errors/errors.js';
 import { releaseName, show } from '../names.js';
 import { plaintextHosts } from '../net/loopback.js';
@@ -8,7 +9,6 @@ import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
 import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
-import { findProjectLevel, levelOfOwnProject } from './project.js';
 import { s3Login } from './s3-login.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
 
@@ -95,10 +95,7 @@ export const settings = z.object({
       description:
         'Redis URL: a single server or a cluster node. Several nodes: `redis+cluster://host:port,host:port`. Sentinels: `redis+sentinel://host:port,host:port/name`. MUSTER_REDIS_URL overrides it.',
     }),
-  MUSTER_DEFAULTS: defaultsLevel.default(BASE_LEVEL).meta({
-    description:
-      "The level of defaults for the tasks that an agent begins. It overrides `muster.defaults` in the project's package.json. 0.3 is safer; see docs/reference/defaults.md.",
-  }),
+  MUSTER_DEFAULTS: defaultsOption.optional().meta({ description: 'Has no effect.' }),
   MUSTER_REQUIRE_SERVERS: z.enum(['true', 'false']).default('false').meta({
     description:
       'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',
@@ -639,7 +636,7 @@ const REQUIRED_TOGETHER = [
 ] as const;
 
 /**
- * The settings of this process, and where the addresses and the level came from. With `directory`, files are searched
+ * The settings of this process, and where the addresses came from. With `directory`, the settings file is searched
  * only there and in its parents. Throws INVALID_CONFIG listing all problems.
  */
 export function loadConfig(
@@ -649,8 +646,6 @@ export function loadConfig(
 ): Config & {
   readonly source: 'environment' | 'file' | 'none';
   readonly file?: string;
-  /** 'MUSTER_DEFAULTS', or the path of a package.json. Undefined if the level is 0.2 by omission. */
-  readonly defaultsFrom?: string;
   readonly keepsAnswers: boolean;
   readonly hasTraceSample: boolean;
 } {
@@ -668,8 +663,7 @@ export function loadConfig(
   }
   const hasAddress = given.AMQP_URL !== undefined || given.REDIS_URL !== undefined;
   const file = hasAddress ? undefined : findSettingsFile(directory ?? process.cwd());
-  const chosen = findLevel(environment, directory);
-  const merged: Record<string, unknown> = { ...given, MUSTER_DEFAULTS: chosen?.level };
+  const merged: Record<string, unknown> = { ...given };
   for (const [name, value] of Object.entries(file === undefined ? {} : readSettingsFile(file)))
     merged[name] ??= typeof value === 'string' ? cleaned(name, value) : value;
   // `jitless`: settings are read once, so compiling a parser for them takes longer than it saves.
@@ -712,30 +706,11 @@ export function loadConfig(
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   const keepsAnswers = merged.MUSTER_STREAM_RETENTION_MS === undefined;
   const hasTraceSample = merged.MUSTER_TRACE_SAMPLE !== undefined;
-  return Object.freeze({ ...config, source, file, defaultsFrom: chosen?.from, keepsAnswers, hasTraceSample });
+  return Object.freeze({ ...config, source, file, keepsAnswers, hasTraceSample });
 }
 
-/** The level that the environment sets, or else the project. The schema of the settings validates it. */
-function findLevel(
-  environment: Readonly<Record<string, string | undefined>>,
-  directory?: string,
-): { readonly level: string; readonly from: string } | undefined {
-  const level = cleaned('MUSTER_DEFAULTS', environment.MUSTER_DEFAULTS);
-  if (level !== undefined) return { level, from: 'MUSTER_DEFAULTS' };
-  const project = directory === undefined ? levelOfOwnProject() : findProjectLevel(directory);
-  return project && { level: project.level, from: project.file };
-}
-
-/** The level of defaults, unless it is 0.2 by omission. */
-export const chosenLevel = (config: Config & { readonly defaultsFrom?: string }): DefaultsLevel | undefined =>
-  config.MUSTER_DEFAULTS === BASE_LEVEL && config.defaultsFrom === undefined ? undefined : config.MUSTER_DEFAULTS;
-
-/**
- * The settings of a world in memory. It has this process's level, but none of its other settings, which may name real
- * servers and collectors.
- */
-export const isolatedConfig = (given: Readonly<Record<string, string>>): Config =>
-  loadConfig({ ...given, MUSTER_DEFAULTS: findLevel(process.env)?.level }, '/');
+/** The settings of a world in memory. It has none of this process's, which may name real servers and collectors. */
+export const isolatedConfig = (given: Readonly<Record<string, string>>): Config => loadConfig(given, '/');
 
 /** The issuer's origin becomes part of the dashboard's content security policy. */
 function checkSignIn(config: Config): void {

@@ -1,14 +1,13 @@
-// On whose behalf a client acts: the tenant, the payer, the untrusted mark and the level of defaults of its caller.
+// On whose behalf a client acts: the tenant, the payer and the untrusted mark of its caller.
 // They come from the origin that the client was made for, or else from the running work.
 
-import { BASE_LEVEL, type Defaults, type DefaultsLevel, defaultsAt } from '../../base/defaults.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import type { Carried, Origin } from '../queue/tasks/origin.js';
 import type { TaskLookup } from '../queue/tasks/store.js';
 import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
 import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
 import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';
-import { currentWork, type RunningWork, runAs } from './running-work.js';
+import { currentWork, type RunningWork, refusal, runAs } from './running-work.js';
 
 interface Stated extends Owned {
   readonly parent: string | undefined;
@@ -22,11 +21,8 @@ const MAX_STARTED = 100_000;
 export class CallerContext {
   readonly #store: TaskLookup;
   readonly #origin: Partial<Origin> | undefined;
-  readonly #defaultLevel: DefaultsLevel;
 
-  /** `level` applies outside handlers. */
-  constructor(store: TaskLookup, origin?: Partial<Origin>, level: DefaultsLevel = BASE_LEVEL) {
-    this.#defaultLevel = level;
+  constructor(store: TaskLookup, origin?: Partial<Origin>) {
     this.#store = store;
     this.#origin = origin;
   }
@@ -41,14 +37,15 @@ export class CallerContext {
     return (this.#origin?.tenant ?? this.#origin?.parent ?? this.#origin?.isResponder) !== undefined;
   }
 
-  /** Call before starting work that would not draw on the budget of the handler's tree. Throws from level 0.3. */
+  /** Call before starting work that would not draw on the budget of the handler's tree. Throws NOT_SUPPORTED. */
   requireTreeBudget(): void {
     const work = currentWork();
     if (this.#origin !== undefined || work?.context === undefined || !work.isBudgeted || work.hasReturned) return;
-    if (!this.defaults.refusesBudgetEscapes) return;
-    throw NotSupported(
-      "This call would escape the budget of the running task, because it does not use the task's client",
-      "Use context.client, or submit a task with its own 'budget'",
+    throw refusal(
+      NotSupported(
+        "This call would escape the budget of the running task, because it does not use the task's client",
+        "Use context.client, or submit a task with its own 'budget'",
+      ),
     );
   }
 
@@ -56,13 +53,12 @@ export class CallerContext {
    * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
    *
    * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
-   * does. It never gets the tenant, and from level 0.3 this throws NOT_SUPPORTED, so that it does not escape it either.
+   * does. It never gets the tenant, and this throws NOT_SUPPORTED, so that it does not escape it either.
    */
   get tenant(): string | undefined {
     if (this.#isBound) return this.#origin!.tenant;
     const work = currentWork();
     if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;
-    if (!this.defaults.refusesLateCalls) return undefined;
     throw NotSupported(
       "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has left running",
       "For that tenant's work, await the call or use context.client. Start code that serves all tenants outside handlers",
@@ -76,17 +72,8 @@ export class CallerContext {
     return this.#origin?.payer ?? (work?.hasReturned ? undefined : work?.payer);
   }
 
-  /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */
-  get defaults(): Defaults {
-    return defaultsAt(this.level);
-  }
-
-  get level(): DefaultsLevel {
-    return this.#origin?.defaults ?? currentWork()?.defaults ?? this.#defaultLevel;
-  }
-
-  get carried(): Carried & { readonly defaults: DefaultsLevel } {
-    return { untrusted: this.mark, tenant: this.tenant, defaults: this.level };
+  get carried(): Carried {
+    return { untrusted: this.mark, tenant: this.tenant };
   }
 
   /** For new tasks. What their submission states wins over the running work. */
@@ -94,7 +81,7 @@ export class CallerContext {
     const isNamed = (parent ?? tenant) !== undefined;
     const inherited = isNamed ? this.#origin?.tenant : this.tenant;
     if (parent === undefined && !hasBudget) this.requireTreeBudget();
-    return { untrusted: this.mark, tenant: inherited, defaults: this.level, payer: this.payer };
+    return { untrusted: this.mark, tenant: inherited, payer: this.payer };
   }
 
   /** The records of a list that are not another tenant's. */
@@ -141,14 +128,13 @@ export class CallerContext {
     { isShared = false, tenantOf = (record: R) => record.tenant } = {},
   ): (record: R) => void | Promise<void> {
     const bound = { tenant: this.#origin?.tenant };
-    const level = this.#origin?.defaults ?? this.#defaultLevel;
     const work = currentWork();
     const registrar = this.#isBound && work?.tenant !== bound.tenant ? undefined : work;
     return (record) => {
       const owner = registrar?.isOver === false ? registrar : undefined;
       const isOfOther = isForeign(record, owner ?? bound);
       if (isOfOther && !isShared) return;
-      return new Delivery(isOfOther ? undefined : owner, tenantOf(record), level).run(() =>
+      return new Delivery(isOfOther ? undefined : owner, tenantOf(record)).run(() =>
         record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
       );
     };
@@ -174,15 +160,13 @@ export class CallerContext {
 class Delivery implements RunningWork {
   readonly isOver = true;
   readonly tenant: string | undefined;
-  readonly defaults: DefaultsLevel;
   readonly #owner: RunningWork | undefined;
   #own: Untrusted | undefined;
   #hasEnded = false;
 
-  constructor(owner: RunningWork | undefined, tenant: string | undefined, level: DefaultsLevel) {
+  constructor(owner: RunningWork | undefined, tenant: string | undefined) {
     this.#owner = owner;
     this.tenant = tenant ?? owner?.tenant;
-    this.defaults = owner?.defaults ?? level;
   }
 
   run(listener: () => void | Promise<void>): void | Promise<void> {

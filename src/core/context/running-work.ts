@@ -4,7 +4,6 @@
 // Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
 // unaffected because Muster sets the context again wherever it calls a program's code.
 import { ContextVariable } from '../../base/async/context-variable.js';
-import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Await } from '../../base/waiting.js';
 import type { LockHolder } from '../queue/locks/keeper.js';
 import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
@@ -24,8 +23,6 @@ export interface RunningWork {
   readonly during?: Await;
   /** Attributes the lock requests of such a client to its task, and runs their waits. */
   readonly lockUser?: Pick<LockHolder, 'task' | 'waitFor'>;
-  /** The level of defaults of its task or request. */
-  readonly defaults?: DefaultsLevel | undefined;
   /** It has ended, although an aborted handler may still run. Code that the handler has left behind still carries its mark. */
   readonly isOver: boolean;
   /** Its handler has returned or thrown, so only code that the handler has left behind can be running. */
@@ -36,6 +33,8 @@ export interface RunningWork {
   started?: Set<string>;
   /** Called when it submits tasks. The result is called with their ids once they are stored. */
   submitting?(): (ids: readonly string[]) => void;
+  /** See Attempt.refusal. */
+  refusal?(error: Error): Error;
   /** Called before it gets untrusted data. The read rejects if this does. */
   onUntrusted(mark: Untrusted): Promise<void>;
 }
@@ -43,6 +42,9 @@ export interface RunningWork {
 const current = new ContextVariable<RunningWork | undefined>();
 
 export const currentWork = (): RunningWork | undefined => current.getStore();
+
+/** The error to throw when a safe rule refuses what the calling code does. See Attempt.refusal. */
+export const refusal = (error: Error): Error => currentWork()?.refusal?.(error) ?? error;
 
 /** The waits of a client that belongs to no handler. */
 export const duringCurrentWork: Await = (id, wait, signal) => {

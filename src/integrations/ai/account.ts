@@ -24,7 +24,6 @@ import { identityOf } from './endpoint.js';
 import { Calibration } from './estimate.js';
 import type { Model, NamedModel } from './protocol.js';
 import type { Quote } from './quote.js';
-import { strategiesOf } from './strategies.js';
 import type { Tokens } from './tokens.js';
 
 const MAX_CALIBRATIONS = 1000;
@@ -53,10 +52,6 @@ export interface Bill {
   /** See Spender.stepLabel. */
   readonly stepLabel?: string | undefined;
 }
-
-/** At level 0.2, the sender of a request reports its usage. */
-export const isMetered = (context: Context): boolean =>
-  context.kind !== 'request' || strategiesOf(context).requestUsage === 'adapter';
 
 export class Account {
   readonly #payer: Payer;

@@ -4,6 +4,8 @@
 // that conversation, since a deployment may add a call before it, or reorder those that write to one stream.
 import { nextTurn } from '../../base/async/event-loop.js';
 
+export const ANSWER_KEY = '#answer';
+
 export class AnswerKey {
   #isAvailable = false;
   #hasRivals = false;
@@ -22,6 +24,6 @@ export class AnswerKey {
     this.#waiting -= 1;
     const isAnswer = this.#isAvailable && !this.#hasRivals;
     this.#isAvailable = false;
-    return isAnswer ? '#answer' : undefined;
+    return isAnswer ? ANSWER_KEY : undefined;
   }
 }

@@ -17,7 +17,7 @@ import {
   type Services,
   servicesOf,
 } from '../../core/runtime/adapter/index.js';
-import { Account, isMetered } from './account.js';
+import { Account } from './account.js';
 import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
 import { type Choice, choose, type Miss } from './choice.js';
@@ -132,7 +132,7 @@ class Call {
     this.#services = servicesOf(context.client);
     this.#metering = meteringOf(context.client);
     this.#account = account;
-    this.#reserves = call.receipts !== undefined || (context.kind === 'request' && isMetered(context));
+    this.#reserves = call.receipts !== undefined || context.kind === 'request';
     const ask = questioner(request);
     this.#candidates = candidatesOf(models, options, this.#account.tenant).map((one) => ({
       ...one,
@@ -303,8 +303,7 @@ class Call {
   }
 
   async #charge(receipt: Receipt, reservation: CallReservation | undefined): Promise<void> {
-    const { context, receipts } = this.#call;
-    if (!isMetered(context)) return;
+    const { receipts } = this.#call;
     if (receipts !== undefined) await receipts.add(receipt, reservation!);
     else if (this.#reserves || receipt.answer === undefined) await this.#account.settle(receipt, reservation);
   }

@@ -11,7 +11,6 @@ import { parsedInput, streamIdOf } from './history/tool-calls.js';
 import { FAILED } from './history/tool-failures.js';
 import { conversationOf } from './in-chat.js';
 import type { Part, ToolCallPart } from './protocol.js';
-import { strategiesOf } from './strategies.js';
 
 /** Readers infer the reasons 'stop' and 'tool-calls' from the answer. */
 const UNUSUAL_REASONS: readonly unknown[] = ['length', 'content-filter', 'error', 'other'];
@@ -127,7 +126,7 @@ export const toolError = (toolCallId: string, error: unknown): Part => ({
 
 /** What readers get for a call that the SDK has rejected. Its own text lists all tools, or quotes a schema. */
 export const shownRejection = (context: Context, text: unknown): unknown =>
-  conversationOf(context) !== undefined && strategiesOf(context).toolErrors === 'hidden' ? FAILED : text;
+  conversationOf(context) === undefined ? text : FAILED;
 
 /** Emits the error with which the SDK has answered a tool call. A chat cannot continue while a call has no result. */
 export async function reportRejected(

@@ -1,32 +1,27 @@
-// Gives each model call its turn: a first call by a matcher, and a later one by the answer that it continues.
+// Gives each model call its turn: a first call by the matcher, and a later one by the answer that it continues.
 
 import type { Steps } from '../../core/runtime/adapter/index.js';
-import { guessingMatcher } from './defaults-0.2/matcher.js';
 import { ExactMatcher } from './exact-matcher.js';
 import { type Digests, isSameRequest } from './identity.js';
 import { callsTools, digestsIn } from './past.js';
 import type { ModelRequest } from './protocol.js';
-import type { Identity, Matcher, Records } from './records.js';
-import { strategiesOf } from './strategies.js';
+import type { Identity, Records } from './records.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 
 /** Use it after Steps.recorded(). */
 export class Conversations {
   readonly #steps: Steps;
   readonly #records: Records;
-  readonly #withKey: Matcher;
-  readonly #withoutKey: Matcher;
+  readonly #matcher: ExactMatcher;
 
   constructor(steps: Steps, records: Records) {
     this.#steps = steps;
     this.#records = records;
-    this.#withKey = new ExactMatcher(steps, records);
-    this.#withoutKey =
-      strategiesOf(steps.context).matching === 'exact' ? this.#withKey : guessingMatcher(steps, records);
+    this.#matcher = new ExactMatcher(steps, records);
   }
 
   begin(request: ModelRequest, digests: Digests, identity: Identity): Promise<Turn> {
-    return (identity.key === undefined ? this.#withoutKey : this.#withKey).begin(request, digests, identity);
+    return this.#matcher.begin(request, digests, identity);
   }
 
   /** The turn of a call with the results of the tools that `previous` asked for. `isPast`: none of them has just run. */
@@ -35,7 +30,6 @@ export class Conversations {
     const { keyed, uses } = previous.prompt;
     const prompt = keyed === undefined ? digests : { ...digests, keyed, uses };
     const turn = { conversation: previous.conversation, round: previous.round + 1, prompt };
-    this.#withoutKey.onContinued?.(turn);
     const step = modelStep(positionOf(turn));
     const entry = this.#steps.ended(step);
     const hasLostTools = entry !== undefined && !request.tools?.length && callsTools(entry);
@@ -43,10 +37,5 @@ export class Conversations {
     // A loop that had ended, and whose stop condition has changed, must not run tools behind the steps that followed.
     if (isPast && records.isDeterministic && !this.#steps.knows(step)) records.verify(modelStep(positionOf(previous)));
     return turn;
-  }
-
-  answered(turn: Turn, request: ModelRequest, callsTools: boolean): void {
-    this.#withoutKey.onAnswered?.(turn);
-    if (turn.round === 1) this.#records.keep(turn, request, callsTools);
   }
 }

@@ -25,7 +25,6 @@ import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { EmbeddingModel, Model, Part, ToolCallPart } from './protocol.js';
 import { toolStepRules } from './rules.js';
 import { Session } from './session.js';
-import { strategiesOf } from './strategies.js';
 import { type StreamSource, stream } from './stream.js';
 import { durableApproval } from './tool-approval.js';
 import { modelOutputOf } from './tool-run.js';
@@ -115,7 +114,7 @@ export function withholdResults(flow: Flow, messages: readonly ChatMessage[], ou
 export function continueWork(flow: Flow, earlier: Earlier): void {
   const { context } = flow;
   const { calls } = byContext.get(context)!;
-  calls.earlier = new EarlierWork(earlier, strategiesOf(context).rewordedCalls === 'guarded');
+  calls.earlier = new EarlierWork(earlier);
   const { steps = [], partialSteps = [], keysOf } = earlier.work ?? {};
   inherit(flow, {
     results: new Map(steps.map((step) => [step.name, step])),
@@ -124,10 +123,9 @@ export function continueWork(flow: Flow, earlier: Earlier): void {
   });
 }
 
-/** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */
+/** Durable.stream() for the turn of a chat. The conversation that `make` returns has a key. */
 export function streamAnswer(flow: Flow, make: Parameters<Durable['stream']>[0]): Promise<string> {
   const ai = durable(flow);
-  if (strategiesOf(flow.context).matching !== 'exact') return ai.stream(make);
   const answerKey = new AnswerKey();
   byContext.get(flow.context)!.answerKey = answerKey;
   return ai.stream(async () => {

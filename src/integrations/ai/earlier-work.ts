@@ -34,18 +34,15 @@ export class EarlierWork {
   readonly #calls: KeptCall[];
   readonly #made: readonly MadeCall[];
   readonly #running: readonly CalledTool[];
-  readonly #coversOtherInput: boolean;
   /** By tool: the round in which a model was told about its earlier calls. */
   readonly #toldIn = new Map<string, unknown>();
 
-  /** `coversOtherInput`: a call with other input may be the same request in other words. */
-  constructor({ work = {}, made = [], running = [] }: Earlier, coversOtherInput: boolean) {
+  constructor({ work = {}, made = [], running = [] }: Earlier) {
     const { responses = [], calls = [] } = work;
     this.#made = made.filter((call) => !calls.some((kept) => isSame(kept, call)));
     this.#responses = [...responses];
     this.#calls = [...calls];
     this.#running = running;
-    this.#coversOtherInput = coversOtherInput;
   }
 
   /** `request`: its digest. Each response is returned once. */
@@ -59,13 +56,13 @@ export class EarlierWork {
   /** The code that replaces the tool in this call. Undefined if the tool may run. */
   takeCall(asked: CalledTool, round: unknown): (() => unknown) | undefined {
     const { name } = asked;
-    const mayBeSame = (call: CalledTool): boolean =>
-      this.#coversOtherInput ? call.name === name : isSame(call, asked);
+    // A call with other input may be the same request in other words.
+    const mayBeSame = (call: CalledTool): boolean => call.name === name;
     const kept = take(this.#calls, (call) => isSame(call, asked));
     if (kept !== undefined) return () => outcomeOf(kept).output;
     if (this.#running.some(mayBeSame)) return refusal(STILL_RUNNING);
     const earlier = [...this.#made, ...this.#calls].filter(mayBeSame).map(reportOf);
-    if (this.#coversOtherInput && earlier.some(({ state }) => state !== 'returned')) return refusal(PARTLY_RUN);
+    if (earlier.some(({ state }) => state !== 'returned')) return refusal(PARTLY_RUN);
     if (earlier.length === 0 || (this.#toldIn.get(name) ?? round) !== round) return undefined;
     this.#toldIn.set(name, round);
     return refusal(ALREADY_RUN + effectsText(earlier));

@@ -4,16 +4,18 @@
 // a record is held while a recorded one has not been reached, since it could be that one after an edit. An identity is
 // unique, since only their order would tell two such conversations apart.
 // clients/python/src/muster/pydantic_ai/_exact.py has the same rule.
+
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
 import { type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
+import { ANSWER_KEY } from './answer-key.js';
 import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests, recordKey } from './identity.js';
 import { digestsIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
-import { CLAIM_MS, type Identity, type Matcher, type Records } from './records.js';
+import { CLAIM_MS, type Identity, type Records } from './records.js';
 import type { Series } from './series.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 
@@ -31,7 +33,7 @@ const MAX_LABEL = 80;
 const POLL_MS = 20;
 const AMBIGUOUS = 'a second conversation had the same key or request, so neither identifies this record';
 
-export class ExactMatcher implements Matcher {
+export class ExactMatcher {
   readonly #steps: Steps;
   readonly #records: Records;
   /** By series and key, or else request: the conversation that has used it last. */
@@ -60,7 +62,8 @@ export class ExactMatcher implements Matcher {
     // Without tools, the answers to one prompt are interchangeable. Tools may act on a subject that it does not show.
     const isSample = (keyed === undefined || count(`${keyed} ${digests.all}`) > 0) && !request.tools?.length;
     const first = this.#latest.get(own);
-    if (isSecond && !isSample && !this.#hasFailed(first)) return this.#refuse(first, key);
+    const mayHaveTwins = steps.beganAtLevel02 && key === undefined;
+    if (isSecond && !isSample && !mayHaveTwins && !this.#hasFailed(first)) return this.#refuse(first, key);
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
     const call = { series, request, prompt, identity, key };
     const conversation = this.#resume(call) ?? (await this.#find(call));
@@ -82,7 +85,20 @@ export class ExactMatcher implements Matcher {
   }
 
   #isAmbiguous(conversation: string): boolean {
-    return this.#steps.ended(twinStep(conversation)) !== undefined;
+    return this.#steps.ended(twinStep(conversation)) !== undefined || this.#hasUnmarkedTwin(conversation);
+  }
+
+  /** Level 0.2 allowed equal requests with tools. Only workflow code is certain to make them again in their order. */
+  #hasUnmarkedTwin(conversation: string): boolean {
+    if (!this.#steps.beganAtLevel02 || this.#records.isDeterministic) return false;
+    const usesTools = ({ name, digests, callsTools }: PastConversation): boolean =>
+      callsTools && digests!.keyed === undefined && !this.#hasFailed(name);
+    return this.#records.inScope().some(({ recorded }) => {
+      const own = recorded.find(({ name }) => name === conversation);
+      if (own?.digests === undefined || own.digests.keyed !== undefined || this.#hasFailed(conversation)) return false;
+      const twins = recorded.filter(({ digests }) => digests && isSameRequest(digests, own.digests!));
+      return twins.length > 1 && twins.some(usesTools);
+    });
   }
 
   #hasFailed(conversation: string | undefined, round = 1): boolean {
@@ -107,9 +123,9 @@ export class ExactMatcher implements Matcher {
     for (const superseded of own.slice(0, -1)) series.claim(superseded);
     const named = this.#named(call);
     if (named !== undefined) return series.claim(named);
-    const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal);
+    const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal) ?? this.#withImpliedKey(call);
     if (past === undefined) return this.#add(call, ordinal);
-    if (this.#isAmbiguous(past.name)) return this.#records.hold([past.name], AMBIGUOUS);
+    if (this.#isAmbiguous(past.name)) return this.#records.hold(this.#ambiguousIn(series), AMBIGUOUS);
     series.claim(past);
     if (!past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
     // Its answer rests on a result that has been undone.
@@ -139,6 +155,19 @@ export class ExactMatcher implements Matcher {
     if (same !== undefined || inPlace?.digests === undefined) return same ?? inPlace;
     const isReplaced = inPlace.followsUndone && !inPlace.hasActed && inPlace.digests.all !== prompt.all;
     return isReplaced ? inPlace : undefined;
+  }
+
+  /** At level 0.2, the answer of a chat had no key, and the calls of the planner had theirs only as their names. */
+  #withImpliedKey({ series, prompt, key }: Call): PastConversation | undefined {
+    if (!this.#steps.beganAtLevel02 || key === undefined || (key !== ANSWER_KEY && key !== prompt.name))
+      return undefined;
+    const [only, ...others] = series.recorded.filter(({ isAside }) => !isAside);
+    const isFree = only !== undefined && series.unclaimed.has(only.number) && only.digests?.keyed === undefined;
+    return isFree && others.length === 0 ? only : undefined;
+  }
+
+  #ambiguousIn({ unclaimed }: Series): string[] {
+    return [...unclaimed.values()].flatMap(({ name }) => (this.#isAmbiguous(name) ? name : []));
   }
 
   async #add(call: Call, ordinal: number): Promise<string> {

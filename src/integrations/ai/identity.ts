@@ -29,8 +29,6 @@ export interface PromptDigests {
   readonly by?: string | undefined;
   /** The option `name` of its model. */
   readonly name?: string | undefined;
-  /** A concurrent conversation began with the same messages in another request. */
-  hasRival?: true;
 }
 
 export type Digests = Required<Pick<PromptDigests, 'all' | 'messages' | 'request' | 'instructions' | 'format'>>;

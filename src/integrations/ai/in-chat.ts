@@ -8,7 +8,6 @@ import type { Turn } from '../chat/conversations/contract.js';
 import { HISTORY_STEP } from '../chat/conversations/kept-work.js';
 import { EarlierWork } from './earlier-work.js';
 import { loadedEntry, progressOfTask } from './history/tool-calls.js';
-import { strategiesOf } from './strategies.js';
 
 /** Undefined outside a chat. */
 export const conversationOf = (context: Context): string | undefined =>
@@ -32,5 +31,5 @@ export async function earlierWorkOf(context: Context): Promise<EarlierWork | und
     const entry = (await progressOfTask(histories, turn.task))?.steps.get(HISTORY_STEP);
     return entry && loadedEntry(histories, entry);
   });
-  return new EarlierWork(Object(recalled?.output), strategiesOf(context).rewordedCalls === 'guarded');
+  return new EarlierWork(Object(recalled?.output));
 }

@@ -59,11 +59,6 @@ export interface ModelOptions extends CallOptions {
   readonly emit?: boolean;
   /** Whether ai.stream() joins deltas that arrive within 60 ms, to save CPU time. Default: false. */
   readonly joinDeltas?: boolean;
-  /**
-   * With defaults 0.2 and without a key: what happens if the request of a recorded conversation has changed. 'fail', the
-   * default, defers the task with PROMPT_CHANGED if a new call could repeat work. 'reuse' keeps the record at its position.
-   */
-  readonly changedPrompt?: 'fail' | 'reuse';
   /** Whether the task may complete directly after a streamed call has failed. Default: false. */
   readonly optional?: boolean;
   /**
@@ -204,14 +199,20 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const difference = entry && requestDifference(entry, request.prompt, digests);
     if (difference !== undefined) steps.trial!.onReused?.(step, difference);
     const begin = (guard: Guard) => steps.effect(step, () => act(guard), role, retry);
+    const isReplayed = steps.ended(step) !== undefined;
     const record = fromExact(await underSignal(steps, step, request, needsAnswer, begin).catch(failed));
     receipts?.discard();
     const { answer, prompt: recorded } = record;
     const callsTools = toolCallsIn(answer.content).length > 0;
     session.instructions = recorded.instructions;
-    conversations.answered(turn, request, callsTools);
+    if (turn.round === 1) records.keep(turn, callsTools);
     if (record.emitted) pipe?.skip(position);
-    calls.answered(turn, sent, record, context.kind === 'task' && !record.emitted ? pipe : undefined);
+    calls.answered(
+      turn,
+      sent,
+      { ...record, isReplayed },
+      context.kind === 'task' && !record.emitted ? pipe : undefined,
+    );
     session.demands.answered(step, request, answer, forgetter(request));
     // The SDK will reject the recorded answer, which must not fail a workflow that has already used it.
     if (steps.isWorkflow && recorded.format !== digests.format && !callsTools && !isValid(request, answer))
@@ -311,18 +312,17 @@ function checkModelOptions(options: ModelOptions): void {
     retry: true,
     emit: true,
     joinDeltas: true,
+    // Has no effect. Refusing it would fail the running workflows of release 0.6.0, and start their compensation.
     changedPrompt: true,
     uniqueCallIds: true,
     optional: true,
   } as const;
   checkOptions('ai.model', options, { ...CALL_OPTIONS, ...own });
-  const { key, name, retry, changedPrompt } = options;
+  const { key, name, retry } = options;
   if (key !== undefined && typeof key !== 'string')
     throw InvalidInput('The key of a conversation', `${show(key)} is not a string`);
   if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME))
     throw InvalidInput('The name of a model', `${show(name)} is not a string of 1 to ${MAX_NAME} characters`);
-  if (![undefined, 'fail', 'reuse'].includes(changedPrompt))
-    throw InvalidInput(`The option 'changedPrompt'`, `${show(changedPrompt)} is neither 'fail' nor 'reuse'`);
   validate(retryPolicy.optional(), retry, 'The retry policy of a model');
 }
 

@@ -12,6 +12,8 @@ const EXPIRES_MS = 3_600_000;
 /** How long a source may be idle before a call counts as removed from it. */
 const UNSHOWN_MS = 2000;
 
+export const pageStep = (position: string): string => `ask browser ${position}`;
+
 export interface StreamedCall {
   readonly id: string;
   readonly isForPage: boolean;
@@ -31,7 +33,7 @@ export class PageWait {
   constructor(steps: Steps, pipe: Pipe, position: string, calls: readonly StreamedCall[]) {
     this.#steps = steps;
     this.#pipe = pipe;
-    this.#step = `ask browser ${position}`;
+    this.#step = pageStep(position);
     this.#event = `browser ${position}`;
     this.#calls = calls;
     const recorded = steps.ended(this.#step)?.output as PageCalls | undefined;

@@ -17,22 +17,15 @@ export interface PastConversation {
   readonly isAnswered: boolean;
   /** Its first answer calls tools. */
   readonly callsTools: boolean;
-  /** The text of its first instructions, which may be shortened. */
-  readonly instructions: string | undefined;
+  /** In the turn of a chat: it was not streamed. */
+  readonly isAside: boolean;
   /** Its prompt may hold the result of a step that has been undone. */
   readonly followsUndone: boolean;
   /** A tool has run or has asked for an approval. */
   hasActed: boolean;
   rounds: number;
-  /** Its last answer calls tools. */
-  expectsMore: boolean;
   /** One of its calls was waiting, running or due for a retry when the last attempt ended. */
   isInterrupted: boolean;
-  /**
-   * What follows it before the next conversation with the same messages. 'action': an approval or a tool call. 'step':
-   * any other step, or an approval at any later time.
-   */
-  followedBy: 'action' | 'step' | undefined;
   /** A person may have approved something because of its answer. */
   precedesApproval: boolean;
   /** Nothing at all follows it. */
@@ -62,30 +55,19 @@ export function pastOf(progress: Progress): Past {
     .map(([name, entry]) => ({ name, entry, ai: parse(name) }));
   const byName = new Map<string, PastConversation>();
   /** Positions in `entries`. */
-  const [begins, ends] = [new Map<PastConversation, number>(), new Map<PastConversation, number>()];
-  /** By digest. A step does not repeat the instructions of the previous one. */
-  const texts = new Map<string | undefined, string>();
+  const ends = new Map<PastConversation, number>();
   for (const [i, { entry, ai }] of entries.entries()) {
     if (ai === undefined) continue;
     const answer = ai.kind === 'model' && entry.kind !== 'wait' ? entry : undefined;
-    if (answer !== undefined) {
-      const digest = digestsIn(answer)?.instructions;
-      const text = instructionsIn(answer) ?? (digest && texts.get(digest));
-      if (text !== undefined) texts.set(digest, text);
-      if (ai.round === 1)
-        byName.set(
-          ai.conversation,
-          begun(ai.conversation, answer, text, progress.compensation.mayBeOutdated.has(answer.name)),
-        );
-    }
+    if (answer !== undefined && ai.round === 1)
+      byName.set(ai.conversation, begun(ai.conversation, answer, progress.compensation.mayBeOutdated.has(answer.name)));
     const conversation = byName.get(ai.conversation);
     if (conversation === undefined) continue;
-    if (answer !== undefined) Object.assign(conversation, { rounds: ai.round, expectsMore: callsTools(answer) });
+    if (answer !== undefined) conversation.rounds = ai.round;
     // A conversation that has gained a key has it only in its later rounds.
     const { keyed, uses } = (answer && digestsIn(answer)) ?? {};
     if (keyed !== undefined) conversation.digests &&= { ...conversation.digests, keyed, uses };
     if (ai.kind !== 'model' || ai.round > 1) conversation.hasActed = true;
-    if (!begins.has(conversation)) begins.set(conversation, i);
     ends.set(conversation, i);
   }
   for (const name of progress.unfinished()) {
@@ -94,26 +76,14 @@ export function pastOf(progress: Progress): Past {
     if (conversation !== undefined && ai!.round >= conversation.rounds) conversation.isInterrupted = true;
   }
 
-  /** By position: the first position from there with such a step. */
-  const firstFrom = (isMatch: (at: (typeof entries)[number]) => boolean): number[] => {
-    const found = new Array<number>(entries.length + 1).fill(Number.POSITIVE_INFINITY);
-    for (let i = entries.length - 1; i >= 0; i--) found[i] = isMatch(entries[i]!) ? i : found[i + 1]!;
-    return found;
-  };
-  const approvals = firstFrom(({ entry }) => (entry.kind === 'wait' ? entry.for : entry.kind) === 'approval');
-  const tools = firstFrom(({ ai }) => ai?.kind === 'tool');
-  // A model call that has only started may be a sibling.
-  const steps = firstFrom(({ entry, ai }) => ai?.kind !== 'model' || entry.kind !== 'wait');
-  const siblings = new Map<string | undefined, number>();
+  const lastApproval = entries.findLastIndex(
+    ({ entry }) => (entry.kind === 'wait' ? entry.for : entry.kind) === 'approval',
+  );
   const past = new Map<string, PastConversation[]>();
-  for (const conversation of [...byName.values()].reverse()) {
-    const [next, messages] = [ends.get(conversation)! + 1, conversation.digests?.messages];
-    const until = siblings.get(messages) ?? Number.POSITIVE_INFINITY;
-    if (Math.min(approvals[next]!, tools[next]!) < until) conversation.followedBy = 'action';
-    else if (steps[next]! < until || approvals[next]! < entries.length) conversation.followedBy = 'step';
-    conversation.precedesApproval = approvals[next]! < entries.length;
-    conversation.isLast = next === entries.length;
-    siblings.set(messages, begins.get(conversation)!);
+  for (const conversation of byName.values()) {
+    const end = ends.get(conversation)!;
+    conversation.precedesApproval = end < lastApproval;
+    conversation.isLast = end === entries.length - 1;
     const prefix = conversation.name.replace(/\d+$/, '');
     if (!past.has(prefix)) past.set(prefix, []);
     past.get(prefix)!.push(conversation);
@@ -125,32 +95,17 @@ export function pastOf(progress: Progress): Past {
 export const messagesIn = (entry: StepEntry | undefined): readonly ShownMessage[] =>
   (propertyOf(entry?.output, 'messages') ?? []) as readonly ShownMessage[];
 
-function instructionsIn(entry: StepEntry): string | undefined {
-  return (
-    messagesIn(entry)
-      .flatMap(({ role, text }) => (role === 'system' ? text : []))
-      .join('\n') || undefined
-  );
-}
-
-const begun = (
-  name: string,
-  first: StepEntry,
-  instructions: string | undefined,
-  followsUndone: boolean,
-): PastConversation => ({
+const begun = (name: string, first: StepEntry, followsUndone: boolean): PastConversation => ({
   name,
   number: Number(/\d+$/.exec(name)![0]),
   digests: digestsIn(first),
   isAnswered: first.error === undefined,
   callsTools: callsTools(first),
-  instructions,
+  isAside: propertyOf(first.output, 'aside') === true,
   followsUndone,
   hasActed: false,
   rounds: 1,
-  expectsMore: false,
   isInterrupted: false,
-  followedBy: undefined,
   precedesApproval: false,
   isLast: false,
 });

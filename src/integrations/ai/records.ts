@@ -2,12 +2,10 @@
 
 import type { Steps } from '../../core/runtime/adapter/index.js';
 import { parseAiStep } from './history/model-steps.js';
-import { type Digests, recordKey } from './identity.js';
+import { recordKey } from './identity.js';
 import { PromptChanged } from './models/errors.js';
-import { digestsIn, type Past, type PastConversation, pastOf } from './past.js';
-import type { ModelRequest } from './protocol.js';
+import { digestsIn, type Past, pastOf } from './past.js';
 import { type Loop, Series } from './series.js';
-import { instructionsOf } from './transcript.js';
 import { modelStep, type Turn } from './turn.js';
 
 /** How long a call waits for another branch of the code to claim a record. */
@@ -20,16 +18,6 @@ const MAX_NAMED = 10;
 export interface Identity {
   readonly key?: string | undefined;
   readonly name?: string | undefined;
-  /** Only the matcher of defaults 0.2 reads it. */
-  readonly changedPrompt?: 'fail' | 'reuse' | undefined;
-}
-
-/** Finds the record of a conversation. */
-export interface Matcher {
-  /** The turn of a call that begins a conversation. */
-  begin(request: ModelRequest, digests: Digests, identity: Identity): Promise<Turn>;
-  onContinued?(turn: Turn): void;
-  onAnswered?(turn: Turn): void;
 }
 
 const prefixOf = (...parts: (string | undefined)[]): string => parts.map((part) => (part ? `${part} ` : '')).join('');
@@ -85,13 +73,13 @@ export class Records {
   }
 
   /** Remembers the answer to a first call for the retry of the enclosing step. */
-  keep(turn: Turn, { prompt }: ModelRequest, callsTools: boolean): void {
+  keep(turn: Turn, callsTools: boolean): void {
     const pass = this.#steps.pass();
     if (pass === undefined) return;
     // The prompt of a loop may hold earlier answers, so a retry of the step must receive these again.
     const loops = this.#inPass.get(pass) ?? [];
     this.#inPass.set(pass, loops);
-    loops.push({ turn, instructions: instructionsOf(prompt), callsTools, pass });
+    loops.push({ turn, callsTools, pass });
     for (const loop of callsTools ? loops.splice(0) : []) {
       const { conversation } = loop.turn;
       this.#series.get(conversation.replace(/\d+$/, ''))?.loops.set(conversation, loop);
@@ -105,9 +93,8 @@ export class Records {
   }
 
   /** The code must follow the history to its end. The history does not record where the code of a step ends. */
-  verify(step: string, others: readonly PastConversation[] = []): void {
-    const steps = others.map(({ name }) => modelStep(name));
-    if (this.#steps.pass() === undefined) this.#steps.assume(this.#doubt(step), steps);
+  verify(step: string): void {
+    if (this.#steps.pass() === undefined) this.#steps.assume(this.#doubt(step));
   }
 
   /** Ends the attempt, since the code no longer fits this step. */

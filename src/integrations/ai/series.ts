@@ -6,7 +6,6 @@ import type { Turn } from './turn.js';
 /** A conversation inside a step that has called tools, or preceded one that has. The retry of that step resumes it. */
 export interface Loop {
   readonly turn: Turn;
-  readonly instructions: string;
   readonly callsTools: boolean;
   /** The execution of the step that had it last. */
   pass: object;
@@ -19,7 +18,8 @@ export class Series {
   pass: object | undefined;
   /** The recorded conversations that the code has not begun again, by number. */
   readonly unclaimed = new Map<number, PastConversation>();
-  readonly onClaimed = new Map<PastConversation, (() => void)[]>();
+  /** The same, with those that it has. */
+  readonly recorded: readonly PastConversation[];
   readonly loops = new Map<string, Loop>();
   #ordinal = 0;
   /** The highest number that has been claimed. */
@@ -31,10 +31,6 @@ export class Series {
   /** The numbers of capabilities that had the task before it was handed off. */
   readonly #foreign = new Set<number>();
   readonly #byMessages = new Map<string | undefined, Set<PastConversation>>();
-  /** The same, with those that have been claimed. */
-  readonly recorded: ReadonlyMap<string | undefined, PastConversation[]>;
-  /** By the digest of messages: the highest number that has been claimed. */
-  readonly #lastClaimed = new Map<string | undefined, number>();
 
   constructor(prefix: string, recorded: readonly PastConversation[], capability: string | undefined) {
     this.prefix = prefix;
@@ -49,7 +45,7 @@ export class Series {
         this.#byMessages.set(digests?.messages, (this.#byMessages.get(digests?.messages) ?? new Set()).add(past));
       }
     }
-    this.recorded = new Map([...this.#byMessages].map(([messages, all]) => [messages, [...all]]));
+    this.recorded = [...this.unclaimed.values()];
   }
 
   /** The number that the next call has if the code has not changed. */
@@ -76,23 +72,10 @@ export class Series {
     return [...(this.#byMessages.get(messages) ?? [])];
   }
 
-  /** The unclaimed record that a call with this ordinal replaces or precedes. undefined if its step has not ended. */
-  inPlaceOf(ordinal: number): PastConversation | undefined {
-    for (let number = ordinal; this.unclaimed.size > 0 && this.#taken.has(number); number++)
-      if (this.unclaimed.has(number)) return this.unclaimed.get(number);
-    return undefined;
-  }
-
-  hasPassed({ number, digests }: PastConversation): boolean {
-    return number < (this.#lastClaimed.get(digests?.messages) ?? 0);
-  }
-
   claim(past: PastConversation): string {
-    if (!this.hasPassed(past)) this.#lastClaimed.set(past.digests?.messages, past.number);
     this.furthest = Math.max(this.furthest, past.number);
     this.unclaimed.delete(past.number);
     this.#byMessages.get(past.digests?.messages)!.delete(past);
-    for (const notify of this.onClaimed.get(past) ?? []) notify();
     return past.name;
   }
 

@@ -15,12 +15,11 @@ import { parsedInput, streamIdOf } from './history/tool-calls.js';
 import { conversationOf, earlierWorkOf } from './in-chat.js';
 import type { ModelRecord } from './model.js';
 import { refusedForApproval, refusedInSubAgent } from './page-refusals.js';
-import { PageWait } from './page-wait.js';
+import { PageWait, pageStep } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, type ToolCallPart, toolCallsIn } from './protocol.js';
 import type { Records } from './records.js';
 import { type Offer, offerOf, StandIns } from './stand-ins.js';
-import { strategiesOf } from './strategies.js';
 import { type Requested, ToolRun } from './tool-run.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 import { CLOSING_TEXTS } from './web/closing.js';
@@ -92,7 +91,7 @@ export class ToolCalls {
   answered(
     turn: Turn,
     request: ModelRequest,
-    { answer, prompt: digests, emitted, aside, reusedIds }: ModelRecord,
+    { answer, prompt: digests, emitted, aside, reusedIds, isReplayed }: ModelRecord & { readonly isReplayed: boolean },
     pipe?: Pipe,
   ): void {
     const parts = toolCallsIn(answer.content);
@@ -118,12 +117,14 @@ export class ToolCalls {
       }),
     );
     const toPage = this.earlier !== undefined && pipe?.isLive && !aside ? pipe : undefined;
-    for (const call of calls.filter(({ offer }) => offer?.isForPage)) {
+    // At level 0.2, a loop ended at such calls, and its code may have continued.
+    const hasEndedLoop = isReplayed && this.#steps.beganAtLevel02 && !this.#steps.knows(pageStep(positionOf(turn)));
+    for (const call of calls.filter(({ offer }) => offer?.isForPage && !hasEndedLoop)) {
       // The page runs a call as soon as it sees it, so this cannot wait until the SDK executes the tool.
       call.replacement = this.#insteadOfPage(call, toPage !== undefined);
       if (call.replacement !== undefined) toPage?.keepFromPage(call.streamId!);
     }
-    if (toPage !== undefined && this.#waitsForPage) this.#addPageWait(positionOf(turn), calls, toPage);
+    if (toPage !== undefined && !hasEndedLoop) this.#addPageWait(positionOf(turn), calls, toPage);
     const runs = calls.map((call) => this.run(call.part.toolName, call));
     for (const [i, run] of runs.entries())
       if (run.hasEnded) this.standIns.expect(request, parts[i]!, run.recordedInput());
@@ -141,16 +142,12 @@ export class ToolCalls {
 
   /** Whether a tool without execute() counts as one of a chat's page. */
   get guardsPageTools(): boolean {
-    return this.earlier !== undefined || (this.#waitsForPage && conversationOf(this.#steps.context) !== undefined);
-  }
-
-  get #waitsForPage(): boolean {
-    return strategiesOf(this.#steps.context).pageTools === 'awaited';
+    return this.earlier !== undefined || conversationOf(this.#steps.context) !== undefined;
   }
 
   #insteadOfPage({ part, round, offer, isNested }: Pending, reachesPage: boolean): Pending['replacement'] {
     const name = part.toolName;
-    if (this.#waitsForPage && (isNested || this.earlier === undefined)) return refusedInSubAgent(name);
+    if (isNested || this.earlier === undefined) return refusedInSubAgent(name);
     if (!reachesPage) return undefined;
     if (offer!.alwaysNeedsApproval) return refusedForApproval(name);
     return this.earlier!.takeCall({ name, input: parsedInput(part) }, round);

@@ -35,7 +35,6 @@ import type { Pipe } from './pipe.js';
 import { outsidePipes } from './pipes.js';
 import type { Part, ToolCallPart } from './protocol.js';
 import type { Recorded } from './stand-ins.js';
-import { strategiesOf } from './strategies.js';
 import type { Caller, ToolCalls } from './tool-calls.js';
 
 /** Leaves room for the position in the 90 characters of a step's name. */
@@ -135,14 +134,12 @@ class NotApproved extends Error {
   }
 }
 
-/** What an approver's data has that the input does not, as JSON. With `isStrict`, that includes unknown fields. */
-function editsOf(input: unknown, data: unknown, isStrict: boolean): string | undefined {
-  if (data === undefined || data === null || !(isStrict || isPlain(data))) return undefined;
+/** What an approver's data has that the input does not, as JSON. That includes unknown fields. */
+function editsOf(input: unknown, data: unknown): string | undefined {
+  if (data === undefined || data === null) return undefined;
   if (!isPlain(data)) return fingerprintOf(data) === fingerprintOf(input) ? undefined : JSON.stringify(data);
   const given = new Map(Object.entries(Object(input)).map(([name, value]) => [name, fingerprintOf(value)]));
-  const edits = Object.entries(data).filter(
-    ([name, value]) => (isStrict || given.has(name)) && given.get(name) !== fingerprintOf(value),
-  );
+  const edits = Object.entries(data).filter(([name, value]) => given.get(name) !== fingerprintOf(value));
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
@@ -224,7 +221,7 @@ export class ToolRun {
   /** In a chat, a loop inside a tool fails like any sub-agent, and the outer model answers the user. */
   #endsAttempt(error: unknown): boolean {
     const { context } = this.#steps;
-    const survives = conversationOf(context) !== undefined && strategiesOf(context).inlineFailure === 'tool';
+    const survives = conversationOf(context) !== undefined;
     return context.signal.aborted || isControlError(error, survives ? 'MODEL_CALL_FAILED' : undefined);
   }
 
@@ -326,9 +323,7 @@ export class ToolRun {
         });
     await this.#reportApproval(decision.outcome);
     if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
-    const edits = isPast
-      ? undefined
-      : editsOf(input, decision.data, strategiesOf(steps.context).approvalData === 'strict');
+    const edits = isPast ? undefined : editsOf(input, decision.data);
     if (edits !== undefined) throw new NotApproved(decision, edits);
   }
 
@@ -352,10 +347,9 @@ export class ToolRun {
     const [steps, call] = [this.#steps, this.#call];
     const { context } = steps;
     const failure = conversationOf(context) && !call.round?.signal?.aborted && toolFailureOf(errorRecord(error));
-    const isHidden = failure && (failure.isInternal || strategiesOf(context).toolErrors === 'hidden');
-    const shown = isHidden ? errorForUser(failure.forUser, error) : error;
+    const shown = failure ? errorForUser(failure.forUser, error) : error;
     const effects = await this.#report((id) => toolError(id, shown), this.#effects());
-    if (isHidden || effects) call.told = (isHidden ? failure.forModel : errorMessage(error)) + (effects ?? '');
+    if (failure || effects) call.told = (failure ? failure.forModel : errorMessage(error)) + (effects ?? '');
     return shown;
   }
 

@@ -8,7 +8,6 @@ import { Instance } from '../../app/instance.js';
 import { startManager } from '../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
-import { BASE_LEVEL } from '../../base/defaults.js';
 import { isolatedConfig } from '../../base/process/config.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
@@ -160,7 +159,7 @@ export class Sandbox {
   }
 
   /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
-  async #submit({ id, type, input, labels, tenant, untrusted, defaults = BASE_LEVEL }: WorkflowRecord): Promise<void> {
+  async #submit({ id, type, input, labels, tenant, untrusted, defaults = '0.2' }: WorkflowRecord): Promise<void> {
     const { taskCommands, values, config } = this.#instance;
     const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
     const message = {

@@ -43,8 +43,6 @@ export type TurnEvent =
 
 export interface Taken {
   readonly calls: readonly unknown[];
-  /** A page still runs those that were open when it was loaded, since it may replace the tab that had them. */
-  readonly runAfterLoad?: boolean;
 }
 
 /** The result of a tool that the page has run. */

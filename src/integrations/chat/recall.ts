@@ -11,7 +11,6 @@ import type { ChatMessage, Turn } from './conversations/contract.js';
 import { TurnClosed } from './conversations/errors.js';
 import { answerForModel } from './conversations/memory.js';
 import type { ChatDeps } from './conversations/ports.js';
-import { strategiesAt } from './conversations/strategies.js';
 import {
   keptOf,
   memoryOf,
@@ -36,7 +35,6 @@ export interface Recalled extends Earlier {
 }
 
 export async function recall({ client, signal }: Context, id: string, given: Turn, window: number) {
-  const { callerContext } = client;
   const deps = chatDepsOf(client);
   const { conversations } = deps;
   const read = () => conversations.turns(id, { before: given.number, limit: window + 1 });
@@ -66,10 +64,8 @@ export async function recall({ client, signal }: Context, id: string, given: Tur
     ),
   );
   const { isRegenerated } = submissionOf(turn);
-  const isSecondAnswer = isRegenerated && replaced.at(-1)?.state === 'completed';
   const { made = [], ...work } = memoryOf(turn).work ?? {};
-  const keepsWork =
-    Object.keys(work).length > 0 && (!isSecondAnswer || strategiesAt(callerContext.level).stepsRun === 'per message');
+  const keepsWork = Object.keys(work).length > 0;
   const recalled: Recalled = {
     messages: historyOf(sent, turn, cut),
     isTruncated: sent.length < settled.length,

@@ -17,7 +17,6 @@ import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { CALL } from '../../core/queue/tasks/rules/reserved-keys.js';
 import { type Context, isInNode, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
-import type { Takeover } from './defaults-0.2/takeovers.js';
 import { openGraphThread } from './graphs/graph-thread.js';
 import { TurnStore } from './graphs/turn-store.js';
 import type { GraphSpec } from './invoke.js';
@@ -26,7 +25,6 @@ import type { RecordedAsks } from './recorded-asks.js';
 import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
 import type { StepLimits } from './step-limits.js';
-import { strategiesOf } from './strategies.js';
 import { graphAt, nodesOn } from './structure.js';
 import { FAILED_CALL } from './tool-calls.js';
 import { markOf, type Turn } from './turn.js';
@@ -54,7 +52,8 @@ export class AttemptSaver extends MusterSaver {
   readonly #asks: RecordedAsks;
   #graph: object = {};
   #hasProgressed = false;
-  #takeover: Takeover | undefined;
+  /** The namespaces whose stored answers have been discarded since discardAnswers(). */
+  #discarded: Set<string> | undefined;
   /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
   #prefix = '';
   #turn: (Turn & { readonly store: TurnStore }) | undefined;
@@ -89,7 +88,7 @@ export class AttemptSaver extends MusterSaver {
     super(context.client, { token: context.token, perTenant: false });
     this.#context = context;
     this.#asks = asks;
-    if (strategiesOf(context).state === 'typed') this.serde = keepingTypes(this.serde);
+    this.serde = keepingTypes(this.serde);
   }
 
   /** Takes over the thread from earlier attempts. */
@@ -108,8 +107,6 @@ export class AttemptSaver extends MusterSaver {
     const place = { task, prefix: this.#prefix, thread: turn.storedName, signal };
     this.#turn = { ...turn, store: new TurnStore(graphStoreOf(client), place) };
     this.redirect(this.#turn.store);
-    // The turns of a thread may have different levels of defaults.
-    if (strategiesOf(this.#context).state !== 'typed') this.serde = keepingTypes(this.serde);
   }
 
   /** The `thread_id` that the graph sees. */
@@ -128,8 +125,8 @@ export class AttemptSaver extends MusterSaver {
   }
 
   /** From now on, discards the questions and answers of each namespace that is loaded for the first time. */
-  discardAnswers(takeover: Takeover): void {
-    this.#takeover = takeover;
+  discardAnswers(): void {
+    this.#discarded = new Set();
   }
 
   get isBusy(): boolean {
@@ -139,7 +136,7 @@ export class AttemptSaver extends MusterSaver {
   /** Whether the parallel calls of the calling ToolNode run as tasks. */
   get recordsToolCalls(): boolean {
     // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
-    return strategiesOf(this.#context).siblings === 'finish' && isInNode(this.#context);
+    return isInNode(this.#context);
   }
 
   /**
@@ -179,9 +176,9 @@ export class AttemptSaver extends MusterSaver {
         `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work.`,
         { code: 'GRAPH_CHANGED' },
       );
-    if (this.#takeover?.has(namespaceOf(config)) === false) {
+    if (this.#discarded?.has(namespaceOf(config)) === false) {
       if (found !== undefined) await this.#discardAnswersOf(found);
-      this.#takeover.add(namespaceOf(config));
+      this.#discarded.add(namespaceOf(config));
     }
     if (found?.metadata !== undefined) this.limits?.onLoaded(namespaceOf(config), found.metadata);
     if (found !== undefined && namespaceOf(config) === '' && this.#root === undefined) this.#enter(found);
@@ -199,7 +196,7 @@ export class AttemptSaver extends MusterSaver {
   /** `config`: that of the loop which loads the checkpoint. */
   async #startFrom(earlier: CheckpointTuple, config: RunnableConfig): Promise<CheckpointTuple> {
     const namespace = namespaceOf(config);
-    this.#takeover?.add(namespace);
+    this.#discarded?.add(namespace);
     // A subgraph whose node is resumed would resume the earlier turn, and ignore its input.
     delete config.configurable?.__pregel_resuming;
     const channels = graphAt(this.#graph, nodesOn(this.#graph, namespace))?.channels;

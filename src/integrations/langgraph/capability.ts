@@ -12,7 +12,6 @@ import { GRAPH_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import { asGraph, CAPABILITY_OPTIONS, type Context, capability, type Offer } from '../../core/runtime/adapter/index.js';
 import type { Price } from '../ai/prices.js';
 import { setHost } from './contexts.js';
-import { Takeovers } from './defaults-0.2/takeovers.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { ModelMeter } from './meter.js';
 import { separateCaches } from './node-cache.js';
@@ -52,7 +51,7 @@ const OPTIONS: NamesOf<GraphOptions<z.ZodType, z.ZodType>> = {
  * of it that the `output` schema names.
  *
  * interrupt() waits for a person without holding a slot. It returns the approver's data or note, true if there is
- * neither, or false after a refusal. With defaults 0.3, a refusal ends the task instead.
+ * neither. A refusal ends the task.
  * The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
  */
 export function graphCapability<
@@ -73,13 +72,10 @@ export function graphCapability<
         `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
         'Call interrupt() in a node instead',
       );
-  const takeovers = new Takeovers();
   for (const each of [graph, config]) separateCaches(each);
   const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
-    return asGraph(context, () =>
-      takeovers.during(context, (custody) => new GraphRun(run, context, custody).run(input)),
-    );
+    return asGraph(context, () => new GraphRun(run, context).run(input));
   };
   const offer = capability(name, ofCapability(rest)).handle(async (input, context) => {
     const meter = new ModelMeter(context, prices);

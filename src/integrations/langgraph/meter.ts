@@ -1,18 +1,14 @@
 // Reserves and charges the calls of LangChain models that a handler makes, in a graph or elsewhere.
-//
-// At level 0.2, a program may report this usage itself, in any task of the tree and at any time. No report says which
-// calls it covers, so none is charged.
 
 import { BaseCallbackHandler, type HandleLLMNewTokenCallbackFields } from '@langchain/core/callbacks/base';
 import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/core/messages';
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
 import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
-import { warnOnce } from '../../base/errors/warn-once.js';
-import { chargesAllModels, payingContext } from '../../core/context/payer.js';
+import { payingContext } from '../../core/context/payer.js';
 import { currentWork, type RunningWork } from '../../core/context/running-work.js';
 import { type CallReservation, type Context, servicesOf } from '../../core/runtime/adapter/index.js';
-import { Account, type Bill, isMetered } from '../ai/account.js';
+import { Account, type Bill } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
@@ -20,7 +16,6 @@ import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { describeCall, type Fields, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
-import { strategiesOf } from './strategies.js';
 
 interface Call extends Omit<Bill, 'cost'> {
   readonly account: Account;
@@ -60,7 +55,7 @@ export function meterOfWork(work: RunningWork | undefined): ModelMeter | undefin
 
 export const modelsHooked = hookModels(() => {
   const work = currentWork();
-  return work && { chargesModels: chargesAllModels(work), findMeter: () => meterOfWork(work) };
+  return work && { findMeter: () => meterOfWork(work) };
 });
 
 export class ModelMeter extends BaseCallbackHandler {
@@ -72,7 +67,6 @@ export class ModelMeter extends BaseCallbackHandler {
   readonly #work = currentWork();
   readonly #prices: Description['prices'];
   readonly #calls = new Map<string, Call>();
-  #hasCheckedBudget = false;
 
   /** It becomes the meter of this handler. */
   constructor(context: Context, prices?: Description['prices']) {
@@ -91,7 +85,6 @@ export class ModelMeter extends BaseCallbackHandler {
     [messages = []]: BaseMessage[][],
     ...[id, parent, extra, , metadata = {}]: Start
   ): Promise<void> {
-    if (strategiesOf(this.#context).models === 'not charged') return this.#warnIfBudgeted();
     const prices = metadata.muster_prices as Description['prices'];
     const described = { ...describeCall(serialized, messages, Object(extra?.invocation_params), metadata), prices };
     const step = metadata.langgraph_node as string | undefined;
@@ -136,7 +129,6 @@ export class ModelMeter extends BaseCallbackHandler {
 
   /** Meters a call that reaches no callback, and whose usage is unknown. */
   async around<T>(described: Description, step: string | undefined, send: () => Promise<T>): Promise<T> {
-    if (!isMetered(this.#context)) return send();
     await modelsHooked;
     const id = servicesOf(this.#context.client).names.name(12);
     return asOneCall(async () => {
@@ -148,16 +140,6 @@ export class ModelMeter extends BaseCallbackHandler {
       await this.#end(id, { received_bytes: 0 });
       return result;
     });
-  }
-
-  async #warnIfBudgeted(): Promise<void> {
-    if (this.#hasCheckedBudget) return;
-    this.#hasCheckedBudget = true;
-    const { limits } = await (await Account.of(this.#context)).budget();
-    if (Object.keys(limits).length === 0) return;
-    warnOnce(
-      'a handler calls a LangChain model under a budget, but defaults 0.2 do not charge such calls. Unless you report their usage with spend(), set MUSTER_DEFAULTS=0.3',
-    );
   }
 
   async #begin(id: string, described: Description, { step, parent, signal }: Beginning): Promise<void> {

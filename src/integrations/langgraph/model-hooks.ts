@@ -17,7 +17,6 @@ export const METER_NAME = 'MusterModelMeter';
 
 /** The work in whose context a call begins. */
 interface Caller {
-  readonly chargesModels: boolean;
   /** Throws if the call must not be sent. */
   findMeter(): BaseCallbackHandler | undefined;
 }
@@ -92,7 +91,7 @@ const meteredGenerate =
       const caller = findCaller();
       const generate = (some: unknown) =>
         currentCall.run(caller && newCall(caller), () => method.call(this, some, ...rest));
-      if (!caller?.chargesModels || (prompts as unknown[]).length < 2) return generate(prompts);
+      if (caller === undefined || (prompts as unknown[]).length < 2) return generate(prompts);
       // LangChain sends no prompt until all have begun, so their reservations would wait for each other.
       const results = (await Promise.all((prompts as unknown[]).map((prompt) => generate([prompt])))) as LLMResult[];
       const outputs = results.flatMap(({ llmOutput }) => llmOutput ?? []);

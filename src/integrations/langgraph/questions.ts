@@ -3,20 +3,13 @@
 import { markHandled } from '../../base/async/mark-handled.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
-import { changedReadings, replaceReadings } from '../../base/time/readings.js';
-import { type Asked, questionOf, type StepEntry } from '../../core/runtime/adapter/history.js';
-import {
-  type Context,
-  GRAPH_STEP,
-  type GraphSteps,
-  MAX_CHANGES,
-  storedQuestion,
-} from '../../core/runtime/adapter/index.js';
+import type { StepEntry } from '../../core/runtime/adapter/history.js';
+import { type Context, GRAPH_STEP, type GraphSteps, MAX_CHANGES, taskOf } from '../../core/runtime/adapter/index.js';
 import { answerOf, dataSchemaOf, declines, expectsRefusal, keyOf, textOf } from './answers.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { QuestionRefused } from './graphs/errors.js';
 import type { Question } from './invoke.js';
-import { strategiesOf } from './strategies.js';
+import { askedByOuterNode } from './refusals.js';
 
 export interface Answered {
   readonly question: Question;
@@ -47,15 +40,17 @@ export class Questions {
   readonly #steps: GraphSteps;
   readonly #context: Context;
   readonly #saver: AttemptSaver;
+  readonly #beganAtLevel02: boolean;
+  /** By the own name of a question: the id under which level 0.2 recorded it. */
+  readonly #recordedIds = new Map<string, string>();
   /** The questions that have not been withdrawn, by the name of their step. */
   readonly #requests = new Map<string, Request>();
-  /** By the own name of a question: the decided step that asked it at an earlier time. */
-  readonly #decided = new Map<string, { readonly name: string; readonly asked: Asked }>();
 
   constructor(steps: GraphSteps, context: Context, saver: AttemptSaver) {
     this.#saver = saver;
     this.#steps = steps;
     this.#context = context;
+    this.#beganAtLevel02 = taskOf(context).beganAtLevel02;
   }
 
   /** Asks these questions, and resolves to the answers that they have. If there are none, it withdraws all others. */
@@ -79,29 +74,11 @@ export class Questions {
     return given;
   }
 
-  /**
-   * Finds the decisions that differ from these questions only in the time, or in words that differ from `earlier`, the
-   * questions of the run before. Resolves to false if a question was decided with another text.
-   */
-  async recognize(questions: readonly Question[], earlier: readonly Question[] = []): Promise<boolean> {
-    const now = (await this.#steps.open()).now();
-    for (const [question, decided] of await this.#changed(questions)) {
-      const other = textOf(earlier.find(({ id }) => id === question.id) ?? question);
-      const same = decided.findLast((step) => {
-        const value = withSeenWords(textOf(question), other, questionOf(step.asked) ?? '');
-        return isAskedLater({ ...question, value }, step, now);
-      });
-      if (same !== undefined) this.#decided.set(ownNameOf(question), { name: same.name, asked: same.asked! });
-    }
-    return (await this.#changed(questions)).length === 0;
-  }
-
   /** Reports the questions that were decided with another text, which ask() will ask again. Rejects with GRAPH_CHANGED. */
   async reportChanges(questions: readonly Question[]): Promise<void> {
     const history = await this.#steps.open();
-    const isExact = strategiesOf(this.#context).questions === 'exact';
     for (const [question, decided] of await this.#changed(questions)) {
-      if (isExact && decided.length >= MAX_CHANGES) {
+      if (decided.length >= MAX_CHANGES && !this.#beganAtLevel02) {
         // A replay then asks again.
         await history.repeat(decided.map(({ name }) => name));
         throw new NonRetryableError(
@@ -137,7 +114,8 @@ export class Questions {
   /** Drops all decisions at the position of a question, so that ask() asks it again. */
   async reopen(question: Question): Promise<void> {
     const history = await this.#steps.open();
-    const decided = [...history.progress.steps.keys()].filter((name) => name.startsWith(positionOf(question)));
+    const position = positionOf(this.#asRecorded(question));
+    const decided = [...history.progress.steps.keys()].filter((name) => name.startsWith(position));
     for (const name of decided) this.#requests.delete(name);
     await history.repeat(decided);
   }
@@ -179,8 +157,29 @@ export class Questions {
   }
 
   #nameOf(question: Question): string {
-    const own = ownNameOf(question);
-    return this.#decided.get(own)?.name ?? own;
+    return ownNameOf(this.#asRecorded(question));
+  }
+
+  #asRecorded(question: Question): Question {
+    const id = this.#recordedIds.get(ownNameOf(question));
+    return id === undefined ? question : { ...question, id };
+  }
+
+  /**
+   * At level 0.2, the parallel calls of a ToolNode had no tasks, so their questions were recorded as those of the node.
+   * Such a record applies to the only question with its text.
+   */
+  async findRecords(questions: readonly Question[]): Promise<void> {
+    if (!this.#beganAtLevel02) return;
+    const { steps, waits } = (await this.#steps.open()).progress;
+    for (const question of questions) {
+      if (questions.some((other) => other !== question && textOf(other) === textOf(question))) continue;
+      const id = askedByOuterNode(this.#saver, question.id).find((outer) => {
+        const name = ownNameOf({ ...question, id: outer });
+        return steps.has(name) || waits.has(name);
+      });
+      if (id !== undefined) this.#recordedIds.set(ownNameOf(question), id);
+    }
   }
 
   async #withdraw(isObsolete: (name: string) => boolean): Promise<void> {
@@ -201,12 +200,16 @@ export class Questions {
   async #fittingAnswer(question: Question): Promise<Answered> {
     const schema = dataSchemaOf(question);
     const options = { question: textOf(question), ...(schema && { schema }) };
-    const own = ownNameOf(question);
-    const { name = own, asked } = this.#decided.get(own) ?? {};
+    const recorded = this.#asRecorded(question);
     const history = await this.#steps.open();
+    // Level 0.2 passed a recorded refusal to the node, which has continued since.
+    const hasReceivedRefusal =
+      this.#beganAtLevel02 &&
+      history.progress.steps.has(ownNameOf(recorded)) &&
+      !this.#saver.notes.has(REFUSED + question.id);
     for (;;) {
-      const decision = await history.decision(name, keyOf(question), options, asked);
-      if (!decision.approved && strategiesOf(this.#context).refusal === 'ends graph' && !expectsRefusal(question))
+      const decision = await history.decision(ownNameOf(recorded), keyOf(recorded), options);
+      if (!decision.approved && !hasReceivedRefusal && !expectsRefusal(question))
         return { question, value: false, refusal: decision.comment ?? decision.outcome };
       const answer = answerOf(question, decision);
       if ('value' in answer) return { question, value: answer.value };
@@ -222,24 +225,4 @@ export class Questions {
     });
     await (await this.#steps.open()).repeat([this.#nameOf(question)]);
   }
-}
-
-/** The words of a string, and what separates them. A time of day is one part. */
-const partsOf = (text: string): string[] => text.split(/(\d{1,2}:\d\d:\d\d(?:\.\d+)?(?:\s[AP]M)?|[^\p{L}\p{N}]+)/u);
-
-/** Two runs of the same code have asked `text` and `other`. Where they differ, the result has the words of `seen`. */
-function withSeenWords(text: string, other: string, seen: string): string {
-  const parts = partsOf(text);
-  const otherParts = partsOf(other);
-  const seenParts = partsOf(seen);
-  if (parts.length !== otherParts.length) return text;
-  return parts.map((part, i) => (part === otherParts[i] ? part : (seenParts[i] ?? part))).join('');
-}
-
-/** Whether the question is exactly the decided one, once the time at which that was asked replaces the present time. */
-function isAskedLater(question: Question, { name, asked, at = 0, ms = 0 }: StepEntry, now: number): boolean {
-  const shown = storedQuestion(textOf(question));
-  const changed = changedReadings(questionOf(asked) ?? '', shown, { before: at - ms, after: now, atAnyDistance: true });
-  const earlier = new Map(changed?.map(([before, after]) => [after, before]));
-  return ownNameOf({ ...question, value: replaceReadings(textOf(question), earlier) }) === name;
 }

@@ -1,8 +1,8 @@
 // Stops a node that skips a question which was answered with no, because its code or its data has changed.
 //
 // Invariant: until a node has reached that question again, it begins only the effects that it had begun before it
-// asked, and no node follows it. Its plain code cannot be stopped, so with defaults 0.3 the node does not start at all
-// if its function has changed.
+// asked, and no node follows it. Its plain code cannot be stopped, so the node does not start at all if its function
+// has changed.
 import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphInterrupt, isParentCommand } from '@langchain/langgraph';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
@@ -32,6 +32,13 @@ interface Asked extends NodeRun {
 
 const ASKED = 'asked ';
 
+/** The ids of the questions that the node around this question's task has asked itself. */
+export function askedByOuterNode({ notes }: AttemptSaver, id: string): string[] {
+  const own = (notes.get(ASKED + id) as Asked | undefined)?.namespace;
+  const all = [...notes].flatMap(([key, note]) => (key.startsWith(ASKED) ? [note as Asked] : []));
+  return all.flatMap((asked) => (own !== undefined && isWithin(own, asked.namespace) ? asked.id : []));
+}
+
 /** Watches one invocation. */
 export class Refusals extends BaseCallbackHandler {
   name = 'MusterRefusals';
@@ -39,7 +46,7 @@ export class Refusals extends BaseCallbackHandler {
   override raiseError = true;
   readonly #saver: AttemptSaver;
   readonly #refused: readonly Asked[];
-  readonly #graph: object | undefined;
+  readonly #graph: object;
   /** By LangChain's id of the run. */
   readonly #byRun = new Map<string, NodeRun>();
   readonly #byNamespace = new Map<string | undefined, NodeRun>();
@@ -47,8 +54,8 @@ export class Refusals extends BaseCallbackHandler {
   readonly #noted = new Set<string>();
   #stop: Error | undefined;
 
-  /** `refused`: the ids of questions. Without `graph`, a changed node may start. */
-  constructor(saver: AttemptSaver, refused: readonly string[], graph: object | undefined) {
+  /** `refused`: the ids of questions. */
+  constructor(saver: AttemptSaver, refused: readonly string[], graph: object) {
     super();
     this.#graph = graph;
     this.#saver = saver;
@@ -132,7 +139,7 @@ export class Refusals extends BaseCallbackHandler {
       if (this.#noted.has(question.id)) continue;
       this.#noted.add(question.id);
       // What a review forbids is a tool call, which beforeEffect() stops.
-      const code = isReview(question) ? undefined : this.#graph && codeOf(this.#graph, node.namespace);
+      const code = isReview(question) ? undefined : codeOf(this.#graph, node.namespace);
       await this.#note({ ...node, code, id: question.id, key: keyOf(question) });
     }
   }
@@ -141,7 +148,7 @@ export class Refusals extends BaseCallbackHandler {
   #changeIn(starting: string): Error | undefined {
     for (const { namespace, key, code, outcome } of this.#refused) {
       const isAffected = namespace === starting || (isWithin(namespace, starting) && outcome !== 'read');
-      if (isAffected && code && this.#graph && codeOf(this.#graph, namespace) !== code)
+      if (isAffected && code && codeOf(this.#graph, namespace) !== code)
         return changed(
           `A person has refused '${key}', but the code that asked has changed, so its node was not resumed. The state was kept. Next: replay the task with the earlier graph. A new task would repeat its work.`,
         );

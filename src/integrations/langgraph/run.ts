@@ -3,7 +3,6 @@
 // Invariant: a decision applies only to the question that the person saw. LangGraph matches stored answers by position,
 // and interrupt() reveals its question only if it has no answer. So after every wait, the stored answers are discarded.
 // The nodes then ask again, and `Questions` answers from the task's history those questions that are unchanged.
-// With defaults 0.2, they are discarded only at a takeover.
 
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
@@ -15,7 +14,6 @@ import { type Context, GraphSteps, servicesOf, taskOf } from '../../core/runtime
 import { AttemptSaver } from './attempt-saver.js';
 import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
 import { setHost } from './contexts.js';
-import type { Custody } from './defaults-0.2/takeovers.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { callingNode } from './namespaces.js';
 import { NodeLog } from './node-log.js';
@@ -25,7 +23,6 @@ import { RecordedAsks } from './recorded-asks.js';
 import { Refusals } from './refusals.js';
 import { RunningNodes } from './running-nodes.js';
 import { StepLimits } from './step-limits.js';
-import { strategiesOf } from './strategies.js';
 import { SuspectAnswers } from './suspect-answers.js';
 import { asTurn } from './turn.js';
 
@@ -40,8 +37,6 @@ export class GraphRun {
   readonly #suspects: SuspectAnswers;
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
-  /** Undefined if questions are compared after every answer. */
-  readonly #custody: Custody | undefined;
   readonly #watcher: Omit<QuestionWatcher, 'onInterrupt'>;
   /** Rejects when concurrent code has asked questions. */
   readonly #refused: Promise<never>;
@@ -59,11 +54,10 @@ export class GraphRun {
    */
   readonly #delivered = new Set<string>();
 
-  constructor(spec: GraphSpec, context: Context, custody: Custody | undefined) {
+  constructor(spec: GraphSpec, context: Context) {
     const steps = new GraphSteps(context);
     const asks = new RecordedAsks(context, steps);
     this.#spec = spec;
-    this.#custody = custody;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context, this.#saver);
@@ -83,7 +77,6 @@ export class GraphRun {
     let refuse!: (error: Error) => void;
     this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
     this.#watcher = {
-      owners: custody?.owners,
       onConcurrent: () => {
         if (context.signal.aborted && !this.#isRefused)
           inBackground(
@@ -111,13 +104,7 @@ export class GraphRun {
       let { state, questions } = await this.#begin(input);
       while (questions.length > 0) {
         await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
-        if (this.#custody?.takeover !== undefined && !(await this.#questions.recognize(questions))) {
-          // A second run shows which words of the questions vary without a deployment.
-          const earlier = questions;
-          ({ state, questions } = await this.#invoke(null));
-          if (questions.length === 0) break;
-          await this.#questions.recognize(questions, earlier);
-        }
+        await this.#questions.findRecords(questions);
         await this.#suspects.onAsked(questions);
         await this.#questions.reportChanges(questions);
         ({ state, questions } = await this.#answer(questions));
@@ -127,6 +114,7 @@ export class GraphRun {
       // Another agent continues after the last step.
       if (isGraphDrained(error)) taskOf(context).handBack(error);
       await this.#suspects.onFailure(error, this.#refusals?.questionsOfFailedNodes() ?? []);
+      if (this.#isRefused) throw taskOf(context).refusal(concurrentQuestions());
       throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
     } finally {
       off();
@@ -139,15 +127,13 @@ export class GraphRun {
     const open = stored === undefined ? [] : this.#openQuestions(stored);
     if (this.#delivered.has(LATE_BRANCH)) {
       await this.#markDelivered([[LATE_BRANCH, []]]);
+      this.#isRefused = true;
       throw concurrentQuestions();
     }
     // This moves the decisions that were made during the suspension into the history.
-    const given = await this.#questions.ask(open);
-    const takeover = this.#custody === undefined ? new Set<string>() : this.#custody.takeover;
-    const isUnchecked = takeover?.has('') === false;
-    if (takeover !== undefined) this.#saver.discardAnswers(takeover);
-    if (stored === undefined) return this.#invoke(input);
-    return isUnchecked ? this.#askAgain() : this.#resume(given);
+    await this.#questions.ask(open);
+    this.#saver.discardAnswers();
+    return stored === undefined ? this.#invoke(input) : this.#askAgain();
   }
 
   async #answer(questions: readonly Question[]): Promise<Invocation> {
@@ -156,9 +142,8 @@ export class GraphRun {
     const given = (await this.#questions.ask(questions)).filter(({ question }) => !unasked.has(question.id));
     if (given.length > 0) return this.#resume(given);
     await Promise.race([this.#questions.answered(), this.#refused]);
-    const answers = await this.#questions.ask(questions);
-    if (this.#custody !== undefined) return this.#resume(answers);
-    this.#saver.discardAnswers(new Set());
+    await this.#questions.ask(questions);
+    this.#saver.discardAnswers();
     return this.#askAgain();
   }
 
@@ -183,7 +168,6 @@ export class GraphRun {
   }
 
   async #resume(given: readonly Answered[]): Promise<Invocation> {
-    if (given.length === 0) return this.#invoke(null);
     // A zod schema may reject what its JSON Schema allows, and the error does not name the question.
     const checked = given.find(hasSchema);
     const answers = given.filter((answer) => answer === checked || !hasSchema(answer));
@@ -217,10 +201,9 @@ export class GraphRun {
   /** Prepares the next invocation for the decisions that have been made. */
   async #applyDecisions(): Promise<Refusals> {
     const decisions = await this.#questions.decisions();
-    const { stepLimit, codeAfterRefusal } = strategiesOf(this.#context);
-    if (stepLimit === 'task') this.#saver.limits = new StepLimits(decisions.size);
+    this.#saver.limits = new StepLimits(decisions.size);
     const refused = [...decisions.keys()].filter((id) => !decisions.get(id));
-    this.#refusals = new Refusals(this.#saver, refused, codeAfterRefusal === 'pinned' ? this.#spec.graph : undefined);
+    this.#refusals = new Refusals(this.#saver, refused, this.#spec.graph);
     this.#refusals.check();
     return this.#refusals;
   }

@@ -1,5 +1,5 @@
-// Invariant: a graph is not invoked again while one of its nodes is running or its result is being stored. With defaults
-// 0.3, neither a failure nor a suspension ends the attempt then. The next run would repeat the node's effects.
+// Invariant: a graph is not invoked again while one of its nodes is running or its result is being stored. Neither a
+// failure nor a suspension ends the attempt then. The next run would repeat the node's effects.
 
 import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphBubbleUp } from '@langchain/langgraph';
@@ -8,7 +8,6 @@ import { sleep } from '../../base/time/clock.js';
 import { type Context, outputOf, servicesOf } from '../../core/runtime/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { type ChainStart, callingNode, isWithin, startedNode } from './namespaces.js';
-import { strategiesOf } from './strategies.js';
 
 const POLL_MS = 10;
 /** A node may hang, or wait for the retry of the node that has failed. */
@@ -29,7 +28,6 @@ export class RunningNodes extends BaseCallbackHandler {
   readonly #context: Context;
   readonly #saver: AttemptSaver;
   readonly #isStopped: () => boolean;
-  readonly #holdsAttempt: boolean;
   /** By LangChain's id of the run. */
   readonly #byRun = new Map<string, RunningNode>();
   readonly #byNamespace = new Map<string | undefined, RunningNode>();
@@ -40,13 +38,10 @@ export class RunningNodes extends BaseCallbackHandler {
     this.#isStopped = isStopped;
     this.#context = context;
     this.#saver = saver;
-    this.#holdsAttempt = strategiesOf(context).siblings === 'finish';
   }
 
   get isWorking(): boolean {
-    return (
-      this.#holdsAttempt && (this.#hasWork(() => true) || [...this.#byRun.values()].some((node) => node.hasFailed))
-    );
+    return this.#hasWork(() => true) || [...this.#byRun.values()].some((node) => node.hasFailed);
   }
 
   /**
@@ -85,14 +80,14 @@ export class RunningNodes extends BaseCallbackHandler {
 
   override async handleChainEnd(_output: unknown, id: string): Promise<void> {
     // Its chunks are stored before its result. GraphOutput reports their failure.
-    if (this.#holdsAttempt && this.#byRun.has(id)) await Promise.allSettled([outputOf(this.#context).stored()]);
+    if (this.#byRun.has(id)) await Promise.allSettled([outputOf(this.#context).stored()]);
     this.#forget(id);
   }
 
   override async handleChainError(error: unknown, id: string): Promise<void> {
     const failed = this.#byRun.get(id);
     // LangGraph aborts the whole step at the error of a node or of a task.
-    if (this.#holdsAttempt && failed !== undefined && !isGraphBubbleUp(error as Error)) {
+    if (failed !== undefined && !isGraphBubbleUp(error as Error)) {
       failed.hasFailed = true;
       // A node of the same step may not have reported its start yet.
       await sleep(servicesOf(this.#context.client).clock, POLL_MS);

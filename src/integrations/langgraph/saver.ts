@@ -22,6 +22,7 @@ import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors/e
 import { systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import { refusal } from '../../core/context/running-work.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/tasks/tenant-names.js';
@@ -31,7 +32,6 @@ import { servicesOf } from '../../core/runtime/adapter/index.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from './graphs/store.js';
 import type { CheckpointStore } from './graphs/turn-store.js';
-import { strategiesOf } from './strategies.js';
 
 /**
  * The resolution of a version's random fraction, which keeps two branches from one checkpoint from giving the same
@@ -44,14 +44,12 @@ interface StoredText extends Marked, Owned {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
-  /** Set if the level of defaults, and no option, made this a tenant's own thread. */
-  readonly byDefaults?: true;
 }
 
 export interface SaverOptions {
   /** LangGraph's serializer. Default: that of LangGraph. */
   readonly serde?: SerializerProtocol;
-  /** In the task of a tenant, use that tenant's own threads. false: all share them. Default: true with defaults 0.3. */
+  /** In the task of a tenant, use that tenant's own threads. false: all share them. Default: true. */
   readonly perTenant?: boolean;
   /** Use this tenant's own threads. The tasks of other tenants are refused. */
   readonly tenant?: string;
@@ -68,7 +66,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #token: Token;
   readonly #ownTenant: string | undefined;
   #turn: CheckpointStore | undefined;
-  /** undefined: the task's level of defaults decides. */
+  /** undefined: per tenant, unless that would hide a shared thread. */
   readonly #isPerTenant: boolean | undefined;
 
   /**
@@ -98,7 +96,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   get #tenant(): string | undefined {
-    if (!(this.#isPerTenant ?? strategiesOf({ client: this.#client }).threads === 'per tenant')) return undefined;
+    if (this.#isPerTenant === false) return undefined;
     const [tenant, own] = [this.#client.callerContext.tenant, this.#ownTenant];
     if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
     throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
@@ -111,27 +109,20 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   /**
-   * Invariant: a change of the level of defaults never hides a thread from a tenant. The task fails instead, because an
+   * Invariant: a tenant's own threads never hide a shared one by default. The call is refused instead, because an
    * empty thread would lose the state unnoticed, and a shared thread may have the data of several tenants.
    */
   async #checkNotHidden(name: string): Promise<void> {
     const { tenant } = this.#client.callerContext;
     if (this.#isPerTenant !== undefined || tenant === undefined) return;
     const own = tenantPrefix(tenant) + name;
-    if (strategiesOf({ client: this.#client }).threads === 'per tenant') {
-      const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
-      if (!(await exists(name)) || (await exists(own)) || isForeign(await this.#latest(name), { tenant })) return;
-      throw NotSupported(
-        `The thread '${name}' is shared by all tenants, but this task's defaults give the tenant '${tenant}' its own threads`,
+    const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
+    if (!(await exists(name)) || (await exists(own)) || isForeign(await this.#latest(name), { tenant })) return;
+    throw refusal(
+      NotSupported(
+        `The thread '${name}' is shared by all tenants, but the tenant '${tenant}' has its own threads`,
         'Give MusterSaver { perTenant: false } to keep sharing, or { perTenant: true } to start an empty thread',
-      );
-    }
-    requireOwn('graph thread', name, await this.#latest(name), { tenant });
-    // A program may use one name for a shared thread and, through another saver, for a tenant's thread.
-    if (!(await this.#latest(own))?.byDefaults) return;
-    throw NotSupported(
-      `The tenant '${tenant}' has its own thread '${name}', but with this task's defaults all tenants share threads`,
-      'Give MusterSaver { perTenant: true } to continue that thread',
+      ),
     );
   }
 
@@ -231,7 +222,6 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       checkpoint: rest,
       metadata,
       parent,
-      ...(this.#isPerTenant === undefined && this.#tenant !== undefined && { byDefaults: true }),
       ...(this.#isPerTenant === undefined && ownedBy(await this.#ownerAfter(thread))),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };

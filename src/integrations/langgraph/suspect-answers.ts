@@ -9,7 +9,6 @@ import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import type { Question } from './invoke.js';
 import type { Questions } from './questions.js';
-import { strategiesOf } from './strategies.js';
 
 /** A note: how often the task had died when the node of this question failed. Null once the node has asked again. */
 const SUSPECT = 'suspect ';
@@ -28,7 +27,7 @@ export class SuspectAnswers {
   /** `ids`: the questions of the nodes that have failed. */
   async onFailure(error: unknown, ids: readonly string[]): Promise<void> {
     const { client, signal } = this.#context;
-    if (ids.length === 0 || signal.aborted || strategiesOf(this.#context).suspectAnswers !== 'asked again') return;
+    if (ids.length === 0 || signal.aborted) return;
     if (isUnavailable(error, servicesOf(client).clock.now())) return;
     const deaths = await this.#deaths();
     for (const id of ids) await this.#saver.note(SUSPECT + id, deaths);

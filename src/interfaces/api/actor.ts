@@ -1,7 +1,6 @@
 // Identifies the caller of an HTTP request for the journal, per-caller limits and idempotency keys.
 
 import type { z } from 'zod';
-import { defaultsLevel } from '../../base/defaults.js';
 import { agentName, limitKey, taskId } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import type { Config } from '../../base/process/config.js';
@@ -57,7 +56,7 @@ export function originOf(call: { principal: Principal; traceparent: string; head
 }
 
 /** What the headers say about the work for which an agent calls. A tenant's credentials always call for that tenant. */
-function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' | 'payer' | 'defaults'> {
+function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' | 'payer'> {
   if (missingPermission(principal, 'agent') !== undefined) return {};
   const { scope } = principal;
   const read = <T>(schema: z.ZodType<T>, name: string): T | undefined =>
@@ -68,6 +67,5 @@ function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' |
     tenant: isKnown ? tenantWithin(scope, named, 'The muster-tenant header') : undefined,
     // Scoped credentials could otherwise spend the budget of a task outside their scope.
     payer: scope === undefined ? read(taskId, 'muster-payer') : undefined,
-    defaults: read(defaultsLevel, 'muster-defaults'),
   };
 }

@@ -2,7 +2,6 @@
 
 import { type Stores, storeReader } from '../../app/stores.js';
 import { tenantReader } from '../../app/tenant-reader.js';
-import { BASE_LEVEL } from '../../base/defaults.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentOf } from '../../base/instances.js';
 import { taskId } from '../../base/names.js';
@@ -34,7 +33,7 @@ export async function admitMarked(
   const mark = (task && markOfResult(task)) ?? chain.untrusted;
   const parent = isOperatorAction(route) ? taskId.safeParse(Object(body).parent).data : undefined;
   authorizeMarked(route, mark ?? (parent === undefined ? undefined : await markOfTasks(tasks, [parent])));
-  const ofTask = task?.tenant && { 'muster-tenant': task.tenant, 'muster-defaults': task.defaults ?? BASE_LEVEL };
+  const ofTask = task?.tenant && { 'muster-tenant': task.tenant };
   if (mark === chain.untrusted) return { ...headers, ...ofTask };
   return {
     ...headers,

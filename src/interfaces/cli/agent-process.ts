@@ -5,7 +5,6 @@
 import type { RunningAgent } from '../../app/agent/agent.js';
 import type { AgentDefinition } from '../../app/agent/define.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { setProgram } from '../../base/process/project.js';
 import { AgentReplaced } from '../../core/queue/registry/errors.js';
 import { agentsOf } from './commands/agent/agent-file.js';
 import { reportImports } from './commands/agent/report-imports.js';
@@ -67,7 +66,6 @@ process.on('disconnect', () => {
   void stop(1);
 });
 
-setProgram(file);
 if (process.argv.includes('--watch')) reportImports(file);
 agentsOf(file, id)
   .then(async (agents) => {

@@ -12,7 +12,7 @@ import { agentOf, isHttpInstanceOf, OVER_HTTP } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import type { HandoffTerms } from '../../core/ports/handoffs/contract.js';
-import { GRACE_MS, hasGraceIfCancelled } from '../../core/queue/admission/grace.js';
+import { GRACE_MS } from '../../core/queue/admission/grace.js';
 import type { BlobContent } from '../../core/queue/blobs/contract.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { spenderOf } from '../../core/queue/costs/rules.js';
@@ -166,8 +166,7 @@ export class HttpAgents {
     // The next heartbeat of a replica takes over the agent's id.
     const first = isReplica(record) ? agentOf(instance) : undefined;
     const news = await taskNews(this.#instance, instance, holding, { ...wait, waitMs }, first);
-    const graceMs = hasGraceIfCancelled(record.defaults) ? GRACE_MS : undefined;
-    for (const task of news.lost) this.#freeLocks(instance, task, { graceMs });
+    for (const task of news.lost) this.#freeLocks(instance, task, { graceMs: GRACE_MS });
     return news;
   }
 
@@ -426,7 +425,7 @@ export class HttpAgents {
     const holder = instance ?? task?.agent;
     if (!isOwn(holder, attempt)) return;
     this.#freeLocks(holder, id, { token });
-    if (task?.agent === holder && hasGraceIfCancelled(task.defaults)) await tasks.extend(id, token, 0);
+    if (task?.agent === holder) await tasks.extend(id, token, 0);
   }
 
   /**

@@ -2,7 +2,6 @@
 // that it leaves open end once their attempt has ended.
 
 import type { Instance } from '../../app/instance.js';
-import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { releaseInAll } from '../../core/queue/budgets/reservations.js';
@@ -79,7 +78,6 @@ export function budgetPolicyFor(
   return new BudgetPolicy({
     instance,
     isResumed: task.attempt > 1,
-    capsCompensation: defaultsAt(task.defaults ?? BASE_LEVEL).capsCompensationModels,
     drain,
     attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
     lineage: () => message,
@@ -119,8 +117,7 @@ export class HttpBudgets {
   async reserve(attempt: HttpAttempt, request: HttpReservation, signal?: AbortSignal): Promise<boolean> {
     const { task, token, holder } = attempt;
     const { estimate, ...wanted } = this.#wanted({ spender: spenderOf(task), token }, request);
-    const isCharged = defaultsAt(task.defaults ?? BASE_LEVEL).chargesLostReservations;
-    const ifLost = request.call !== undefined ? { estimate } : isCharged && { estimate, ifInterrupted: task.attempt };
+    const ifLost = request.call !== undefined ? { estimate } : { estimate, ifInterrupted: task.attempt };
     const policy = budgetPolicyFor(this.#instance, attempt, request.drain);
     const answer = await policy.reserve({ ...wanted, ...ifLost, holder, signal });
     if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop);

@@ -6,7 +6,6 @@ import type { InputCheck } from '../../app/manager/on-behalf/input-check.js';
 import { passesBreakers } from '../../app/manager/on-behalf/probe.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
-import type { DefaultsLevel } from '../../base/defaults.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { checkAgainst } from '../../base/json/schema.js';
 import type { CapabilityRecord } from '../../core/queue/registry/contract.js';
@@ -30,7 +29,6 @@ export interface DeliveryClaimerDeps {
   readonly holder: string;
   /** The ids of the tasks that the agent reports as running. */
   readonly holding: readonly string[];
-  readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
   /** The capabilities of an agent with a release. */
   readonly released: readonly CapabilityRecord[] | undefined;
@@ -53,10 +51,6 @@ export class DeliveryClaimer implements Claimer {
 
   get holder(): string {
     return this.#deps.holder;
-  }
-
-  get defaults(): DefaultsLevel | undefined {
-    return this.#deps.defaults;
   }
 
   get isOver(): boolean {
@@ -104,8 +98,8 @@ export class DeliveryClaimer implements Claimer {
 
   /** If the response is lost, the agent keeps the task without receiving it, and its next claim returns it. */
   async #pick(turn: PickTurn, capabilities: readonly string[]): Promise<HttpTask | undefined> {
-    const { agentId: agent, holder, defaults } = this.#deps;
-    const claimed = await pickTask(this.#instance, { ...turn, agent, holder, defaults, capabilities }).catch(
+    const { agentId: agent, holder } = this.#deps;
+    const claimed = await pickTask(this.#instance, { ...turn, agent, holder, capabilities }).catch(
       (error) => void reportFailure(this.#instance.emitter, 'claim', error),
     );
     if (claimed === undefined) this.#empty.add(turn);

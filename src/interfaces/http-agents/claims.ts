@@ -122,7 +122,6 @@ export class HttpClaims {
         replaced: replaced.signal,
         consumers: this.#consumers,
         checkInput,
-        defaults: record.defaults,
         release: record.release,
         capabilities: record.capabilities,
         turns: this.#turnsOf(

@@ -6,7 +6,6 @@ import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
 import type { InputCheck } from '../../app/manager/on-behalf/input-check.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
-import type { DefaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../core/queue/breakers/capability.js';
@@ -33,7 +32,6 @@ export interface HttpPollDeps {
   readonly watchesPicks: boolean;
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
-  readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
   readonly release: string | undefined;
   /** As registered. */
@@ -87,7 +85,6 @@ export class HttpPoll implements QueueWaiter {
       holder,
       holding,
       checkInput,
-      defaults: deps.defaults,
       released: deps.release === undefined ? undefined : deps.capabilities,
       isOver,
       // Another process may have taken over an inbox that a replica reads. Its next claim finds that out.

@@ -86,17 +86,11 @@ async function threadOf({ client, origin }: Caller, { thread, tenant, task: id }
   if (own !== undefined && tenant !== undefined && tenant !== own)
     throw InvalidInput(`The thread '${thread}'`, `task '${id}' belongs to the tenant '${own}', and not to '${tenant}'`);
   const scope = origin?.scope;
-  const stored = httpThread(
+  return httpThread(
     tenantWithin(scope, own ?? tenant ?? origin?.tenant, `The thread '${thread}'`),
     scope?.capabilities,
     thread,
   );
-  const isAmbient = origin?.tenant !== undefined && (own ?? tenant ?? scope?.tenants) === undefined;
-  if (!isAmbient || client.callerContext.defaults.threadsPerTenant) return stored;
-  // Requests and listeners of 0.2.0 had no tenant, so they continue an existing thread that has none.
-  const shared = httpThread(undefined, scope?.capabilities, thread);
-  const exists = async (each: string) => (await client.instance.ports.graphs.list(each, { limit: 1 })).length > 0;
-  return (await exists(shared)) && !(await exists(stored)) ? shared : stored;
 }
 
 const saveInThread = operation({

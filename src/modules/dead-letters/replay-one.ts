@@ -6,7 +6,7 @@ import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import { addressOf } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../base/bus/port.js';
 import { exchangeName, subscriptionKey, subscriptionQueue } from '../../base/bus/topology.js';
-import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
+import type { StoredLevel } from '../../base/defaults.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
@@ -247,9 +247,7 @@ async function resubmit(
   const continues = history?.status === 'failed';
   if (continues) await deps.workflows.write(decoded.id, { set: { isReplayed: true } });
   const hasBegun = (letter.attempts ?? 0) > 0 || (continues && history.isHidden !== true);
-  const level = hasBegun
-    ? ((continues ? history.defaults : undefined) ?? decoded.task.defaults ?? BASE_LEVEL)
-    : undefined;
+  const level = hasBegun ? ((continues ? history.defaults : undefined) ?? decoded.task.defaults ?? '0.2') : undefined;
   const result = await storeAgain(deps, decoded.id, decoded.task, letter, original, level);
   if (continues && result.outcome === 'refused' && !result.isObsolete)
     await deps.workflows.write(decoded.id, { set: { isReplayed: null } });
@@ -267,7 +265,7 @@ async function storeAgain(
   task: TaskMessage,
   letter: DeadLetter,
   original: IncomingMessage | undefined,
-  defaults?: DefaultsLevel,
+  defaults?: StoredLevel,
 ): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
   const record = { ...prepareForeign(id, task, traceparent, deps), ...(defaults && { defaults }) };

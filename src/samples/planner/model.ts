@@ -46,8 +46,7 @@ export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: Mo
       maxOutputTokens: maxOutputTokens ?? config.MUSTER_PLANNER_MAX_TOKENS,
     };
     // The name identifies the call, so a running workflow survives an upgrade that rewords a prompt.
-    const key = flow.context.client.callerContext.defaults.exactConversations ? name : undefined;
-    const recorded = durable(flow).model(chosen, { ...modelOptions, prices, name, key, changedPrompt: 'reuse' });
+    const recorded = durable(flow).model(chosen, { ...modelOptions, prices, name, key: name });
     const { content, finishReason } = (await showingRetries(flow, () =>
       recorded.doGenerate(request as never),
     )) as Answer;

@@ -132,17 +132,15 @@ export async function codeReview(
   // These run first, because a checker that executes code could modify the files.
   const patterns = await patternCheck(directory, present, added);
   const content = await contentCheck(directory, present, added);
-  const commands = await reviewCommands(directory, { base, head }, present, context);
+  const commands = await reviewCommands(directory, { base, head }, present, signal);
   const checks: CheckReport[] = [];
   for (const checker of checkers) checks.push(await runChecker(checker, options));
   checks.push(patterns, content);
   await context.progress(0.6, 'checkers finished');
 
   const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);
-  const findings = [...(byModel?.findings ?? []), ...[...checks, commands].flatMap((check) => check.findings)].sort(
-    bySeverity,
-  );
-  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed), ...commands.unchecked];
+  const findings = [...(byModel?.findings ?? []), ...checks.flatMap((check) => check.findings)].sort(bySeverity);
+  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed), ...commands];
   const review = {
     repo: source.path,
     commit: head,
@@ -160,31 +158,15 @@ export async function codeReview(
   return { ...review, files: report === null ? [] : [report] };
 }
 
-/** At defaults 0.2, the scripts of the root package are a warning instead of a gap. Neither lets the review approve. */
+/** The commands that the change edits, which no check can judge. */
 async function reviewCommands(
   directory: string,
   commits: { readonly base: string; readonly head: string },
   files: readonly string[],
-  { client, signal }: ReferenceContext,
-): Promise<Pick<CheckReport, 'findings' | 'unchecked'>> {
+  signal: AbortSignal,
+): Promise<string[]> {
   const before = await treeOf(directory, commits.base, signal);
-  const head = await treeOf(directory, commits.head, signal);
-  const isGap = (file: string) => file !== 'package.json' || client.callerContext?.defaults.scriptsAreGaps === true;
-  const warnings = await editedCommands(
-    before,
-    head,
-    files.filter((file) => !isGap(file)),
-  );
-  return {
-    findings: warnings.map((message) => ({
-      file: 'package.json',
-      line: 1,
-      rule: 'scripts',
-      severity: 'warning',
-      message,
-    })),
-    unchecked: await editedCommands(before, head, files.filter(isGap)),
-  };
+  return editedCommands(before, await treeOf(directory, commits.head, signal), files);
 }
 
 /** Installing can execute code from the commit, so it requires `execute`. */

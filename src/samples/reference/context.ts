@@ -3,7 +3,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import type { Defaults } from '../../base/defaults.js';
 import { quoted, ReferenceFailure } from '../../integrations/repositories/errors.js';
 import { pruneBeside } from '../../integrations/repositories/prune.js';
 import { openRepository, resolveCommit, type SourceRepository } from '../../integrations/repositories/repository.js';
@@ -29,7 +28,6 @@ export interface ReferenceContext {
       /** `redis` is undefined in memory. */
       readonly ports?: { readonly redis?: unknown };
     };
-    readonly callerContext?: { readonly defaults: Pick<Defaults, 'declaredEnvironments' | 'scriptsAreGaps'> };
   };
   /** The results of the task's dependencies, by their key in the run. */
   dependencies(): Promise<Record<string, unknown>>;

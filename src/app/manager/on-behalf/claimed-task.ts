@@ -1,6 +1,5 @@
 // Prepares a claimed task for the response to an HTTP or bus-only agent.
 
-import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { type Priority, toPriority } from '../../../base/priority.js';
@@ -54,7 +53,7 @@ export interface HttpTask {
   /** Its own limits and those that its capability declares. */
   readonly limits?: readonly string[] | undefined;
   readonly untrusted?: Untrusted | undefined;
-  readonly defaults?: DefaultsLevel;
+  readonly defaults?: '0.3';
   readonly passages?: Passage[] | undefined;
 }
 
@@ -148,6 +147,6 @@ function toHttpTask(claimed: Claimed): HttpTask {
     ...(message.budgeted && { budgeted: true }),
     limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),
-    ...levelField(levelOfTask(grant.defaults, message)),
+    ...levelOfTask(grant, message),
   };
 }

@@ -123,7 +123,6 @@ function messageOf({ config, ports }: Instance, agent: AgentRecord, sent: Report
 function claimerOf(instance: Instance, agent: AgentRecord, nonce: string): Claimer {
   return {
     holder: agent.instance,
-    defaults: agent.defaults,
     nonce: Number.parseInt(hash('sha256', nonce, 'hex').slice(0, 12), 16),
     isOver: false,
     ready: ({ id }) => takesTask(instance, agent, id),

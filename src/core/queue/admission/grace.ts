@@ -1,17 +1,13 @@
 // How long an attempt that has timed out or was cancelled excludes other tasks while its handler is still running.
-import { BASE_LEVEL, type DefaultsLevel, defaultsAt } from '../../../base/defaults.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import type { AttemptStore } from '../tasks/store.js';
 import type { Grant } from '../tasks/store-types.js';
 
 export const GRACE_MS = 30_000;
 
-export const hasGraceIfCancelled = (level: DefaultsLevel | undefined): boolean =>
-  defaultsAt(level ?? BASE_LEVEL).cancelledKeepsSlots;
-
 /** Records that the handler of `holder` has returned, if its task was cancelled. Other tasks may then start. */
 export async function endGraceOf(tasks: AttemptStore, task: Task, holder: string): Promise<void> {
-  if ((task.status !== 'cancelled' && task.status !== 'dead') || !hasGraceIfCancelled(task.defaults)) return;
+  if (task.status !== 'cancelled' && task.status !== 'dead') return;
   const token = await tasks.token(task.id, holder, task.status);
   if (token !== undefined) await tasks.extend(task.id, token, 0);
 }

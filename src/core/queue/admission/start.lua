@@ -27,10 +27,10 @@ local function obstacle_of(id, task, instance)
 end
 
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
---   then '@' and its level of defaults if it has one, then ';' and its limits if its capability declares some, then its
+--   then '@' and its TASK.defaults if it has that, then ';' and its limits if its capability declares some, then its
 --   mark if it is untrusted.
 -- Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
-local function begin_attempt(id, task, holder, level, unsaved)
+local function begin_attempt(id, task, holder, unsaved)
   local key = KEY.task(id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
   local token = keeps_token[task] and tonumber(task.token) or math.max((tonumber(task.token) or 0) + 1, now_us)
@@ -38,9 +38,9 @@ local function begin_attempt(id, task, holder, level, unsaved)
   if task.cached and not keeps_token[task] then lazy.forget_targets(id, task) end
   local attempt = digits(next_attempt(task))
   task.token, task.ready_at = digits(token), task.ready_at or NOW
-  -- The first attempt fixes the level of defaults. A task that has begun without the field has level 0.
-  if level ~= BASE_LEVEL and attempt == '1' and not task.defaults then
-    task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
+  -- See tasks/rules/level.ts.
+  if attempt == '1' and not task.defaults then
+    task.defaults, unsaved = '1', { TASK.defaults, '1', unpack(unsaved or {}) }
   end
   if has_releases() then unsaved = { TASK.ran_on, lazy.pins.started(id, task, holder), unpack(unsaved or {}) } end
   if (task.counted_in or is_loaded('backlog')) and lazy.backlog.started(id, task) then
@@ -90,11 +90,10 @@ end
 
 -- Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then.
 -- `instance`: the agent | nil: one with a free slot.
--- `level`: with `instance`, the index of that agent's level of defaults.
 -- `batch`: if given, index changes may be collected in its tables `held` and `not_ready`, which the caller must write.
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
-local function try_start(id, task, instance, level, batch, unsaved)
+local function try_start(id, task, instance, batch, unsaved)
   local obstacle, refusal = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle, refusal end
   if not instance then
@@ -103,7 +102,7 @@ local function try_start(id, task, instance, level, batch, unsaved)
     -- In the buffer of an agent, a task would hold a slot of its limit without running, could be lost a second time, or
     -- could start after its message has expired.
     local may_buffer = not task.limit and not task.lost_attempts and not task.start_by
-    instance, level = lazy.free_agents.assign(id, task, batch and batch.held, may_buffer)
+    instance = lazy.free_agents.assign(id, task, batch and batch.held, may_buffer)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, KEY.held(instance), id)
@@ -125,16 +124,16 @@ local function try_start(id, task, instance, level, batch, unsaved)
   if task.withheld_by then lazy.gates.forget(id, task) end
   if has_gates() then lazy.gates.started(id, task) end
   if is_suspect(task) then lazy.suspects.started(id, task, instance) end
-  return begin_attempt(id, task, instance, level, unsaved), instance
+  return begin_attempt(id, task, instance, unsaved), instance
 end
 
 -- Removes the obstacle that try_start has found, or makes the task wait at it. -> as for start_or_wait
-local function meet_obstacle(id, task, holder, level, ready, obstacle, refusal)
+local function meet_obstacle(id, task, holder, ready, obstacle, refusal)
   local grant
   if obstacle == 'outdated' then
     if task.limit then lazy.limits.give_back(id, task) end
     lazy.limits.apply_declared(id, task)
-    grant, obstacle, refusal = try_start(id, task, holder, level)
+    grant, obstacle, refusal = try_start(id, task, holder)
   end
   if grant or obstacle == 'ended' then return grant end
   if obstacle == 'gate' then
@@ -151,7 +150,7 @@ local function meet_obstacle(id, task, holder, level, ready, obstacle, refusal)
   if
     obstacle == 'locks' and lazy.task_locks.take_or_wait(id, task) or task.limit and lazy.limits.step_back(id, task)
   then
-    grant = try_start(id, task, holder, level)
+    grant = try_start(id, task, holder)
     return grant
   end
   if task.withheld_by then lazy.gates.forget(id, task) end
@@ -163,8 +162,8 @@ end
 
 -- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent may not take is added to
 -- `ready`. -> the grant | nil and the obstacle
-local function start_or_wait(id, task, holder, level, ready, batch)
-  local grant, obstacle, refusal = try_start(id, task, holder, level, batch)
+local function start_or_wait(id, task, holder, ready, batch)
+  local grant, obstacle, refusal = try_start(id, task, holder, batch)
   if grant then return grant end
-  return lazy.meet_obstacle(id, task, holder, level, ready, obstacle, refusal)
+  return lazy.meet_obstacle(id, task, holder, ready, obstacle, refusal)
 end

@@ -31,8 +31,8 @@ export function leftLocks(instance: CoreInstance): Service {
 }
 
 /** The task store releases the locks of a cancelled task in its own partition when the task's grace period ends. */
-function hasLeft({ id, status, defaults, finished_at: at = '' }: EndedTask, now: number): boolean {
-  const mayBeStopping = defaults !== undefined && status !== 'completed' && partitionOf(id) === 0;
+function hasLeft({ id, status, finished_at: at = '' }: EndedTask, now: number): boolean {
+  const mayBeStopping = status !== 'completed' && partitionOf(id) === 0;
   return ENDED.includes(status) && !(mayBeStopping && now - Date.parse(at) < LEFT_MS);
 }
 

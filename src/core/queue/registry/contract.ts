@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
-import { defaultsLevel } from '../../../base/defaults.js';
+import { defaultsOption, type StoredLevel, storedLevel } from '../../../base/defaults.js';
 import { agentOf } from '../../../base/instances.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, name, releaseName } from '../../../base/names.js';
@@ -83,9 +83,8 @@ export const agentCard = z.looseObject({
     description:
       'How an HTTP agent receives requests. claim: it polls for them. push: the API posts them to `<base_url>/agent-request`. Default: push with a `base_url`, otherwise none.',
   }),
-  defaults: defaultsLevel
-    .optional()
-    .meta({ description: 'The level of defaults for the tasks that the agent begins. Default: 0.2.' }),
+  // A record is a card too, and release 0.6.0 stores either level.
+  defaults: (defaultsOption as z.ZodType<StoredLevel, StoredLevel>).optional().meta({ description: 'Has no effect.' }),
   asks_to_start: z.boolean().optional().meta({
     description:
       'A bus-only agent must set it to true, and run a task only after a manager has accepted its `task.started`.',
@@ -123,6 +122,7 @@ export type AgentCard = z.infer<typeof agentCard>;
 
 export const agentRecord = z.looseObject({
   ...agentCard.shape,
+  defaults: storedLevel.optional().meta({ description: 'As in its card.' }),
   instance: z.string().meta({
     description:
       "The current process of this agent: '<agent_id>-<random>', 'bus:<agent_id>' for a bus-only agent, 'http:<agent_id>-<random>' over HTTP.",

@@ -13,7 +13,7 @@ import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import type { Origin } from '../tasks/origin.js';
 import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
-import { isForeign, type Namer, OPERATOR, requireOwn, storedName } from '../tasks/tenant-names.js';
+import { isForeign, type Owned, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
@@ -34,11 +34,11 @@ import type { StoredSchedule } from './store.js';
 export class Schedules {
   readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
-  readonly #caller: Namer;
+  readonly #caller: Owned;
   readonly #journal: RecordChange | undefined;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR, journal?: RecordChange) {
+  constructor(instance: CoreInstance, origin?: Origin, caller: Owned = {}, journal?: RecordChange) {
     this.#journal = journal;
     this.#caller = caller;
     this.#instance = instance;

@@ -223,7 +223,6 @@ export async function submitTask(
     readonly untrusted?: Origin['untrusted'];
     /** Likewise. */
     readonly tenant?: Origin['tenant'];
-    readonly defaults?: Origin['defaults'];
     readonly payer?: Origin['payer'];
   },
 ): Promise<TaskHandle> {

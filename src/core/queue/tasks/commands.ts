@@ -4,7 +4,6 @@
 
 import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
 import type { Bus } from '../../../base/bus/port.js';
-import type { DefaultsLevel } from '../../../base/defaults.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { PRIORITIES, type Priority, toClass } from '../../../base/priority.js';
 import type { Emitter } from '../../emitter.js';
@@ -50,8 +49,6 @@ export interface TaskCommandsDeps extends PlacementDeps {
   readonly journal: Journal;
   readonly values: Values;
   readonly watermark: Watermark;
-  /** The level of this process, which applies to the keys of published tasks. */
-  readonly defaults: DefaultsLevel;
   /** Ms since 1970 on the store's clock. */
   readonly storeTime: () => Promise<number>;
   readonly history: HistoryRecorder;

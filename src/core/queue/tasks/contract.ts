@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
-import { defaultsLevel } from '../../../base/defaults.js';
+import { storedLevel } from '../../../base/defaults.js';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '../../../base/names.js';
@@ -289,9 +289,9 @@ export const taskMessage = z.looseObject({
   }),
   submitted_by: z.string().optional().meta({ description: 'The agent that submitted the task over HTTP or MCP.' }),
   event_source: z.string().optional().meta({ description: 'The source of the CloudEvent that submitted the task.' }),
-  defaults: defaultsLevel
+  defaults: storedLevel
     .optional()
-    .meta({ description: 'Set by Muster if the task continues earlier work: the level of defaults of that work.' }),
+    .meta({ description: 'Set by Muster if the task continues earlier work: the `defaults` of that task.' }),
   edited_in: z.string().optional().meta({ description: 'Set by Muster: the last dead letter whose input was edited.' }),
   fork_of: taskId.optional().meta({ description: 'The workflow of which this task is a fork.' }),
   parent: taskId.optional().meta({ description: 'The task whose handler submitted this task.' }),
@@ -426,8 +426,8 @@ export const task = z.strictObject({
   detached: z.boolean().optional().meta({ description: 'True if a cancellation from above stops at this task.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
   untrusted: untrusted.optional(),
-  defaults: defaultsLevel.optional().meta({
-    description: 'The level of defaults under which the task began. Absent for 0.2, and until the level is fixed.',
+  defaults: storedLevel.optional().meta({
+    description: '0.3 once the task has begun. Absent if a release up to 0.6.0 began it at level 0.2.',
   }),
   /** The only agent that may run it. */
   assigned_to: z.string().optional(),

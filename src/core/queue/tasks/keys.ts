@@ -157,7 +157,7 @@ export const taskKeys = {
   ),
   openings: key(
     (capability: string) => `openings:${capability}`,
-    'hash per capability; agent id -> "<slots> <slots for P0> <instance>", then " <prefetch>" if it buffers more tasks, with one leading zero for each level of defaults above 0.2; agents that accept directly assigned tasks',
+    'hash per capability; agent id -> "<slots> <slots for P0> <instance>", then " <prefetch>" if it buffers more tasks, after a leading zero; agents that accept directly assigned tasks',
   ),
   queued: key(
     (capability: string) => `queued:${capability}`,
@@ -241,7 +241,7 @@ export const TASK = defineHash('TASK', {
   detached_ancestor: text('da', 'nearest detached task above it'),
   budgeted: flag('bg', '1: its root has a budget'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
-  defaults: number('df', 'index of its level of defaults: 0 for 0.2, 1 for 0.3. Absent after its first attempt: 0'),
+  defaults: number('df', '1 from its first attempt on. 0, or absent after that attempt: it began at level 0.2'),
   digest: text('dg', 'digest of the submission, to detect a repeat; standalone tasks only'),
   limit: text('lk', "keys of its limits, with weights other than 1: 'customer:Acme,openai=1200'"),
   declared: text('lld', 'its capability and the limits declared on it, if `limit` includes those'),

@@ -1,11 +1,11 @@
 // A task's place in its tree, and what it passes on to the tasks that it submits. A tree is all tasks with one root.
 // The lineage is part of the task message, so it reaches every kind of agent and survives wherever the message does.
 
-import { levelField } from '../../../base/defaults.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show, splitTaskId } from '../../../base/names.js';
 import { type Labels, MAX_ANCESTORS, type TaskMessage } from './contract.js';
 import type { Origin } from './origin.js';
+import { levelField } from './rules/level.js';
 import { undoneBy } from './rules/of-workflow.js';
 import { passedOn } from './untrusted/contract.js';
 
@@ -99,14 +99,14 @@ export function originBelow(
 
 /**
  * Fills in the tenant and priority that a task does not state. A customer's subtasks then share its turn and its
- * breakers, and urgent work does not wait for its own steps. Compensation also gets its workflow's level of defaults.
+ * breakers, and urgent work does not wait for its own steps. Compensation also gets its workflow's `defaults`.
  */
 export function withDefaults<Spec extends Defaults & { readonly parameters?: unknown }>(
   spec: Spec,
   origin: Origin,
 ): Spec {
   const { tenant = origin.tenant, priority = origin.priority } = spec;
-  if (undoneBy(spec.parameters) !== undefined) return { ...spec, tenant, priority, ...levelField(origin.defaults) };
+  if (undoneBy(spec.parameters) !== undefined) return { ...spec, tenant, priority, ...levelField(origin) };
   return tenant === spec.tenant && priority === spec.priority ? spec : { ...spec, tenant, priority };
 }
 

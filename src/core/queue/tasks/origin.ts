@@ -1,6 +1,6 @@
 // Who submits a task, and what the task inherits from its submitter.
 
-import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { StoredLevel } from '../../../base/defaults.js';
 import type { PriorityInput } from '../../../base/priority.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
@@ -9,8 +9,8 @@ import type { Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
-  /** The level of defaults of the submitter. Only a compensation task inherits it. */
-  readonly defaults?: DefaultsLevel | undefined;
+  /** That of the submitting task. Only a compensation task inherits it. */
+  readonly defaults?: StoredLevel | undefined;
   readonly traceparent: string;
   readonly traceExtras?: TraceExtras | undefined;
   readonly root?: string;
@@ -54,11 +54,10 @@ export interface Origin {
 }
 
 /** What running work passes on through every client, even to tasks that do not join its tree. */
-export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'defaults' | 'payer'>;
+export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'payer'>;
 
 export const carriedBy = (origin: Origin | undefined, work: Carried): Carried => ({
   untrusted: origin?.untrusted ?? work.untrusted,
   tenant: origin?.tenant ?? work.tenant,
-  defaults: origin?.defaults ?? work.defaults,
   payer: origin?.payer ?? work.payer,
 });

@@ -1,6 +1,5 @@
 // Submission on behalf of a task by a caller that has no handler context: an HTTP, MCP or bus-only agent, or a script.
 
-import { BASE_LEVEL, defaultsAt } from '../../../base/defaults.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { agentOf } from '../../../base/instances.js';
 import { taskId } from '../../../base/names.js';
@@ -41,21 +40,20 @@ export async function originOfParent(tasks: TaskLookup, parent: string, caller: 
     ...below,
     traceExtras:
       caller?.traceExtras === undefined ? below.traceExtras : { ...below.traceExtras, ...caller.traceExtras },
-    defaults: levelOfTask(task.defaults, message),
+    defaults: levelOfTask(task, message).defaults,
     untrusted: markOfResult(task) ?? caller?.untrusted,
   };
 }
 
 /** Whether the handler of a request submits work that would otherwise draw on no tree's budget. */
-export const mayJoinPayer = ({ payer, parent, defaults = BASE_LEVEL }: Origin, spec: { budget?: unknown }): boolean =>
-  payer !== undefined && parent === undefined && spec.budget === undefined && defaultsAt(defaults).refusesBudgetEscapes;
+export const mayJoinPayer = ({ payer, parent }: Origin, spec: { budget?: unknown }): boolean =>
+  payer !== undefined && parent === undefined && spec.budget === undefined;
 
 /** If the task for which the request was sent has a budget, the work becomes its child. Requires mayJoinPayer(). */
 export async function originBelowPayer(tasks: TaskLookup, caller: Origin): Promise<Origin> {
   const task = await tasks.find(caller.payer!);
   if (task?.budgeted !== true || (caller.tenant ?? task.tenant) !== task.tenant) return caller;
-  const { traceparent, defaults } = caller;
-  return { ...(await originOfParent(tasks, task.id, caller)), traceparent, defaults };
+  return { ...(await originOfParent(tasks, task.id, caller)), traceparent: caller.traceparent };
 }
 
 /** A child draws on the budget of its parent, so an agent may name only a task that it runs or ran last. */

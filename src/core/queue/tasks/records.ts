@@ -1,6 +1,5 @@
 // Converts stored tasks and runs to the records that clients see. Shared by the Redis and in-memory stores.
 
-import { levelAt, levelField } from '../../../base/defaults.js';
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
@@ -86,7 +85,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     detached: fields.detached,
     budgeted: fields.budgeted,
     untrusted: fields.untrusted,
-    defaults: levelField(levelOfTask(levelAt(fields.defaults ?? 0), message)).defaults,
+    defaults: levelOfTask({ defaults: fields.defaults ? '0.3' : undefined }, message).defaults,
     assigned_to: fields.assigned_to,
     requires: fields.requires === undefined ? undefined : readTags(fields.requires),
     release: fields.release ?? (fields.ran_on || undefined),

@@ -1,6 +1,6 @@
 // The parameter and result types of the task store.
 
-import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { StoredLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { MemoryUse } from '../../../base/redis/memory.js';
@@ -75,8 +75,8 @@ export interface NewTask {
   readonly hasMessage?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
   readonly lineage?: Lineage;
-  /** Set for work that has begun before. Otherwise the agent of the first attempt supplies the level. */
-  readonly defaults?: DefaultsLevel | undefined;
+  /** Set for work that has begun before. See rules/level.ts. */
+  readonly defaults?: StoredLevel | undefined;
 }
 
 /** A unique key. While a task holds it, no other task with the same digest is stored. */
@@ -169,8 +169,6 @@ export interface Assignment {
 
 /** The number of directly assigned tasks that an agent accepts, per capability. */
 export interface Openings {
-  /** The agent's level of defaults. */
-  readonly defaults?: DefaultsLevel | undefined;
   readonly agent: string;
   readonly instance: string;
   readonly capabilities: readonly {
@@ -249,8 +247,8 @@ export interface Grant {
   readonly emitted?: true;
   /** All limits of the task, if its capability declares some. Its message lists only its own. */
   readonly limits?: readonly string[];
-  /** The stored level of defaults. Read it with levelOfTask(). */
-  readonly defaults?: DefaultsLevel | undefined;
+  /** Read it with levelOfTask(). */
+  readonly defaults?: StoredLevel | undefined;
   /** The mark of the task. A redelivered message may predate it. */
   readonly untrusted?: Untrusted | undefined;
 }
@@ -294,8 +292,6 @@ export interface ClaimRequest {
   readonly fingerprint?: string | undefined;
   /** '<capability>.p<class>' if the message comes from a task queue, whose progress the store then records. */
   readonly queue?: string | undefined;
-  /** The holder's level of defaults. */
-  readonly defaults?: DefaultsLevel | undefined;
 }
 
 /** The pick lists of an agent: its own, and those of these capabilities. */
@@ -357,7 +353,7 @@ export interface RepinAnswer {
   readonly ready: readonly ReadyTask[];
 }
 
-export interface PickRequest extends PickScope, Pick<ClaimRequest, 'defaults'> {
+export interface PickRequest extends PickScope {
   readonly holder: string;
   readonly kind: PickKind;
   readonly priority: PriorityClass;
@@ -479,8 +475,6 @@ export interface Settlement {
   readonly verdict: Verdict;
   /** With `complete`: the traceparent of the attempt's span, to which the spans of dependents link. */
   readonly span?: string | undefined;
-  /** The holder's level of defaults, for a task that it takes next. */
-  readonly defaults?: DefaultsLevel | undefined;
   /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
   /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */

@@ -1,20 +1,14 @@
 // Applies tenant-names.ts to the idempotency, unique and order keys of a submission.
-import { BASE_LEVEL, defaultsAt } from '../../../base/defaults.js';
 import { withKeys } from './confine.js';
 import type { SingleTaskSpec } from './contract.js';
 import { pathOf } from './lineage.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
 import type { NewTaskStore, TaskListing, TaskLookup } from './store.js';
-import { type Namer, type Owned, storedName } from './tenant-names.js';
+import { type Owned, storedName } from './tenant-names.js';
 import { digestOfKey } from './unique.js';
 
 type Tasks = NewTaskStore & TaskListing & TaskLookup;
-
-const namerOf = ({ tenant }: Owned, { defaults = BASE_LEVEL }: Origin): Namer => ({
-  tenant,
-  defaults: defaultsAt(defaults),
-});
 
 /** The task with this id, the task into which it was merged, or the first task of the run. */
 export async function findOwner(tasks: Tasks, id: string): Promise<Owned | undefined> {
@@ -35,9 +29,7 @@ export const mayCollide = (key: string | undefined, { tenant }: Owned, origin: O
   !pathOf(origin).includes(key.split('/', 1)[0]!);
 
 export const storedIdempotencyKey = (tasks: Tasks, key: string, owner: Owned, origin: Origin): Promise<string> =>
-  storedName('idempotency key', key, namerOf(owner, origin), (stored) =>
-    findOwner(tasks, runIdOfKey(stored, origin.caller)),
-  );
+  storedName('idempotency key', key, owner, (stored) => findOwner(tasks, runIdOfKey(stored, origin.caller)));
 
 type Keyed = Pick<SingleTaskSpec, 'capability' | 'tenant' | 'unique' | 'order_key'>;
 
@@ -45,12 +37,7 @@ export const hasTenantKeys = ({ tenant, unique, order_key }: Keyed): boolean =>
   tenant !== undefined && (unique ?? order_key) !== undefined;
 
 /** The tasks of the new run `id`, with their keys as they are stored. */
-export function withStoredKeys<Spec extends Keyed>(
-  tasks: Tasks,
-  id: string,
-  specs: readonly Spec[],
-  origin: Origin,
-): Promise<Spec[]> {
+export function withStoredKeys<Spec extends Keyed>(tasks: Tasks, id: string, specs: readonly Spec[]): Promise<Spec[]> {
   // One read per key, so that the tasks of a run agree. A queue has no owner: tenants may share it, like a lock.
   const queues = new Map<string, Promise<boolean>>();
   const findQueue = async (key: string): Promise<Owned | undefined> => {
@@ -59,7 +46,6 @@ export function withStoredKeys<Spec extends Keyed>(
   };
   const withStored = async (spec: Spec): Promise<Spec> => {
     const { capability, unique, order_key } = spec;
-    const namer = namerOf(spec, origin);
     const findHolder = async (key: string): Promise<Owned | undefined> => {
       const holder = await tasks.uniqueHolder(id, digestOfKey(capability, key));
       // A key that is held for a fixed window can outlast its task.
@@ -67,8 +53,8 @@ export function withStoredKeys<Spec extends Keyed>(
     };
     const [uniqueKey, orderKey] = await Promise.all([
       // The digest of a debounced key includes the tenant.
-      unique && unique.debounce_ms === undefined ? storedName('unique key', unique.key, namer, findHolder) : undefined,
-      order_key && storedName('order key', order_key, namer, findQueue),
+      unique && unique.debounce_ms === undefined ? storedName('unique key', unique.key, spec, findHolder) : undefined,
+      order_key && storedName('order key', order_key, spec, findQueue),
     ]);
     return withKeys(spec.tenant!, spec, uniqueKey, orderKey);
   };
@@ -76,13 +62,8 @@ export function withStoredKeys<Spec extends Keyed>(
 }
 
 /** The same for a standalone task. A repeat is not refused because another tenant has taken its unique key since. */
-export function withStoredKeysOfOne<Spec extends Keyed>(
-  tasks: Tasks,
-  id: string,
-  spec: Spec,
-  origin: Origin,
-): Promise<Spec> {
-  return withStoredKeys(tasks, id, [spec], origin).then(
+export function withStoredKeysOfOne<Spec extends Keyed>(tasks: Tasks, id: string, spec: Spec): Promise<Spec> {
+  return withStoredKeys(tasks, id, [spec]).then(
     ([stored]) => stored!,
     async (error) => ((await findOwner(tasks, id)) === undefined ? Promise.reject(error) : spec),
   );

@@ -3,7 +3,6 @@
 // Invariant: a name never finds another tenant's record. A record without a tenant is shared, and so are limits and
 // locks. A caller without a tenant is an operator, and reaches every record by its stored name.
 import { hash } from 'node:crypto';
-import type { Defaults } from '../../../base/defaults.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { show } from '../../../base/names.js';
@@ -14,20 +13,13 @@ export interface Owned {
   readonly tenant?: string | undefined;
 }
 
-/** The caller that has chosen a name. */
-export interface Namer extends Owned {
-  readonly defaults: Pick<Defaults, 'namesPerTenant'>;
-}
-
-export const OPERATOR: Namer = { defaults: { namesPerTenant: false } };
-
 interface Kind {
   /** The stored name of a tenant's own record. Unset if the name is the same for the whole installation. */
   readonly own?: (tenant: string, name: string) => string;
   /** Default: INVALID_INPUT. */
   readonly error?: Pick<typeof InvalidInput, 'code' | 'traits'>;
   readonly remedy?: string;
-  /** A tenant with its own names does not use a record without a tenant either. */
+  /** A tenant does not use a record without a tenant either. */
   readonly isNeverShared?: true;
 }
 
@@ -73,7 +65,7 @@ export const isForeign = (record: Owned | undefined, { tenant }: Owned): boolean
 /** It does not name the other tenant, because this one may read the error. */
 export function nameTaken(kind: NameKind, name: string, details?: Record<string, string>): MusterError {
   const { own, error = InvalidInput, remedy }: Kind = KINDS[kind];
-  const separate = 'put the tenant into it, or set MUSTER_DEFAULTS=0.3 to give each tenant its own names';
+  const separate = 'choose another name';
   const next = remedy ?? (own === undefined ? "use an id of this tenant's own" : separate);
   const message = `The ${kind} ${show(name)} belongs to another tenant: ${next}.`;
   return new MusterError(error.code, error.traits, message, { details });
@@ -91,18 +83,18 @@ export function requireOwn<Found extends Owned | undefined>(
 }
 
 /** The name under which a new record is stored. */
-export const newName = (kind: Separable, name: string, caller: Namer): string =>
-  caller.tenant !== undefined && caller.defaults.namesPerTenant ? KINDS[kind].own(caller.tenant, name) : name;
+export const newName = (kind: Separable, name: string, caller: Owned): string =>
+  caller.tenant === undefined ? name : KINDS[kind].own(caller.tenant, name);
 
 /**
- * The name under which the caller's record is stored, or will be. An existing record keeps its name at every level of
- * defaults, so a change of the level neither hides nor repeats work. Another tenant may take the name concurrently, so a
+ * The name under which the caller's record is stored, or will be. An existing record without the tenant in its name is
+ * found too: an operator, or work of level 0.2, has stored it. Another tenant may take the name concurrently, so a
  * caller whose write then finds a record must pass it to requireOwn().
  */
 export async function storedName(
   kind: Separable,
   name: string,
-  caller: Namer,
+  caller: Owned,
   find: (stored: string) => Promise<Owned | undefined>,
 ): Promise<string> {
   if (caller.tenant === undefined) return name;
@@ -110,7 +102,7 @@ export async function storedName(
   const records = await Promise.all(names.map(find));
   const { isNeverShared }: Kind = KINDS[kind];
   const mayUse = (record: Owned): boolean =>
-    isNeverShared && caller.defaults.namesPerTenant ? record.tenant === caller.tenant : !isForeign(record, caller);
+    isNeverShared ? record.tenant === caller.tenant : !isForeign(record, caller);
   const usable = names.find((_, i) => records[i] !== undefined && mayUse(records[i]));
   const stored = usable ?? newName(kind, name, caller);
   requireOwn(kind, name, records[names.indexOf(stored)], caller);

@@ -13,7 +13,7 @@ import { failedWith } from '../agent/durable/failures.js';
 import type { Target } from '../agent/durable/step.js';
 import type { Decision, DecisionOptions, SubtaskOptions } from '../agent/durable/step-options.js';
 import { decisionStep, type Named, taskEnd, taskResult } from '../agent/durable/waits.js';
-import { type Asked, type NodeEntry, questionOf } from '../workflows/history.js';
+import type { NodeEntry } from '../workflows/history.js';
 import type { Progress } from '../workflows/progress/progress.js';
 import { keyOfStep } from '../workflows/rules.js';
 import { attemptOf } from './attempt-of.js';
@@ -32,8 +32,8 @@ export interface OpenHistory {
   readonly progress: Progress;
   /** Unix time in ms, by the clock of the task store. */
   now(): number;
-  /** Waits for a person. `asked` replaces the request, so that an earlier decision about it still applies. */
-  decision(name: string, key: string, options: DecisionOptions, asked?: Asked): Promise<Decision>;
+  /** Waits for a person. */
+  decision(name: string, key: string, options: DecisionOptions): Promise<Decision>;
   /** Waits for a task. `step` names it in its failure. */
   task(name: string, capability: Named, target: Target, step: string | undefined): Promise<unknown>;
   /** The idempotency key under which that step creates its task. */
@@ -49,9 +49,6 @@ export interface OpenHistory {
   /** Records the start or end of a node. */
   recordNode(entry: Omit<NodeEntry, 'kind' | 'at'>, agoMs: number): Promise<void>;
 }
-
-/** A question as the history has it. */
-export const storedQuestion = (question: string): string => questionOf(decisionStep('', '', { question }).asked) ?? '';
 
 /** A graph resumes after its finished nodes, so an equal call of the client in a later attempt is another call. */
 export const asGraph = <T>(context: Context, run: () => T): T =>
@@ -122,8 +119,7 @@ const historyOf = (id: string, execution: Execution): OpenHistory => ({
     return execution.progress;
   },
   now: () => execution.now(),
-  decision: (name, key, options, asked) =>
-    execution.begin({ ...decisionStep(name, key, options), ...(asked !== undefined && { asked }) }),
+  decision: (name, key, options) => execution.begin(decisionStep(name, key, options)),
   task: (name, capability, target, step) =>
     execution.begin({
       kind: 'task',

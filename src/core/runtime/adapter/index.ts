@@ -26,7 +26,7 @@ export type { Flow } from '../agent/workflow/flow.js';
 export { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
 export { DEFAULT_OUTCOMES, MAX_OUTCOMES, type RecentOutcome } from '../outcomes/contract.js';
 export { WorkspaceLost } from '../workflows/errors.js';
-export { asGraph, GRAPH_STEP, GraphSteps, isInNode, type OpenHistory, storedQuestion } from './checkpointed.js';
+export { asGraph, GRAPH_STEP, GraphSteps, isInNode, type OpenHistory } from './checkpointed.js';
 export { isControlError, isMusterError } from './control.js';
 export { type Output, outputOf, scopeOfStep, stepOfScope } from './output.js';
 export { type Payer, payerOfRequest, payerOfTask } from './payer.js';

@@ -5,6 +5,7 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import type { StepRun } from '../../queue/output/segments.js';
+import { beganAtLevel02 } from '../../queue/tasks/rules/level.js';
 import { toolErrorLine } from '../../queue/tasks/rules/tool-errors.js';
 import { policyOf } from '../../queue/tasks/rules/verdict.js';
 import type { Context } from '../agent/attempt/context.js';
@@ -99,7 +100,7 @@ interface Control {
   /** Fails the attempt, even if the caller catches the error. */
   abort(error: unknown): Promise<never>;
   /** See Probation.assume. */
-  assume(doubt: Error, others: readonly string[]): void;
+  assume(doubt: Error): void;
   /** A request has no rules. */
   enforce(rules: LibraryRules): void;
 }
@@ -115,6 +116,8 @@ export interface Steps extends Recorder, Replay, Position, Control {
   readonly policy: RetryPolicy;
   /** An earlier attempt has thrown, timed out or lost its agent. */
   readonly hasFailed: boolean;
+  /** Its records may lack keys and waits that the safe rules add. */
+  readonly beganAtLevel02?: boolean;
   /** Logs even during a replay. */
   warn(line: string): void;
   /** See Attempt.reportToolError. A request only logs it. */
@@ -167,6 +170,7 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
     trial: trialOf(attempt),
     warn: (line: string) => execution?.warn(line),
     hasFailed: attempt.failedAttempts > 0,
+    beganAtLevel02: beganAtLevel02(attempt),
     progress,
     ended,
     roleOf: (name: string) => execution?.roles.of(name) ?? 'application',
@@ -179,7 +183,7 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
     hasCaughtUp: () => execution?.changes.probation.hasCaughtUp ?? false,
     reached: () => execution?.reached ?? 0,
     replay: () => execution!.suspendFor({ until: execution!.now(), isReplay: true }),
-    assume: (doubt: Error, others: readonly string[]) => execution?.changes.probation.assume(doubt, others),
+    assume: (doubt: Error) => execution?.changes.probation.assume(doubt),
     capability: attempt.capability,
     isWorkflow: isFlow(target) || execution !== undefined,
     policy: { max_attempts: attempt.maxAttempts, ...policyOf(attempt) },

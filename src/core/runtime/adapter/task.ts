@@ -2,6 +2,7 @@
 
 import { basename, dirname } from 'node:path';
 import type { TaskMessage } from '../../queue/tasks/contract.js';
+import { beganAtLevel02 } from '../../queue/tasks/rules/level.js';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { Stored } from '../agent/durable/values.js';
@@ -37,6 +38,15 @@ export class RunningTask {
 
   get message(): TaskMessage {
     return this.#attempt.message;
+  }
+
+  get beganAtLevel02(): boolean {
+    return beganAtLevel02(this.#attempt);
+  }
+
+  /** See Attempt.refusal. */
+  refusal(error: Error): Error {
+    return this.#attempt.refusal(error);
   }
 
   get root(): string {

@@ -18,7 +18,7 @@ export interface AgentOptions {
    * the current one (docs/guides/releases.md). Default: the setting MUSTER_RELEASE.
    */
   readonly release?: string;
-  /** The level of defaults for the tasks that this agent begins. Default: MUSTER_DEFAULTS, the project's level, or '0.2'. */
+  /** Has no effect. */
   readonly defaults?: DefaultsLevel;
   /** How many tasks run concurrently. Default: the setting WORKER_CONCURRENCY. */
   readonly concurrency?: number;
@@ -78,7 +78,7 @@ export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
 /** The agent's description in the registry. */
 export function cardOf(
   id: string,
-  { name, version, release, tags, metadata, baseUrl, defaults }: AgentOptions,
+  { name, version, release, tags, metadata, baseUrl }: AgentOptions,
   capabilities: AgentCard['capabilities'],
   capacity: number,
 ): AgentCard {
@@ -87,7 +87,6 @@ export function cardOf(
     agent_name: name ?? id,
     version,
     ...(release && { release }),
-    ...(defaults && { defaults }),
     base_url: baseUrl,
     capabilities,
     capacity,

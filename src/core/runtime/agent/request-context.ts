@@ -2,7 +2,6 @@
 
 import { markHandled } from '../../../base/async/mark-handled.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
-import type { DefaultsLevel } from '../../../base/defaults.js';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { type Priority, toClass, toPriority } from '../../../base/priority.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
@@ -32,7 +31,6 @@ export interface RequestContextDeps {
   readonly clock: Clock;
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
-  readonly defaults: DefaultsLevel;
   readonly log: Log;
   readonly random: Random;
   readonly names: Names;
@@ -64,10 +62,6 @@ class RequestWork implements RunningWork {
 
   get payer(): string | undefined {
     return this.#context.payer;
-  }
-
-  get defaults(): DefaultsLevel {
-    return this.#context.defaults;
   }
 
   async onUntrusted(mark: Untrusted): Promise<void> {
@@ -128,11 +122,6 @@ export class RequestContext implements Context {
     this.#traceExtras = extrasIn(message.headers);
   }
 
-  /** A request is not stored, so it has the level of its agent. */
-  get defaults(): DefaultsLevel {
-    return this.#deps.defaults;
-  }
-
   /** The span that serves the request. Without an SDK: the caller's span, or else a new trace for the handler's calls. */
   get traceparent(): string {
     this.#traceparent ??= newTraceparent(this.#deps.random, true);
@@ -187,7 +176,6 @@ export class RequestContext implements Context {
       ...this.#chain,
       ...this.#sponsor,
       isResponder: true,
-      defaults: this.defaults,
       priority: this.priority,
       get untrusted() {
         return context.untrusted;

@@ -375,7 +375,7 @@ export class Workflows {
     const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
     const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
     const store = this.#instance.ports.workflows;
-    const namer = { tenant: conversation.tenant ?? this.#callerContext.tenant, defaults: this.#callerContext.defaults };
+    const namer = { tenant: conversation.tenant ?? this.#callerContext.tenant };
     const receiptOf = (stored: string) => readReceipt(store, [type, stored, inbox, once!]);
     const findRecipient = async (stored: string): Promise<Owned | undefined> => {
       const { workflow: id } = await receiptOf(stored);

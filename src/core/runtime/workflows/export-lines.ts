@@ -2,7 +2,7 @@
 // header and lacks its end line was interrupted. docs/reference/formats.md specifies them.
 
 import { z } from 'zod';
-import { defaultsLevel } from '../../../base/defaults.js';
+import { storedLevel } from '../../../base/defaults.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { type Clock, isoTime } from '../../../base/time/clock.js';
 import { explain, problemsOf } from '../../../base/validation/problems.js';
@@ -76,7 +76,7 @@ const record = z.looseObject({
   labels: strings.optional(),
   tenant: z.string().optional(),
   untrusted: untrusted.optional(),
-  defaults: defaultsLevel.optional(),
+  defaults: storedLevel.optional(),
   dependencies: object.optional(),
   state: object,
   doing: z.record(z.string(), z.number()),

@@ -4,7 +4,6 @@
 // a repeated request submits the task, or a manager deletes the history. The id derives from the idempotency key, so
 // concurrent requests write one history and submit one task.
 
-import { levelField } from '../../../base/defaults.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
@@ -18,6 +17,7 @@ import { IdempotencyConflict } from '../../queue/tasks/errors.js';
 import { placeOf } from '../../queue/tasks/lineage.js';
 import type { Origin } from '../../queue/tasks/origin.js';
 import { idOfKey } from '../../queue/tasks/prepare.js';
+import { levelField } from '../../queue/tasks/rules/level.js';
 import { markOfResult } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
 import { CannotFork, WorkflowFull, WorkflowNotFound } from './errors.js';
@@ -162,7 +162,7 @@ async function specOf(
     labels: { ...message.labels, [FORK_LABEL]: history.id },
     results_of: message.results_of ?? (await dependenciesOf(instance, history.id)),
     fork_of: history.id,
-    ...levelField(history.defaults),
+    ...levelField(history),
   };
 }
 

@@ -1,7 +1,7 @@
 // A record: one workflow with everything that its code needs to run again elsewhere. It is plain JSON without references
 // to a blob store, and an export has one per line. docs/reference/formats.md specifies it.
 
-import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { StoredLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import type { Phase, StateData } from './contract.js';
@@ -25,8 +25,8 @@ export interface WorkflowRecord {
   readonly labels?: Readonly<Record<string, string>>;
   readonly tenant?: string;
   readonly untrusted?: Untrusted;
-  /** The level of defaults under which it began. Unset: 0.2. */
-  readonly defaults?: DefaultsLevel;
+  /** Unset if it began at level 0.2. */
+  readonly defaults?: StoredLevel;
   /** It has not completed, and its tree or its tenant has a budget in usd. */
   readonly needs_prices?: true;
   /** The result of context.dependencies(). */

@@ -1,7 +1,6 @@
 // Recreates the task of a workflow from its submission in PostgreSQL, after Redis has lost it. Several processes may do
 // this concurrently: each step is atomic and idempotent, and a manager finishes an interrupted recovery.
 
-import { BASE_LEVEL } from '../../../base/defaults.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
@@ -164,7 +163,7 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
   const { notBefore, risk, requiresApproval, unique, ...task } = {
     ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS),
     body,
-    ...(isHidden !== true && { defaults: history.defaults ?? BASE_LEVEL }),
+    ...(isHidden !== true && { defaults: history.defaults ?? '0.2' }),
     ...(history.release !== undefined && { release: history.release }),
   };
   if (ended !== undefined) return withoutConditions({ ...task, requiresApproval });

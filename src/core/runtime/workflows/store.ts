@@ -1,6 +1,6 @@
 // The interface of the workflow store. The tasks that run workflows are stored in Redis with all other tasks.
 
-import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { StoredLevel } from '../../../base/defaults.js';
 import type { TaskReason } from '../../queue/tasks/contract.js';
 import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
@@ -51,8 +51,8 @@ export interface Details {
   readonly untrusted?: Untrusted;
   /** Only for a workflow without a task. */
   readonly tenant?: string;
-  /** A copy of its task's level of defaults, unless that is 0.2. */
-  readonly defaults?: DefaultsLevel;
+  /** A copy of its task's field. */
+  readonly defaults?: StoredLevel;
   /** A copy of the release that its task was pinned to in its latest attempt. */
   readonly release?: string;
   /** It began as a copy of the workflow `of`, up to position `to`. `request`: a digest of the request for it. */

@@ -10,8 +10,6 @@ export const FAILED = 'The tool failed.';
 const INTERNAL = /^(STEP_FAILED|TASK_(DEAD|CANCELLED)|REQUEST_FAILED|MODEL_(CALL_FAILED|TIMED_OUT)|STREAM_FAILED)$/;
 
 export interface ToolFailure {
-  /** The error is Muster's, and only operators may see it. */
-  readonly isInternal: boolean;
   readonly forUser: string;
   /** A model may repeat it to the user. */
   readonly forModel: string;
@@ -20,17 +18,15 @@ export interface ToolFailure {
 /** The one projection of a tool's error in a chat. */
 export function toolFailureOf(error: ErrorRecord): ToolFailure {
   // Muster or the page has worded this error. Its further lines are for the model.
-  if (error.code === 'TOOL_FAILED')
-    return { isInternal: true, forUser: error.message.split('\n')[0]!, forModel: error.message };
+  if (error.code === 'TOOL_FAILED') return { forUser: error.message.split('\n')[0]!, forModel: error.message };
   const chain: ErrorRecord[] = [];
   for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) chain.push(at);
-  if (!chain.some(({ code }) => INTERNAL.test(code)))
-    return { isInternal: false, forUser: FAILED, forModel: error.message };
+  if (!chain.some(({ code }) => INTERNAL.test(code))) return { forUser: FAILED, forModel: error.message };
   const forUser = messageForUser(chain[1]?.code, FAILED);
   // A subtask that rejects its input on purpose says what its caller can change.
   const { code, name = code, message } = chain.at(-1)!;
   const isRejection = chain.length === 2 && (name === 'NonRetryableError' || code === 'INVALID_INPUT');
-  return { isInternal: true, forUser, forModel: isRejection ? message : forUser };
+  return { forUser, forModel: isRejection ? message : forUser };
 }
 
 /** Follows the error of a call, so that the model does not repeat what its sub-agent has done. Empty if that is nothing. */

@@ -44,8 +44,6 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   #quiet = new AbortController();
   /** The tool calls that useChat has received in a stream, and so has passed to `onToolCall`. */
   readonly #calls = new Set<unknown>();
-  /** The calls without a result in the first snapshot. */
-  #openAtLoad: Set<unknown> | undefined;
   /** The calls that this page must not run, because another has received them first. */
   readonly #taken = new Set<unknown>();
   /** Whether the page shows ELSEWHERE. */
@@ -217,8 +215,8 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
           else if (isCall && taken.has(chunk.toolCallId)) chunks.enqueue({ ...chunk, providerExecuted: true });
           else chunks.enqueue(chunk);
         },
-        onTaken: ({ calls, runAfterLoad }) => {
-          for (const call of calls) if (!(runAfterLoad && this.#openAtLoad?.delete(call))) taken.add(call);
+        onTaken: ({ calls }) => {
+          for (const call of calls) taken.add(call);
           for (const call of taken) this.#taken.add(call);
         },
         onMessages: ({ messages, before }) => this.#page?.show(messages, before, true),
@@ -304,7 +302,6 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         else if (resumes++ > 1) await pause(Math.min(resumes, 3), signal);
         if (signal.aborted) continue;
         const calls = openCalls(snapshot);
-        this.#openAtLoad ??= new Set(calls.map(({ toolCallId }) => toolCallId));
         const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
         for (const { toolCallId } of calls) this.#calls.add(toolCallId);
         if (snapshot.isOpen || hasNewCall || hasShownError || this.#error !== undefined) await page.chat.resumeStream();

@@ -6,10 +6,8 @@
 import type { Numbered, Progress, StepEntry } from '../../../core/runtime/adapter/history.js';
 import { loadedEntry, mayBeEffect, type RecordedCall, withInner, workOfTree } from '../../ai/history/tool-calls.js';
 import { compact } from '../../ai/web/builder.js';
-import { isOpenCall } from '../../ai/web/closing.js';
 import type { ChatMessage, KeptCall, KeptStep, KeptWork, MadeCall, TurnState } from './contract.js';
 import type { ChatDeps } from './ports.js';
-import { strategiesAt } from './strategies.js';
 
 /** The first and the last step of every turn. */
 export const HISTORY_STEP = 'history';
@@ -28,11 +26,7 @@ type Entry = Numbered<StepEntry>;
 /** `before`: what this turn has taken over itself. Undefined if there is nothing to keep. */
 export async function keptWork(deps: ChatDeps, turn: EndedTurn, before: KeptWork = {}): Promise<KeptWork | undefined> {
   const { task, state, progress } = turn;
-  const all = await finishedEntries(deps, turn);
-  const level = (await deps.histories.workflows.find(task))?.defaults;
-  const runsStepsOncePerMessage = strategiesAt(level).stepsRun === 'per message';
-  const end = runsStepsOncePerMessage ? Number.POSITIVE_INFINITY : beginOfAnswer(turn, all);
-  const entries = all.filter(({ number }) => number < end);
+  const entries = await finishedEntries(deps, turn);
   const withRole = (role: string): Entry[] => entries.filter(({ name }) => progress.roleOf(name) === role);
   const steps = withRole('application');
   const calls = withRole('tool');
@@ -40,10 +34,8 @@ export async function keptWork(deps: ChatDeps, turn: EndedTurn, before: KeptWork
   const responses = withRole('model').filter((entry) => isAside(entry) && entry.number < lastEffect);
   // A turn that does not complete is compensated.
   const lasts = ({ name, undo }: KeptStep): boolean => !undo || state === 'completed' || !progress.knows(name);
-  const isInterrupted = state !== 'completed' && end === Number.POSITIVE_INFINITY;
-  const tree = (await workOfTree(deps.histories, task, progress)).filter(
-    (call) => runsStepsOncePerMessage || isShown(turn, call),
-  );
+  const isInterrupted = state !== 'completed';
+  const tree = await workOfTree(deps.histories, task, progress);
   const partialSteps = [...(before.partialSteps ?? []), ...partialStepsIn(tree, steps)];
   const kept = compact({
     made: merged(before.made, madeCalls(turn, tree)),
@@ -93,17 +85,6 @@ async function finishedEntries(deps: ChatDeps, turn: EndedTurn): Promise<Entry[]
     if (loaded.output_blob === undefined) entries.push({ ...loaded, number });
   }
   return entries;
-}
-
-/** The position of the first streamed response. 0 if the steps themselves may have produced the answer, or refused it. */
-function beginOfAnswer({ state, answer, progress }: EndedTurn, entries: readonly Entry[]): number {
-  const isModel = (name: string): boolean => progress.roleOf(name) === 'model';
-  const first = entries.find((entry) => isModel(entry.name) && !isAside(entry));
-  if (first !== undefined) return first.number;
-  const failed = [...progress.steps.values()].flatMap(({ name, error }) => (error === undefined ? [] : name));
-  const awaitsAnswer =
-    state === 'stopped' || answer.parts.some(isOpenCall) || [...failed, ...progress.unfinished()].some(isModel);
-  return awaitsAnswer ? Number.POSITIVE_INFINITY : 0;
 }
 
 const isAside = ({ output }: Entry): boolean => Object(output).aside === true;

@@ -7,7 +7,6 @@ import { digestOf } from '../../../base/json/digest.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { UiChunk } from '../../ai/web/parts.js';
 import type { Turn } from '../conversations/contract.js';
-import { strategiesAt } from '../conversations/strategies.js';
 import type { Taken } from '../protocol.js';
 import type { Visit } from './visit.js';
 
@@ -36,9 +35,7 @@ export class Claims {
       this.#mayRun ??= await this.#claim(toolCallId);
       if (!this.#mayRun) taken.push(toolCallId);
     }
-    if (taken.length === 0) return { calls: taken };
-    const level = (await this.#visit.deps.histories.workflows.find(this.#turn.task))?.defaults;
-    return { calls: taken, runAfterLoad: strategiesAt(level).pageTools === 'end turn' };
+    return { calls: taken };
   }
 
   /** The history accepts each `once` key one time. The second key lets the tab recognize its own claim. */

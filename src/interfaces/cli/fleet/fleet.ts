@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { exponentialMs } from '../../../base/async/backoff.js';
-import type { DefaultsLevel } from '../../../base/defaults.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { loadConfig } from '../../../base/process/config.js';
@@ -36,8 +35,6 @@ export interface FleetOptions {
   /** The URL of an existing PostgreSQL, or true to start one with the other private servers. */
   readonly postgres?: string | boolean;
   readonly prefix: string;
-  /** The level of all processes. They run in another folder, so they may not find the project. */
-  readonly defaults?: DefaultsLevel | undefined;
   /** Holds the private servers' data. Without `keepData` it must not exist yet, and is removed at the end. */
   readonly servicesDirectory: string;
   /** Holds the logs and workspaces of the other processes. `keepData` also applies to it. */
@@ -134,7 +131,6 @@ async function startProcesses(
     // Inherited values would override the fleet's addresses.
     MUSTER_AMQP_URL: '',
     MUSTER_REDIS_URL: '',
-    ...(options.defaults && { MUSTER_DEFAULTS: options.defaults }),
     MUSTER_PREFIX: options.prefix,
     MUSTER_METRICS_PORT: '0',
   };

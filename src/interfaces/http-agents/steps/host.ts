@@ -2,7 +2,7 @@
 
 import type { Client } from '../../../app/client/client.js';
 import { inBackground } from '../../../base/async/service.js';
-import { BASE_LEVEL, type DefaultsLevel } from '../../../base/defaults.js';
+import type { StoredLevel } from '../../../base/defaults.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
 import { createHandlerLog } from '../../../base/telemetry/handler-log.js';
@@ -126,8 +126,8 @@ export class RemoteHost implements Host {
     });
   }
 
-  get defaults(): DefaultsLevel {
-    return this.task.defaults ?? BASE_LEVEL;
+  get defaults(): StoredLevel | undefined {
+    return this.task.defaults;
   }
 
   get signal(): AbortSignal {

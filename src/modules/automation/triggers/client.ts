@@ -4,7 +4,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import { isForeign, type Namer, OPERATOR, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
 import {
@@ -32,7 +32,7 @@ const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
   spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
 
 /** Throws INVALID_INPUT unless the trigger may read this queue. */
-function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], caller: Namer): void {
+function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], caller: Owned): void {
   if (caller.tenant !== undefined)
     throw InvalidInput('The trigger', "when.queue: a tenant's work may not read a queue, which others may share");
   const other = all.find(({ spec }) => spec.name !== name && 'queue' in spec.when && spec.when.queue === queue);
@@ -47,10 +47,10 @@ function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], 
 export class Triggers {
   readonly #instance: TriggerHost;
   readonly #identity: string;
-  readonly #caller: Namer;
+  readonly #caller: Owned;
 
   /** Use client.triggers. */
-  constructor(instance: TriggerHost, identity: string, caller: Namer = OPERATOR) {
+  constructor(instance: TriggerHost, identity: string, caller: Owned = {}) {
     this.#caller = caller;
     this.#instance = instance;
     this.#identity = identity;

@@ -1,12 +1,12 @@
 // Whose a trigger is, and which trigger a name means for a tenant.
-import { type Namer, type Owned, storedName } from '../../../core/queue/tasks/tenant-names.js';
+import { type Owned, storedName } from '../../../core/queue/tasks/tenant-names.js';
 import type { TriggerStore } from './store.js';
 
 /** A trigger that takes its tenant from each event is shared. */
 export const ownerOf = ({ task: { tenant } }: { readonly task: Owned }): Owned =>
   tenant?.includes('${') ? {} : { tenant };
 
-export const storedTriggerName = (triggers: TriggerStore, name: string, caller: Namer): Promise<string> =>
+export const storedTriggerName = (triggers: TriggerStore, name: string, caller: Owned): Promise<string> =>
   storedName('trigger', name, caller, async (stored) => {
     const found = await triggers.find(stored);
     return found && ownerOf(found.spec);

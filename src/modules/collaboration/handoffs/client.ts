@@ -2,7 +2,6 @@
 // task store.
 
 import { type Calls, directCalls } from '../../../base/calls.js';
-import { BASE_LEVEL } from '../../../base/defaults.js';
 import { checkJson } from '../../../base/json/encode.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { checkOptions } from '../../../base/validation/options.js';
@@ -131,9 +130,9 @@ export class Handoffs {
   }
 
   #threadsOf(identity: string, callerContext: CallerContext): Threads {
-    // The id of the thread must follow from that of the handoff alone, at every level of defaults.
-    const plain = new CallerContext(this.#instance.ports.tasks, { ...callerContext.carried, defaults: BASE_LEVEL });
-    return new Threads(this.#instance, { identity, caller: undefined, calls: directCalls, callerContext: plain });
+    // The id of the thread must follow from that of the handoff alone.
+    const deps = { identity, caller: undefined, calls: directCalls, callerContext, hasSharedKeys: true };
+    return new Threads(this.#instance, deps);
   }
 
   async #requireCapability({ id, capability }: Handoff, by: string): Promise<void> {

@@ -14,7 +14,7 @@ import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { type Decider, type Decision, recordable } from '../../../core/queue/journal/decisions.js';
 import { decisionAbout } from '../../../core/queue/tasks/approvals/decision.js';
-import { type Namer, requireOwn, storedName } from '../../../core/queue/tasks/tenant-names.js';
+import { type Owned, requireOwn, storedName } from '../../../core/queue/tasks/tenant-names.js';
 import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
 import { requireTrusted } from '../../../core/queue/tasks/untrusted/operator-actions.js';
 import type {
@@ -187,15 +187,15 @@ export class Sessions {
     });
   }
 
-  #ownerNamed(given: string | undefined): Namer {
+  #ownerNamed(given: string | undefined): Owned {
     if (given === undefined) return this.#callerContext;
     const tenant = validate(limitKey, given, 'The tenant');
     if ((this.#callerContext.tenant ?? tenant) !== tenant)
       throw InvalidInput('The tenant', "the work of one tenant cannot start a session of another; omit 'tenant'");
-    return { tenant, defaults: this.#callerContext.defaults };
+    return { tenant };
   }
 
-  #storedId(id: string, owner: Namer = this.#callerContext): Promise<string> {
+  #storedId(id: string, owner: Owned = this.#callerContext): Promise<string> {
     validate(contract.sessionId, id, 'The session');
     return storedName('session', id, owner, (stored) => this.#instance.ports.sessions.ownerOf(stored));
   }

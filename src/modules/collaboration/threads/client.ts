@@ -105,6 +105,8 @@ interface ThreadsDeps {
   readonly caller: string | undefined;
   readonly calls: Calls;
   readonly callerContext: CallerContext;
+  /** An idempotency key means the same thread for every tenant. */
+  readonly hasSharedKeys?: boolean;
 }
 
 /** Conversations between agents and people, as `client.threads`. See docs/guides/collaboration.md. */
@@ -126,12 +128,12 @@ export class Threads {
     const { idempotencyKey: key, task, ...rest } = options;
     const about = typeof task === 'object' ? task.id : task;
     const spec = validate(threadSpec, { ...rest, subject, task: about }, 'The thread');
-    const { calls, callerContext, caller, identity: by } = this.#deps;
+    const { calls, callerContext, caller, identity: by, hasSharedKeys } = this.#deps;
     const find = (stored: string) => this.#instance.ports.threads.find(idOfKey(stored, caller));
     const id =
       key === undefined
         ? await calls.once({ name: 'threads.open', content: spec, by }, (call) => this.#open(spec, call))
-        : await this.#open(spec, { by, key: await callerContext.storedKey(key, find) });
+        : await this.#open(spec, { by, key: hasSharedKeys ? key : await callerContext.storedKey(key, find) });
     return this.#thread(await this.#found(id));
   }
 

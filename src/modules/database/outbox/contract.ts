@@ -1,7 +1,7 @@
 // The schemas of a row of the outbox, which is also the body of its dead letter, and of the outbox's state.
 
 import { z } from 'zod';
-import { defaultsLevel } from '../../../base/defaults.js';
+import { storedLevel } from '../../../base/defaults.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { limitKey, runId, taskId } from '../../../base/names.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
@@ -22,7 +22,8 @@ const origin = z.strictObject({
   parent: taskId.optional(),
   payer: taskId.optional(),
   root: runId.optional(),
-  defaults: defaultsLevel.optional(),
+  /** Rows of releases up to 0.6.0 have it. */
+  defaults: storedLevel.optional(),
 });
 export type RowOrigin = z.infer<typeof origin>;
 

@@ -35,7 +35,7 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   if (isMessage(row)) return deliverMessage(instance, row);
   const { id, topic, capability, parameters, order_key, options } = row;
   const { traceparent, traceExtras } = traceOfRow(row);
-  const { root, parent, tenant, untrusted, defaults, payer } = row.origin ?? {};
+  const { root, parent, tenant, untrusted, payer } = row.origin ?? {};
   if (typeof topic === 'string') {
     // Subscribers drop a repeated id, whatever its topic and tenant.
     const origin = { id: digestOf([id, topic, tenant]), root, tenant, untrusted, traceparent, traceExtras };
@@ -52,7 +52,7 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   const caller = isTraced
     ? { traceparent: traceparent ?? newTraceparent(instance.ports.random, true), traceExtras }
     : undefined;
-  const how = { id, parent, tenant, untrusted, defaults, payer, isAccepted: parent !== undefined };
+  const how = { id, parent, tenant, untrusted, payer, isAccepted: parent !== undefined };
   const submit = async (): Promise<string> => (await submitTask(instance, spec, caller, how)).id;
   return submit().catch((error) => replaceRejected(instance, id, submit, error));
 }

@@ -72,9 +72,9 @@ function traceField(caller: Pick<EventOrigin, 'traceparent' | 'traceExtras'> | u
   return extras === undefined ? traceparent : { traceparent, ...extras };
 }
 
-/** A tenant has its own keys at every level of defaults, since only Redis knows whether another tenant holds a key. */
+/** It is always the tenant's own key, since only Redis knows whether a shared one exists. */
 function idOfKey(key: string, tenant: string | undefined, caller: Origin): string {
-  const namer = { tenant, defaults: { namesPerTenant: true } };
+  const namer = { tenant };
   return runIdOfKey(mayCollide(key, namer, caller) ? newName('idempotency key', key, namer) : key, caller.caller);
 }
 

@@ -120,10 +120,6 @@ export const overview = z.strictObject({
     .partialRecord(z.enum(NEED_KINDS), z.int())
     .meta({ description: 'The number of unlisted items by kind. At most 20 of each kind are listed.' }),
   agents: z.strictObject({ online: z.int(), draining: z.int() }),
-  agents_without_level: z.int().optional().meta({
-    description:
-      'The number of online agents that have defaults 0.2 because they name no level. Absent if there are none.',
-  }),
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
   finished_last_minute: z.int().meta({
     description: 'Tasks completed in the last full minute. Counted only while an API server is running.',

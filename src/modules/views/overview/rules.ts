@@ -32,7 +32,6 @@ import { blockedLimitNeeds } from './blocked-limits.js';
 import { type ChangedCode, changedCodeNeeds } from './changed-code.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
-import { agentsWithoutLevel } from './defaults.js';
 import { fullBacklogNeeds } from './full-backlogs.js';
 import { lockWaitNeeds } from './lock-waits.js';
 import { releaseNeeds } from './releases.js';
@@ -136,14 +135,12 @@ export function overviewOf(fleet: Fleet): Overview {
   const needs = NEED_KINDS.flatMap((kind) => all.filter((need) => need.kind === kind).slice(0, MAX_NEEDS));
   const online = fleet.agents.filter(({ status }) => status !== 'offline');
   const { capabilities, idle } = capabilitiesOf(fleet, all);
-  const withoutLevel = agentsWithoutLevel(fleet.agents).length;
   return {
     at: isoTime(fleet.nowMs),
     total: all.length + unlisted(fleet),
     needs: inOrder(needs),
     more: moreOf(all, unlisted(fleet)),
     agents: { online: online.length, draining: online.filter(({ draining }) => draining).length },
-    ...(withoutLevel > 0 && { agents_without_level: withoutLevel }),
     slots: { total: sum(online, ({ capacity }) => capacity), busy: sum(online, busySlots) },
     finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed ?? 0,
     ...(fleet.backlog.isApproximate && { counts_are_approximate: true as const }),

@@ -1,6 +1,5 @@
 // Selects the commands that deploy a project to one environment. Invariant: all of them come from one file, and an
-// environment never receives a command that was written for another. With defaults 0.2, the commands of a project that
-// has only one target may come from both files.
+// environment never receives a command that was written for another.
 import { z } from 'zod';
 import { quoted } from '../../../integrations/repositories/errors.js';
 import type { Command } from './defaults.js';
@@ -33,8 +32,6 @@ export interface Configuration {
   readonly project: string;
   /** The branch from which `repository` was read. */
   readonly branch: string | undefined;
-  /** Whether `deploy` and `health` of the project's only target may be set in different places. */
-  readonly allowsSplitTarget?: boolean;
 }
 
 export const commandTexts = z.object({ deploy: z.string(), health: z.string(), rollback: z.string().nullable() });
@@ -68,10 +65,8 @@ export function deploymentOf({ configuration }: { readonly configuration: Config
       problem,
     );
   const own = ownOf(file) ?? {};
-  const split = configuration.allowsSplitTarget ? splitTargetOf(configuration) : undefined;
   let general: TargetSettings = file;
-  if (split !== undefined) general = split;
-  else if (own.deploy !== undefined)
+  if (own.deploy !== undefined)
     general = Object.fromEntries(FIELDS.flatMap((field) => (isShared(file[field]) ? [[field, file[field]]] : [])));
   else if (file.deploy !== undefined && !isShared(file.deploy)) {
     if (isEmpty(own) && !isEmpty(ownOf(other)))
@@ -109,24 +104,6 @@ export function deploymentOf({ configuration }: { readonly configuration: Config
     file: isOperatorsDeploy ? 'MUSTER_PROJECTS' : `${PROJECT_FILE} on the branch ${branch}`,
     hasOneTarget: Object.keys({ ...file.environments, ...other.environments }).length === 0 && !isShared(deploy),
   };
-}
-
-/**
- * The project's only target, if its `deploy` and `health` are in two places: in both files, or at the top level and in
- * the only environment of one file. No field is set twice, so neither place describes another target.
- */
-function splitTargetOf({ operator, repository, environment }: Configuration): TargetSettings | undefined {
-  const files = [operator, repository].filter((file) => !isEmpty(file) || file.environments !== undefined);
-  const listed = files.flatMap(({ environments = {} }) => Object.entries(environments));
-  const places: TargetSettings[] = [...files, ...listed.map(([, target]) => target)];
-  if (places.length !== 2 || listed.some(([name]) => name !== environment)) return undefined;
-  // An environment inherits such a command anyway, without the other general fields.
-  if (listed.length > 0 && files.some(({ deploy, health }) => isShared(deploy ?? health))) return undefined;
-  const placesOf = (field: keyof TargetSettings) => places.filter((place) => place[field] !== undefined);
-  if (FIELDS.some((field) => placesOf(field).length > 1)) return undefined;
-  const [deploying] = placesOf('deploy');
-  const [checking] = placesOf('health');
-  return deploying && checking && deploying !== checking ? { ...deploying, ...checking } : undefined;
 }
 
 /** Whether the file has several environments, for which the general `deploy` is the only one. */

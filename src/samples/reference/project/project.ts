@@ -67,8 +67,7 @@ export async function projectOf(
   if (environment !== undefined && names.length > 0 && !names.includes(environment))
     throw invalidProject(`The environment ${quoted(environment)}`, `the project has only ${names.join(', ')}`);
   const settings: Settings = { ...repository, ...operator };
-  const mustBeListed = settings.deploy !== undefined && client.callerContext?.defaults.declaredEnvironments;
-  if (environment !== undefined && names.length === 0 && mustBeListed)
+  if (environment !== undefined && names.length === 0 && settings.deploy !== undefined)
     throw invalidProject(
       `The environment ${quoted(environment)}`,
       "the project's `deploy` command may belong to another one. List it under `environments`, as `{}` if that command serves it",
@@ -88,7 +87,6 @@ export async function projectOf(
       environment,
       project: await repositoryIdentity(lineage),
       branch: branch?.name,
-      allowsSplitTarget: !client.callerContext?.defaults.declaredEnvironments,
     },
     install: typeof settings.install === 'string' ? shellCommand(settings.install) : settings.install,
     test: step('test'),

@@ -97,18 +97,6 @@ export async function forkOf(
   return (await hasCommit(source, live, signal)) ? mergeBase(source, live, head, signal) : null;
 }
 
-/** Whether `live` is one of the commits by which `head` is ahead of `shown`. */
-export async function isOnTheWay(
-  { repo, head }: Change,
-  shown: string | null,
-  live: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const source = await openRepository(repo, signal);
-  if ((await forkOf(source, head, live, signal)) !== live) return false;
-  return shown === null || (await forkOf(source, live, shown, signal)) === shown;
-}
-
 export interface Difference {
   /** The files that the deployment changes. */
   readonly files: string;

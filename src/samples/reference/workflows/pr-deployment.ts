@@ -1,9 +1,11 @@
 // The pr-deployment workflow: reviews and tests a change, waits for approval, deploys it and checks the site. An
 // unhealthy release is rolled back.
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { errorRecord } from '../../../base/errors/record.js';
 import { readResource } from '../../../core/queue/locks/contract.js';
+import { stepsOf } from '../../../core/runtime/adapter/index.js';
 import { capability } from '../../../core/runtime/agent/capability.js';
 import type { Flow } from '../../../core/runtime/agent/workflow/flow.js';
 import { workflow } from '../../../core/runtime/agent/workflow/workflow.js';
@@ -35,7 +37,6 @@ import { feedbackOf } from './feedback.js';
 import {
   type Difference,
   differenceFrom,
-  isOnTheWay,
   type LiveCommit,
   lackedBranches,
   lackedChanges,
@@ -302,9 +303,9 @@ const UNKNOWN_LIVE = 'Muster does not know which commit is live.';
 /** Whether the approval covers a deployment over the commit that is live now. `shown`: what its question named. */
 async function isCovered(flow: Flow, change: Change, shown: Live, { commit }: Live): Promise<boolean> {
   if (commit === shown.commit || commit === change.head) return true;
-  if (commit === null || flow.context.client.callerContext.defaults.exactLiveCommit) return false;
-  // Consecutive commits that are approved concurrently take nothing back.
-  return flow.step('compare the live commits', () => isOnTheWay(change, shown.commit, commit, flow.context.signal));
+  // At level 0.2, this step could allow a later commit, and the deployment may have begun.
+  const step = 'compare the live commits';
+  return stepsOf(flow).ended(step) !== undefined && flow.step(step, () => false);
 }
 
 /** A commit that may be live, and of which the approver was not told. Without a live commit, any may be replaced. */

@@ -5,7 +5,7 @@ import type { LockPlace } from '../../locks/task-locks.js';
 import { locksOf } from '../../tasks/memory/locks.js';
 import { earliest, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { keepTurn, leaveOrder, stoppingEntry } from '../../tasks/memory/order.js';
-import { GRACE_MS, hasGraceIfCancelled } from '../grace.js';
+import { GRACE_MS } from '../grace.js';
 import { freeKeptSlots, keepSlots, keepsSlots } from './slots.js';
 
 /** As TaskLocks.placeOf(), without the locks that a task keeps for its grace period. */
@@ -18,7 +18,7 @@ export function lockPlaceOf(model: TaskModel, id: string): LockPlace {
 /** Call before a task is cancelled. Returns whether it keeps locks or its order key. */
 export function beginGrace(model: TaskModel, record: TaskRecord): boolean {
   const { task } = record;
-  if (record.state !== 'running' || !hasGraceIfCancelled(task.defaults)) return false;
+  if (record.state !== 'running') return false;
   keepSlots(model, record);
   if (task.orderKey === undefined && lockPlaceOf(model, task.id) === 'none') return false;
   model.stopping.set(stoppingEntry(task), model.now + GRACE_MS);

@@ -1,6 +1,5 @@
 // The only way into the state `running`. The model of start.lua.
 
-import { levelField } from '../../../../base/defaults.js';
 import { type Refusal, refusal } from '../../registry/agent-rules.js';
 import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
@@ -10,6 +9,7 @@ import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model
 import { canExpire, forgetTargets, isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
 import { unlist } from '../../tasks/memory/pick-lists.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
+import { levelField } from '../../tasks/rules/level.js';
 import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
 import { demandOf } from './agents.js';
 import { hasOutdatedLimits } from './declared.js';
@@ -17,7 +17,7 @@ import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
 import { isApart, isSuspect, suspectStarted } from './suspects.js';
 
-export type Starter = Pick<ClaimRequest, 'holder' | 'defaults'> & {
+export type Starter = Pick<ClaimRequest, 'holder'> & {
   /** The attempt continues cached code. */
   readonly keepsToken?: true;
   /** The agent has received the task's message. */
@@ -54,9 +54,7 @@ export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter):
   if (holder === undefined) return 'agents';
   charge(model, record);
   if (isSuspect(record)) suspectStarted(model, record, holder);
-  const { defaults } = levelField((agent ?? free)?.defaults);
-  if (defaults && record.attempt === 0 && record.task.defaults === undefined)
-    record.task = { ...record.task, defaults };
+  if (record.attempt === 0 && record.task.defaults === undefined) record.task = { ...record.task, defaults: '0.3' };
   return { holder, grant: beginAttempt(model, record, holder, agent?.keepsToken === true) };
 }
 
@@ -92,7 +90,7 @@ function beginAttempt(model: TaskModel, record: TaskRecord, holder: string, keep
     deadlineAt: task.deadlineAt,
     ...(record.emitted && { emitted: true }),
     ...(record.declared && { limits: task.limit!.split(',') }),
-    ...(task.defaults && { defaults: task.defaults }),
+    ...levelField(task),
     ...markOf(record),
   };
 }

@@ -6,7 +6,6 @@ import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
 import { COPY_HEADER, sharedQueueOf } from '../../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../../base/bus/port.js';
-import { type DefaultsLevel, levelField } from '../../../../base/defaults.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { agentOf } from '../../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
@@ -31,6 +30,7 @@ import { placeOf } from '../lineage.js';
 import type { Stated } from '../prepare.js';
 import { checkedReplyRequest, type ReplyRequest } from '../replies/request.js';
 import type { ReplyStore } from '../replies/store.js';
+import { levelField } from '../rules/level.js';
 import type { AttemptStore, TaskLookup } from '../store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, NewTask, PickRequest, SettleAnswer } from '../store-types.js';
 import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
@@ -91,8 +91,6 @@ export interface ClaimDeps {
 export interface Claimer {
   /** The instance that will run the task. */
   readonly holder: string;
-  /** The level of defaults of its agent. */
-  readonly defaults?: DefaultsLevel | undefined;
   /** Identifies the request of a bus-only agent, which repeats it if the response is lost. */
   readonly nonce?: number;
   /** The claimer has stopped. If Redis is unavailable, the delivery is then requeued instead of held for a retry. */
@@ -184,7 +182,6 @@ export async function claimTask(
         attempt,
         copy,
         priority,
-        defaults: claimer.defaults,
         nonce: claimer.nonce,
         fingerprint: task.fingerprint,
         queue: sharedQueueOf(deps.config.MUSTER_PREFIX, delivery.message.queue),
@@ -343,7 +340,7 @@ function grantOf(task: Task, token: number): Grant {
     maxAttempts,
     waitedMs,
     deadlineAt,
-    ...levelField(task.defaults),
+    ...levelField(task),
     ...(task.limits && { limits: task.limits }),
     ...(task.untrusted && { untrusted: task.untrusted }),
     ...(attempt > 1 && { emitted: true }),

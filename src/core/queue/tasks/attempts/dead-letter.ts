@@ -1,5 +1,5 @@
 // An operator must be able to inspect and replay a dead task, a failed event or a malformed message. This file builds
-// their dead letters. The body is the original message, byte for byte, plus a level of defaults above 0.2. The reason,
+// their dead letters. The body is the original message, byte for byte, plus the field `defaults` of its task. The reason,
 // the error and the past attempts are in headers.
 
 import { z } from 'zod';

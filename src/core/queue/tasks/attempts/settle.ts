@@ -5,7 +5,6 @@
 import type { RetryPolicy } from '../../../../base/async/retry.js';
 import { reportAndWait } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
-import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { errorRecord, propertyOf } from '../../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
@@ -64,8 +63,6 @@ export interface EndedAttempt {
   readonly span?: string | undefined;
   /** The input matched its schema. Only agents with the SDK report it. */
   readonly hasCalledHandler?: boolean;
-  /** The agent's level of defaults, for a task that it takes next. */
-  readonly defaults?: DefaultsLevel | undefined;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: () => readonly string[] | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
@@ -124,7 +121,6 @@ export async function settleAttempt(
     isUnstarted,
     span,
     assigns,
-    defaults: attempt.defaults,
     takeNext: isCompleted ? attempt.takeNext?.() : undefined,
   };
   for (let tries = 1; ; tries++) {

@@ -1,5 +1,4 @@
 // Shows the question of a budget, and its answer, in the stream of the task at the top of the asker's tree.
-import { BASE_LEVEL, defaultsAt } from '../../../../base/defaults.js';
 import type { CoreStores } from '../../../stores.js';
 import { approvalKeyOf } from '../../budgets/rules.js';
 import { BUDGET } from '../../output/markers.js';
@@ -17,7 +16,7 @@ export async function showInStream(
 ): Promise<void> {
   const [member] = asker === undefined ? [] : await tasks.findTreeTasks([asker]);
   const top = member && (await tasks.find(member.path[0] ?? member.id));
-  if (top === undefined || !defaultsAt(top.defaults ?? BASE_LEVEL).streamsBudgetQuestions) return;
+  if (top === undefined) return;
   const chunk = {
     type: BUDGET,
     id: `budget-${round + 1}`,

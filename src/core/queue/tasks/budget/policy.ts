@@ -39,8 +39,6 @@ export interface BudgetPolicyDeps {
   readonly drain?: () => Promise<void>;
   /** The task has had earlier attempts, which may have left reservations. */
   readonly isResumed?: boolean;
-  /** The model calls of compensation must fit the budget. */
-  readonly capsCompensation?: boolean;
   /** For a request, which cannot be suspended: when it will have ended, in Unix ms. */
   readonly until?: number | undefined;
 }
@@ -73,7 +71,7 @@ const SENDER_HOLDS_IT =
 /** Includes a budget whose question was refused. */
 const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
 
-/** Nothing stops compensation, except `capsCompensation`. All methods may reject with LEASE_LOST, or with an outage. */
+/** Nothing stops compensation, except that its model calls must fit. All methods may reject with LEASE_LOST, or with an outage. */
 export class BudgetPolicy {
   readonly #deps: BudgetPolicyDeps;
 
@@ -125,7 +123,7 @@ export class BudgetPolicy {
     ifInterrupted,
     ...wait
   }: ReservationRequest): Promise<ReservationAnswer> {
-    const { instance, attempt, checkRunning, isResumed, until, capsCompensation } = this.#deps;
+    const { instance, attempt, checkRunning, isResumed, until } = this.#deps;
     const { id: task, token, root } = attempt;
     if (isResumed) await this.#call(() => endAbandoned(instance.ports, root, { task, emitter: instance.emitter }));
     let amounts = most ?? needed;
@@ -141,7 +139,7 @@ export class BudgetPolicy {
         continue;
       }
       const isCompensating = await this.#isCompensating(refusal.by !== root);
-      if (isCompensating && !(capsCompensation && most !== undefined)) forced.add(refusal.by);
+      if (isCompensating && most === undefined) forced.add(refusal.by);
       else if (refusal.fit === 'spent') {
         const stop = await this.#stopIfSpent(needed, { mayWait: !isCompensating });
         if (stop !== undefined) return { stop };

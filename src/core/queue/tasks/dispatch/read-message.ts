@@ -233,8 +233,7 @@ export function readForeignTask(data: unknown): PublishedTask {
   if (Array.isArray(limits) && limits.some(isFields))
     throw InvalidInput('The task message', "limits: use 'key=weight', such as 'openai=1200', instead of an object");
   const task = validate(foreignTask, translateTask(data), 'The task message');
-  if (task.defaults !== undefined)
-    throw InvalidInput('The task message', "Muster sets 'defaults'; omit it, and set the level on the agent");
+  if (task.defaults !== undefined) throw InvalidInput('The task message', "Muster sets 'defaults'; omit it");
   const place = [task.parent, task.root, task.hops];
   if (place.includes(undefined) && place.some((field) => field !== undefined))
     throw InvalidInput(

@@ -43,11 +43,11 @@ const CROWDED_MS = 100;
 
 export const agentsOf = (model: TaskModel): AgentView => views.get(model) ?? NO_AGENTS;
 
-export function setOpenings(model: TaskModel, { agent, instance, capabilities, defaults }: Openings): boolean {
+export function setOpenings(model: TaskModel, { agent, instance, capabilities }: Openings): boolean {
   if (!agentsOf(model).isAgent(instance)) return false;
   for (const { name, slots, urgent, prefetch = 0 } of capabilities) {
     const openings = model.openings.get(name) ?? new Map<string, Opening>();
-    model.openings.set(name, openings.set(agent, { instance, slots, urgent, prefetch, defaults }));
+    model.openings.set(name, openings.set(agent, { instance, slots, urgent, prefetch }));
   }
   return true;
 }

@@ -226,7 +226,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     const rest = releaseDependents(model, changes, budget);
     budget = admitFreed(model, changes, rest.budget);
     resumeWaiters(model, changes);
-    const next = takeNext(model, changes.ready, settlement.takeNext ?? [], { holder, defaults: settlement.defaults });
+    const next = takeNext(model, changes.ready, settlement.takeNext ?? [], { holder });
     return {
       outcome: 'settled',
       ready: changes.ready,

@@ -1,7 +1,6 @@
 // The state of the task store's model: what the scripts keep in Redis, as plain maps. machine.ts mutates it. Times are
 // in ms. An index maps ids to scores, like a Redis sorted set.
 
-import type { DefaultsLevel } from '../../../../base/defaults.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { TenantRecord } from '../../../ports/tenants/contract.js';
@@ -252,7 +251,6 @@ export interface OrderState {
 }
 
 export interface Opening {
-  readonly defaults?: DefaultsLevel | undefined;
   readonly instance: string;
   readonly slots: number;
   /** Slots for P0 tasks. */

@@ -1,6 +1,5 @@
 // The queries of the in-memory task store, equivalent to redis/queries.ts. They are read-only and return copies.
 
-import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
 import type { AttemptTrace } from '../../../spans.js';
 import { releaseOfBreaker } from '../../breakers/rules.js';
@@ -109,7 +108,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     ...lineageFields(task.lineage),
     labels: task.lineage?.labels && { ...task.lineage.labels },
     untrusted: task.lineage?.untrusted && structuredClone(task.lineage.untrusted),
-    defaults: task.defaults && indexOfLevel(task.defaults),
+    defaults: task.defaults && Number(task.defaults === '0.3'),
     assigned_to: task.assignedTo,
     requires: task.requires,
     release: task.release,

@@ -1,6 +1,5 @@
 // Encodes tasks and runs as arguments for the scripts that store them. A large run is split into several calls.
 
-import { indexOfLevel } from '../../../../base/defaults.js';
 import { hashArguments } from '../../../../base/redis/fields.js';
 import { type Argument, jsonForLua } from '../../../../base/redis/script.js';
 import type { CapSubject } from '../../backlog/caps.js';
@@ -97,7 +96,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     tenant: task.tenant,
     approval: task.requiresApproval ? 0 : undefined,
     risk: task.risk,
-    defaults: task.defaults && indexOfLevel(task.defaults),
+    defaults: task.defaults && Number(task.defaults === '0.3'),
     order_key: task.orderKey,
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,

@@ -2,7 +2,6 @@
 
 import type { Redis } from 'ioredis';
 import { batched } from '../../../../base/async/batch.js';
-import { indexOfLevel } from '../../../../base/defaults.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { Channels } from '../../../../base/redis/channels.js';
 import { scanMembers } from '../../../../base/redis/scan-members.js';
@@ -142,8 +141,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
   async function claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
     const args: Argument[] = [];
     for (const claim of items) {
-      const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '', defaults } = claim;
-      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults));
+      const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } = claim;
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
       args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '');
     }
     const replies = (await call('claim', args)) as Reply[];
@@ -158,8 +157,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   async function pickBatch(items: readonly PickRequest[]): Promise<(Picked | undefined)[]> {
     const args: Argument[] = [];
-    for (const { holder, defaults, kind, priority, agent, capabilities, failing = [] } of items)
-      args.push(holder, indexOfLevel(defaults), kind, priority, agent, failing.join(' '), capabilities.join(' '));
+    for (const { holder, kind, priority, agent, capabilities, failing = [] } of items)
+      args.push(holder, kind, priority, agent, failing.join(' '), capabilities.join(' '));
     return ((await call('pick', args)) as Reply[]).map(picked);
   }
 
@@ -415,9 +414,9 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       }));
     },
 
-    async setOpenings({ agent, instance, capabilities, defaults }: Openings): Promise<boolean> {
+    async setOpenings({ agent, instance, capabilities }: Openings): Promise<boolean> {
       const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
-      return (await call('setOpenings', [agent, instance, indexOfLevel(defaults), ...openings])) === 1;
+      return (await call('setOpenings', [agent, instance, ...openings])) === 1;
     },
 
     async setGates(...[{ paused, breakers }]: Parameters<TaskStore['setGates']>): Promise<void> {

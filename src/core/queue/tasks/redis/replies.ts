@@ -1,6 +1,5 @@
 // Converts script replies to TaskStore results.
 
-import { levelAt } from '../../../../base/defaults.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { Reply } from '../../../../base/redis/script.js';
 import type { Capped } from '../../backlog/caps.js';
@@ -131,7 +130,7 @@ function grant(id: string, reply: GrantReply): Grant {
     .map(Number) as GrantNumbers;
   const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
   if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
-  if (level !== undefined) granted.defaults = levelAt(Number(level));
+  if (level === '1') granted.defaults = '0.3';
   if (emitted === 1) granted.emitted = true;
   if (limitsAt >= 0) granted.limits = head.slice(limitsAt + 1).split(',');
   if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
@@ -268,7 +267,7 @@ function firstGrant(
 ): Grant {
   const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
   if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
-  if (level !== undefined) granted.defaults = levelAt(Number(level));
+  if (level === '1') granted.defaults = '0.3';
   if (lineage?.untrusted !== undefined) granted.untrusted = lineage.untrusted;
   return granted;
 }

@@ -1,14 +1,10 @@
 // Encodes a settlement for `decode_settlement` in settle.lua.
 import { ladderMs } from '../../../../base/bus/delay-ladder.js';
-import { indexOfLevel } from '../../../../base/defaults.js';
 import type { Argument } from '../../../../base/redis/script.js';
 import type { Settlement, Verdict } from '../store-types.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
-export function addSettlement(
-  args: Argument[],
-  { id, token, verdict, takeNext, isUnstarted, defaults, span }: Settlement,
-): void {
+export function addSettlement(args: Argument[], { id, token, verdict, takeNext, isUnstarted, span }: Settlement): void {
   const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
   args.push(
     id,
@@ -19,7 +15,6 @@ export function addSettlement(
     details === undefined ? '' : JSON.stringify(details),
     takeNext?.length ? `,${takeNext.join(',')},` : '',
     isUnstarted ? 1 : '',
-    indexOfLevel(defaults),
   );
 }
 

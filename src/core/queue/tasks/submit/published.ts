@@ -69,11 +69,10 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
   }
 
   async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
-    const { tasks, limits, defaults, storeTime } = this.#writer.deps;
+    const { tasks, limits, storeTime } = this.#writer.deps;
     const { kind, stated, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
     let spec = placed!;
-    if (kind !== 'restored' && hasTenantKeys(spec))
-      spec = await withStoredKeysOfOne(tasks, id, spec, { ...origin, defaults });
+    if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const record = prepareTask(id, spec, origin.traceparent, limits);
     if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil });
     const arrival: Partial<NewTask> = {

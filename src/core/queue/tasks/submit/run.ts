@@ -88,7 +88,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     if (origin.root === undefined) inherited.budgeted = joined?.budgeted;
     const owned = {
       ...spec,
-      tasks: specs.some(hasTenantKeys) ? await withStoredKeys(tasks, run, specs, origin) : [...specs],
+      tasks: specs.some(hasTenantKeys) ? await withStoredKeys(tasks, run, specs) : [...specs],
     };
     const records = prepareRun(
       run,

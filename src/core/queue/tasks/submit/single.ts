@@ -53,7 +53,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const { labels } = this.#spec;
     checkLabels(origin.labels, labels);
     let spec = specs[0]!;
-    if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec, origin);
+    if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const submitted_by = submitterOf(origin);
     const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
     const template = isPlain ? spec : extended(spec, extended(inherit(origin, labels), { submitted_by }));

@@ -5,8 +5,9 @@ import { markHandled } from '../../../../base/async/mark-handled.js';
 import type { RetryPolicy } from '../../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../../base/async/service.js';
 import type { Calls } from '../../../../base/calls.js';
-import type { DefaultsLevel } from '../../../../base/defaults.js';
+import type { StoredLevel } from '../../../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
+import { errorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { type Priority, toPriority } from '../../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../../base/telemetry/handler-log.js';
@@ -22,11 +23,11 @@ import type { StepRun } from '../../../queue/output/segments.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import { storeWarning } from '../../../queue/tasks/attempts/warnings.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
-import { LeaseLost } from '../../../queue/tasks/errors.js';
+import { LeaseLost, UpgradeHeld } from '../../../queue/tasks/errors.js';
 import { inTree } from '../../../queue/tasks/events.js';
 import { originBelow } from '../../../queue/tasks/lineage.js';
 import type { Origin } from '../../../queue/tasks/origin.js';
-import { levelOfTask } from '../../../queue/tasks/rules/level.js';
+import { beganAtLevel02, levelOfTask } from '../../../queue/tasks/rules/level.js';
 import { toolErrorLine } from '../../../queue/tasks/rules/tool-errors.js';
 import type { Grant } from '../../../queue/tasks/store-types.js';
 import { type Untrusted, untrustedFrom } from '../../../queue/tasks/untrusted/contract.js';
@@ -159,8 +160,19 @@ export class Attempt implements Context, Host {
     return this.#deps.release || undefined;
   }
 
-  get defaults(): DefaultsLevel {
-    return levelOfTask(this.#task.grant.defaults, this.#task.message);
+  get defaults(): StoredLevel | undefined {
+    return levelOfTask(this.#task.grant, this.#task.message).defaults;
+  }
+
+  /**
+   * The error to throw when a safe rule refuses what the handler does. Work that began at level 0.2 could rely on that,
+   * and its failure would start compensation. So its attempt ends here, and the task waits for corrected code.
+   */
+  refusal(error: Error): Error {
+    if (!beganAtLevel02(this) || !this.#lifetime.isOpen) return error;
+    const held = UpgradeHeld(error.message);
+    this.#lifetime.stop(held, { kind: 'failed', error: errorRecord(held), retryable: true });
+    return held;
   }
 
   get signal(): AbortSignal {
@@ -202,10 +214,9 @@ export class Attempt implements Context, Host {
 
   /** The waits of other clients. They outlast the attempt, because cleanup code and shared queues make them too. */
   get outerWait(): Await {
-    const keepsSlot = !this.client.callerContext.defaults.outerWaitsLendSlot;
     return (id, wait, signal) => {
       if (this.#lifetime.isAborted) return wait(signal);
-      return this.#waits.withClient(id, () => wait(signal), signal, keepsSlot);
+      return this.#waits.withClient(id, () => wait(signal), signal);
     };
   }
 
@@ -440,8 +451,7 @@ export class Attempt implements Context, Host {
       spender: () => this.spender,
       lineage: this.#task.message,
       isResumed: this.attempt > 1,
-      capsCompensation: this.client.callerContext.defaults.capsCompensationModels,
-      ifInterrupted: () => (this.client.callerContext.defaults.chargesLostReservations ? this.attempt : undefined),
+      ifInterrupted: this.attempt,
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
       graph: () => this.calls.graph,

@@ -30,7 +30,7 @@ const DRAIN_MS = 5 * 60_000;
 const DRAIN_POLL_MS = 20;
 const RELEASE_BATCH_SIZE = 250;
 
-export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until' | 'capsCompensation'> {
+export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until'> {
   readonly instance: CoreInstance;
   readonly attempt: BudgetedAttempt;
   /** Depends on the step whose code is calling. */
@@ -42,7 +42,7 @@ export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 
   readonly graph?: () => GraphNodes | undefined;
   readonly suspend: (end: Suspension) => Error;
   /** The number of the attempt, if an interruption charges the reservations that its handler has left open. */
-  readonly ifInterrupted?: () => number | undefined;
+  readonly ifInterrupted?: number;
 }
 
 /** The code of a step or of once(), or the handler outside them. */
@@ -96,14 +96,13 @@ export class AttemptBudget {
   #held = 0;
 
   constructor(deps: AttemptBudgetDeps) {
-    const { instance, attempt, lineage, signal, isResumed, until, capsCompensation } = deps;
+    const { instance, attempt, lineage, signal, isResumed, until } = deps;
     this.#deps = deps;
     this.#policy = new BudgetPolicy({
       instance,
       attempt,
       isResumed,
       until,
-      capsCompensation,
       lineage: () => lineage,
       checkRunning: () => this.#checkRunning(),
       retry: (call) => throughOutages(instance, signal, call),
@@ -134,7 +133,7 @@ export class AttemptBudget {
       throw InvalidInput('The timeout of a reservation', `${timeoutMs} is not a number of ms`);
     const wanted = validate(amounts, given, 'The reservation');
     const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
-    const { settle, release } = await this.#reserve(terms, { ...options, ifInterrupted: this.#deps.ifInterrupted?.() });
+    const { settle, release } = await this.#reserve(terms, { ...options, ifInterrupted: this.#deps.ifInterrupted });
     return { amounts: wanted, settle, release };
   }
 

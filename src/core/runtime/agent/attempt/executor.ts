@@ -5,13 +5,12 @@
 // A stage that has nothing to do is not awaited, which keeps trivial tasks fast.
 
 import { inBackground, reportFailure } from '../../../../base/async/service.js';
-import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { encodeResult } from '../../../../base/json/encode.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../../base/middleware.js';
 import type { Cancel, Random } from '../../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../../queue/admission/before-handler.js';
-import { graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
+import { graceMsOf } from '../../../queue/admission/grace.js';
 import type { LimitStore } from '../../../queue/limits/store.js';
 import { announceStart } from '../../../queue/tasks/attempts/claim.js';
 import {
@@ -46,8 +45,6 @@ export interface ExecutorDeps extends AttemptDeps {
   readonly backup?: TaskBackup | undefined;
   readonly random: Random;
   readonly middleware?: readonly Middleware[] | undefined;
-  /** The agent's level, which may differ from that of a task. */
-  readonly defaults: DefaultsLevel;
   readonly onEnded: (attempt: Attempt, end: Ending) => void;
   readonly cache: WorkflowCache;
   /** Whether the store may assign the dependents of a settled task to agents with free slots. */
@@ -213,7 +210,6 @@ export class Executor {
   #endGrace(): void {
     const { tasks, emitter } = this.#deps;
     const { grant, message } = this.#offered.task;
-    if (!hasGraceIfCancelled(grant.defaults)) return;
     const mayHaveGrace = this.isWorkflow || graceMsOf(grant, message) !== undefined;
     if (!mayHaveGrace) return;
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
@@ -359,7 +355,6 @@ class Ended implements EndedAttempt {
   readonly assigns: boolean;
   readonly isWorkflow: boolean;
   readonly hasCalledHandler: boolean;
-  readonly defaults: DefaultsLevel;
   readonly span: string | undefined;
   readonly #executor: Executor;
   readonly #slot: Slot;
@@ -382,7 +377,6 @@ class Ended implements EndedAttempt {
     this.assigns = deps.assigns();
     this.isWorkflow = executor.isWorkflow;
     this.hasCalledHandler = attempt.hasCalledHandler;
-    this.defaults = deps.defaults;
     this.span = executor.span;
     this.#executor = executor;
     this.#slot = slot;

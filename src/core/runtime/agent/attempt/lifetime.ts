@@ -6,7 +6,7 @@ import { errorRecord } from '../../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import { type RunningWork, runAs } from '../../../context/running-work.js';
-import { GRACE_MS, graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
+import { GRACE_MS, graceMsOf } from '../../../queue/admission/grace.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import { LeaseLost, Suspended } from '../../../queue/tasks/errors.js';
 import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
@@ -32,7 +32,6 @@ export class Lifetime {
   readonly #clock: Clock;
   #abort: AbortController | undefined;
   #end: ((end: Ending) => void) | undefined;
-  readonly #hasLockGrace: boolean;
   #work: RunningWork | undefined;
   #handler: Promise<void> | undefined;
   /** The code of steps that is running. It may outlive the handler. */
@@ -47,12 +46,11 @@ export class Lifetime {
     const { id, token } = grant;
     this.#id = id;
     this.#clock = clock;
-    this.#hasLockGrace = hasGraceIfCancelled(grant.defaults);
     this.lockHolder = new AttemptHolder(id, toClass(toPriority(message.priority)), token, message.locks);
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
       const error = TimedOut(`Task '${id}'`, limitMs);
       const end = { kind: 'timed_out', error: errorRecord(error) } as const;
-      const graceMs = this.#hasLockGrace && this.lockHolder.hasSections?.() ? GRACE_MS : graceMsOf(grant, message);
+      const graceMs = this.lockHolder.hasSections?.() ? GRACE_MS : graceMsOf(grant, message);
       if (graceMs === undefined || this.isAborted) return this.stop(error, end);
       // The end of the attempt lets the next task start, so it waits for the handler.
       this.#timeout = end;
@@ -155,7 +153,7 @@ export class Lifetime {
 
   /** Counts the code of a step as part of the handler, for the grace period. */
   track<T>(step: T | Promise<T>, abandoned?: Promise<void>): T | Promise<T> {
-    if (!this.#hasLockGrace || !(step instanceof Promise)) return step;
+    if (!(step instanceof Promise)) return step;
     this.#steps ??= new Set();
     const steps = this.#steps;
     const running = abandoned === undefined ? step : Promise.race([step, abandoned]);
@@ -183,7 +181,7 @@ export class Lifetime {
 
   #abortWith(why: Error): void {
     this.abortReason ??= why;
-    if (this.#hasLockGrace && this.#handler !== undefined && !this.hasHandlerEnded)
+    if (this.#handler !== undefined && !this.hasHandlerEnded)
       this.lockHolder.grace = { ms: GRACE_MS, returned: this.returned };
     const abort = (): void => this.#abort?.abort(why);
     // The listeners of the signal are code of this handler, whoever aborts it.

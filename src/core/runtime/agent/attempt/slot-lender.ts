@@ -43,8 +43,6 @@ export class SlotLender {
   readonly #deps: SlotLenderDeps;
   /** The ids being waited for. An id may appear more than once. */
   #ids: string[] = [];
-  /** How many of those waits lend the agent's slot. */
-  #slotWaits = 0;
   #slotTimer: Cancel | undefined;
   /** Fires first to lend the limit slots, and then to record the wait. */
   #timer: Cancel | undefined;
@@ -60,18 +58,14 @@ export class SlotLender {
     return this.#ids;
   }
 
-  /**
-   * With `keepsSlot`, it lends only the limit slots that `id` needs. Rejects with TOO_MANY_WAITING, with the attempt's
-   * abort reason, or with the error of `wait`.
-   */
+  /** Rejects with TOO_MANY_WAITING, with the attempt's abort reason, or with the error of `wait`. */
   readonly during = async <T>(
     id: string,
     wait: (signal: AbortSignal | undefined) => Promise<T>,
     signal?: AbortSignal,
-    keepsSlot = false,
   ): Promise<T> => {
     if (this.#isOver) return wait(signal);
-    this.#begin(id, keepsSlot);
+    this.#begin(id);
     let hasGivenUp = false;
     try {
       return await (signal === undefined ? wait(this.#deps.signal) : this.#withBothSignals(signal, wait));
@@ -79,7 +73,7 @@ export class SlotLender {
       hasGivenUp = signal?.aborted === true || (error instanceof MusterError && error.code === 'WAIT_TIMEOUT');
       throw error;
     } finally {
-      const back = this.#end(id, keepsSlot, hasGivenUp);
+      const back = this.#end(id, hasGivenUp);
       if (back !== undefined) await back;
     }
   };
@@ -95,9 +89,9 @@ export class SlotLender {
     }
   }
 
-  #begin(id: string, keepsSlot: boolean): void {
+  #begin(id: string): void {
     const { agent, maxWaiting, waiting, clock, slot, limits, onLent } = this.#deps;
-    const lendsSlot = !keepsSlot && this.#slotWaits === 0 && maxWaiting > 0;
+    const lendsSlot = this.#ids.length === 0 && maxWaiting > 0;
     if (lendsSlot && waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
     if (this.#ids.length === 0)
       this.#timer = clock.after(LEND_AFTER_MS, () => {
@@ -110,16 +104,14 @@ export class SlotLender {
         slot.lend();
         onLent();
       });
-    if (!keepsSlot) this.#slotWaits += 1;
     this.#ids.push(id);
   }
 
   /** Resolves once the handler has a slot again. Returns undefined if there is nothing to wait for. */
-  #end(id: string, keepsSlot: boolean, hasGivenUp: boolean): Promise<void> | undefined {
+  #end(id: string, hasGivenUp: boolean): Promise<void> | undefined {
     const { slot, limits, signal, priority } = this.#deps;
     this.#ids.splice(this.#ids.indexOf(id), 1);
-    if (!keepsSlot) this.#slotWaits -= 1;
-    if (this.#slotWaits > 0 || this.#isOver) return undefined;
+    if (this.#ids.length > 0 || this.#isOver) return undefined;
     this.#slotTimer?.();
     if (this.#ids.length === 0) {
       this.#timer?.();
@@ -129,7 +121,7 @@ export class SlotLender {
     }
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
     if (signal.aborted) return undefined;
-    const back = keepsSlot ? undefined : slot.back(toClass(priority));
+    const back = slot.back(toClass(priority));
     const takeLimitsBack = (): Promise<void> | undefined => {
       const taken = this.#ids.length === 0 ? limits?.set(false) : undefined;
       // The awaited task may have the slot, and the handler must be able to cancel it.
@@ -143,7 +135,7 @@ export class SlotLender {
 
   /** Lends the slot with which cached code has resumed, if that code still waits. */
   lendAgain(): void {
-    if (this.#slotWaits > 0 && this.#deps.maxWaiting > 0 && !this.#isOver) this.#deps.slot.lend();
+    if (this.#ids.length > 0 && this.#deps.maxWaiting > 0 && !this.#isOver) this.#deps.slot.lend();
   }
 
   /** Lends the limit slots that the awaited tasks need by now. */

@@ -1,6 +1,5 @@
 // The mark of one attempt's task, which its handler may acquire by reading untrusted work.
 import { markHandled } from '../../../../base/async/mark-handled.js';
-import type { DefaultsLevel } from '../../../../base/defaults.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { RunningWork } from '../../../context/running-work.js';
 import type { CoreInstance } from '../../../instance.js';
@@ -58,7 +57,8 @@ export function withLiveMark(
   };
 }
 
-type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
+type WorkHost = Pick<Host, 'id' | 'untrusted' | 'readUntrusted'> & {
+  refusal(error: Error): Error;
   readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
   readonly outerWait: Await;
   submitting(): (ids: readonly string[]) => void;
@@ -110,8 +110,8 @@ export class AttemptWork implements RunningWork {
     return { task: this.#host.id, waitFor: this.#host.lockWait };
   }
 
-  get defaults(): DefaultsLevel {
-    return this.#host.defaults;
+  refusal(error: Error): Error {
+    return this.#host.refusal(error);
   }
 
   get hasReturned(): boolean {

@@ -68,17 +68,12 @@ export class AttemptWaits {
     return this.#clientWaits > 0;
   }
 
-  /** A wait of a client for the task, run or vote `id`. See SlotLender.during for `keepsSlot`. */
-  async withClient<T>(
-    id: string,
-    wait: (signal?: AbortSignal) => Promise<T>,
-    signal?: AbortSignal,
-    keepsSlot = false,
-  ): Promise<T> {
+  /** A wait of a client for the task, run or vote `id`. */
+  async withClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#clientWaits += 1;
     try {
       const lender = this.#lender ?? this.#createLender();
-      const read = () => lender.during(id, this.#unlessBehind(id, wait), signal, keepsSlot);
+      const read = () => lender.during(id, this.#unlessBehind(id, wait), signal);
       return await this.recorded.during(id, read, signal);
     } finally {
       this.#clientWaits -= 1;

@@ -150,7 +150,7 @@ export function rejectionOf({ schema }: ApprovalStep<unknown>, data: unknown): s
   }
 }
 
-/** With defaults 0.3: after this many answers to a question that has then changed, it is not asked again. */
+/** After this many answers to a question that has then changed, it is not asked again. */
 export const MAX_CHANGES = 3;
 
 /** Whether a request for approval is the recorded one. Format 1 does not record what was asked. */

@@ -3,9 +3,9 @@
 
 import { hash } from 'node:crypto';
 import { nextMicrotask } from '../../../../base/async/event-loop.js';
-import { levelField } from '../../../../base/defaults.js';
 import type { HistoryMark } from '../../../ports/recovery/store.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
+import { levelField } from '../../../queue/tasks/rules/level.js';
 import type { ObservedTask } from '../../../queue/tasks/store-types.js';
 import { passedOn } from '../../../queue/tasks/untrusted/contract.js';
 import { ValueTooLarge } from '../../../queue/values/errors.js';
@@ -85,7 +85,7 @@ export class History {
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
     // For a recovery of the task.
-    const set = { ...levelField(host.defaults), ...(task.release !== undefined && { release: task.release }) };
+    const set = { ...levelField(host), ...(task.release !== undefined && { release: task.release }) };
     let wasDead = false;
     let batch = firstBatch(host);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });

@@ -1,6 +1,6 @@
 // The interface of an attempt, as the engine sees it.
 
-import type { DefaultsLevel } from '../../../../base/defaults.js';
+import type { StoredLevel } from '../../../../base/defaults.js';
 import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { EngineClient } from '../../../ports/client.js';
@@ -54,7 +54,7 @@ export interface Host {
   /** Unset if the agent has no release, or is an HTTP agent, which cannot claim a task without being registered. */
   readonly agentRelease?: string | undefined;
   readonly capability: string;
-  readonly defaults: DefaultsLevel;
+  readonly defaults: StoredLevel | undefined;
   readonly message: Pick<
     TaskMessage,
     | 'assigned_to'

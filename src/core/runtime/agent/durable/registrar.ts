@@ -12,6 +12,7 @@ import type { Task } from '../../../queue/tasks/contract.js';
 import { TaskNotFound } from '../../../queue/tasks/errors.js';
 import { idOfKey, runIdOfKey } from '../../../queue/tasks/prepare.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
+import { beganAtLevel02 } from '../../../queue/tasks/rules/level.js';
 import { APPROVAL, REFUSAL, VOTE_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { Asked, Entry, WaitEntry } from '../../workflows/history.js';
 import { encodeNote } from '../../workflows/notes.js';
@@ -238,7 +239,8 @@ export class Registrar {
         const answers = [`${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
         const asked = this.askedBy(step);
         const open = history.progress.waits.get(step.name);
-        const isCounted = host.client.callerContext.defaults.exactQuestions && !isSameRequest(open?.asked, asked);
+        // The count would fail the task.
+        const isCounted = !beganAtLevel02(host) && !isSameRequest(open?.asked, asked);
         const dropsAnswer = isCounted && (await view.observe(answers)).values.some(Boolean);
         const changes = (open?.changes ?? 0) + Number(dropsAnswer);
         if (open !== undefined && step.schema !== undefined) await this.#noteRejection(step);
@@ -302,8 +304,7 @@ export class Registrar {
   async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
     const { host, history, view } = this.#deps;
     const { taskCommands } = host.client.instance;
-    const isSuperseded =
-      host.client.callerContext.defaults.keepsSupersededTasks && history.progress.repeats.abandoned.includes(failed);
+    const isSuperseded = history.progress.repeats.abandoned.includes(failed);
     // Of a replay of the failed task and a new task for its step, only one may happen.
     const continues =
       isFixed || isSuperseded

@@ -3,16 +3,14 @@
 // queue.
 
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
-import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
 import { assignedTopology } from '../../../../base/bus/topology.js';
-import { BASE_LEVEL, type DefaultsLevel } from '../../../../base/defaults.js';
 import { toClass } from '../../../../base/priority.js';
 import { type Cancel, sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { type AssignedTask, decodeTasks } from '../../../queue/tasks/dispatch/assigned/message.js';
-import { decline } from './decline.js';
 import { LocalWork } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -27,7 +25,6 @@ const REWRITE_MS = 30_000;
 export interface AssignedSourceDeps {
   readonly instance: CoreInstance;
   readonly agentId: string;
-  readonly defaults: DefaultsLevel;
   readonly capabilities: readonly string[];
   readonly scheduler: Scheduler;
   readonly onWork: (work: LocalWork) => void;
@@ -87,13 +84,7 @@ export class AssignedSource {
   }
 
   #receive(tasks: readonly ClaimedTask[]): void {
-    const { instance, defaults } = this.#deps;
     for (const task of tasks) {
-      // A process of release 0.2 assigns tasks without fixing or reporting their level. A claim from the queue does both.
-      if (defaults !== BASE_LEVEL && task.grant.defaults === undefined) {
-        inBackground(instance.emitter, 'decline', decline(instance, task.grant, undefined));
-        continue;
-      }
       const priority = toClass(task.message.priority);
       this.#deps.onWork(LocalWork.ofTask(task, priority));
     }
@@ -133,14 +124,14 @@ export class AssignedSource {
   }
 
   async #write(): Promise<void> {
-    const { instance, agentId, defaults } = this.#deps;
+    const { instance, agentId } = this.#deps;
     for (;;) {
       const capabilities = this.#openings();
       const serialized = JSON.stringify(capabilities);
       if (serialized === this.#written) return;
       this.#written = serialized;
       try {
-        await instance.ports.tasks.setOpenings({ agent: agentId, instance: instance.id, capabilities, defaults });
+        await instance.ports.tasks.setOpenings({ agent: agentId, instance: instance.id, capabilities });
       } catch (error) {
         // An unavailable Redis assigns no tasks, and the openings are deleted when the agent leaves.
         if (this.#state === 'closed') return;

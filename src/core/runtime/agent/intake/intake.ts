@@ -145,7 +145,6 @@ export class Intake {
       capabilities,
       scheduler,
       onWork,
-      defaults: options.attempt.defaults,
     });
     this.#picks = new PickSource(instance, agentId, scheduler);
     this.#lent = new LentSlots({

@@ -7,14 +7,13 @@
 import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../../../base/async/retry-call.js';
 import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
 import type { Delivery } from '../../../../base/bus/port.js';
-import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
 import { isRecording, isTracing, SpanSeries } from '../../../../base/telemetry/tracing.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import { tenantLimitKey } from '../../../ports/tenants/contract.js';
-import { graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
+import { graceMsOf } from '../../../queue/admission/grace.js';
 import {
   type ClaimedTask,
   type Claimer,
@@ -188,14 +187,13 @@ export class TaskRunner {
   async #pick(placeholder: LocalWork, kind: PickKind): Promise<LocalWork | undefined> {
     const { instance, tasks, scheduler, attempt } = this.#deps;
     const { priority } = placeholder;
-    const { agentId: agent, defaults } = attempt;
+    const { agentId: agent } = attempt;
     const mayClaim = this.mayClaim();
     const isReplaced = mayClaim !== undefined && !(await mayClaim);
     const task = isReplaced
       ? undefined
       : await pickTask(instance, {
           holder: instance.id,
-          defaults,
           kind,
           priority,
           agent,
@@ -283,7 +281,7 @@ export class TaskRunner {
     }
     if (await verifier.mayStart(grant, receivedAt)) return true;
     // It may have been cancelled, and its handler will never report an end.
-    if (hasGraceIfCancelled(grant.defaults) && graceMsOf(grant, message) !== undefined)
+    if (graceMsOf(grant, message) !== undefined)
       inBackground(instance.emitter, 'end a grace period', instance.ports.tasks.extend(grant.id, grant.token, 0));
     // The next receiver of the message asks the store what to do with it.
     work.delivery?.requeue();
@@ -500,10 +498,6 @@ class WorkClaimer implements Claimer {
     this.#runner = runner;
     this.#deps = deps;
     this.#work = work;
-  }
-
-  get defaults(): DefaultsLevel {
-    return this.#deps.attempt.defaults;
   }
 
   get holder(): string {

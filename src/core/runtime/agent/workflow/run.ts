@@ -55,7 +55,7 @@ async function runCode(
     version,
     errors,
     renewsKeys,
-    changes: { isStrict: isStrict ?? attempt.client.callerContext.defaults.strictWorkflows },
+    changes: { isStrict },
     beforeUndoable: () => undoTask.get(),
     beforeResuming: () => tickets.recheck(),
     scoped: (step) => sections.scoped(step),

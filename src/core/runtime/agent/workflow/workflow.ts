@@ -34,7 +34,7 @@ export interface WorkflowOptions {
   readonly errors?: readonly ErrorClass[];
   /**
    * If changed code would run a new step before steps that have already run, such as a renamed one, the workflow is
-   * held until the code fits again. Otherwise the step runs and is reported. Default: true with defaults 0.3.
+   * held until the code fits again. Otherwise the step runs and is reported. Default: true.
    */
   readonly strict?: boolean;
   /**
@@ -48,8 +48,7 @@ export interface WorkflowOptions {
 export interface WorkflowCode {
   readonly version: string;
   readonly errors: ErrorClasses;
-  /** undefined: the task's level of defaults decides. */
-  readonly isStrict: boolean | undefined;
+  readonly isStrict: boolean;
   readonly renewsKeys: boolean | undefined;
   accepts(input: unknown): boolean;
   /** Validates the input, runs the code, and validates its result. */
@@ -79,7 +78,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   const current: WorkflowCode = {
     version: validate(nameSchema, options.version ?? FIRST_VERSION, `The version of workflow '${name}'`),
     errors: new ErrorClasses(options.errors),
-    isStrict: validate(z.boolean().optional(), options.strict, `The option 'strict' of workflow '${name}'`),
+    isStrict: validate(z.boolean().default(true), options.strict, `The option 'strict' of workflow '${name}'`),
     renewsKeys: validate(z.boolean().optional(), options.renewKeys, `The option 'renewKeys' of workflow '${name}'`),
     accepts: (input) => offer.accepts?.(input) ?? true,
     run(input, flow) {

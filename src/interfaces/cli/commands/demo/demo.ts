@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../../../app/client/client.js';
 import { connect } from '../../../../app/client/connect.js';
-import { chosenLevel, loadConfig } from '../../../../base/process/config.js';
+import { loadConfig } from '../../../../base/process/config.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import { ReferenceFailure } from '../../../../integrations/repositories/errors.js';
@@ -88,12 +88,10 @@ async function runDemo(context: DemoContext): Promise<number> {
   output.note(paint.bold('Muster demo: six agents review, test and deploy a change.'));
   const config = loadConfig();
   const prefix = config.MUSTER_PREFIX;
-  const defaults = chosenLevel(config) ?? '0.3';
   const temporary = join(tmpdir(), `muster-demo-${randomBytes(6).toString('hex')}`);
   const starting = startFleet({
     addresses: addressesFromEnvironment(),
     prefix,
-    defaults,
     servicesDirectory: `${temporary}-services`,
     processesDirectory: `${temporary}-fleet`,
     keepData: false,
@@ -108,7 +106,7 @@ async function runDemo(context: DemoContext): Promise<number> {
     output.note(`Agents: ${[...referenceAgents.keys()].join(', ')}, each in its own process`);
     const settings = { ...fleet.addresses, MUSTER_PREFIX: prefix };
     claim.writeSettings({ ...settings, pid: process.pid, metrics: fleet.metricsUrl, api: fleet.apiUrl });
-    client = await connect({ settings, defaults, name: 'demo' });
+    client = await connect({ settings, name: 'demo' });
     const isDone = await deploy(context, client, fleet);
     if (!isDone) cpSync(fleet.logDirectory, join(folder, 'logs'), { recursive: true });
     await client.close();

@@ -36,7 +36,6 @@ import { checkBroker, checkStore, readPartitions } from '../../runtime/connectio
 import { inspectBlobs } from './blobs.js';
 import { brokerTrial } from './broker-trial.js';
 import { budgetFindings } from './budgets.js';
-import { defaultsFindings, ownLevel } from './defaults.js';
 import {
   brokerFindings,
   type CapabilityInfo,
@@ -74,7 +73,6 @@ export async function doctor(output: Output, _words: readonly unknown[], options
   const planned = file === undefined ? [] : readRosterFile(file).content.agents;
   const report = new Report();
   report.record('settings', settingsFinding(config));
-  if (config.source === 'none') report.add({ check: 'defaults', level: 'ok', cause: ownLevel(config) });
   const { AMQP_URL, REDIS_URL } = config;
   if (AMQP_URL !== undefined && REDIS_URL !== undefined) {
     const postgres = openPostgres(config, 'muster-doctor');
@@ -99,8 +97,6 @@ export async function doctor(output: Output, _words: readonly unknown[], options
   const { status, findings, unchecked } = result;
   const document = {
     status,
-    defaults: config.MUSTER_DEFAULTS,
-    defaults_from: config.defaultsFrom,
     findings,
     unchecked,
   };
@@ -160,7 +156,6 @@ async function inspectInstallation(
     'fleet',
     ...(await unlessDenied('partitions', inspectPartitions(store))),
     ...(await unlessDenied('fleet', inspectFleet(config, store, bus))),
-    ...defaultsFindings(await stores.agents.all(), config),
     ...(await notificationFindings(stores)),
     ...(await unlessDenied('retention', retentionFindings(stores))),
     ...(await budgetFindings(stores, Date.now())),
@@ -184,7 +179,7 @@ function settingsFinding(config: ReturnType<typeof loadConfig>): Finding {
   return {
     check: 'settings',
     level: 'ok',
-    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', defaults ${ownLevel(config)}, ${node}`,
+    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', ${node}`,
   };
 }
 

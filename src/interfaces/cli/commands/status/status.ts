@@ -4,7 +4,6 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
-import { SWITCH_DEFAULTS } from '../../../../modules/views/overview/defaults.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
@@ -33,7 +32,6 @@ function linesOf(seen: Overview): string[] {
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities, Date.parse(seen.at))]),
     ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
     ...(seen.subscriptions === undefined ? [] : ['', ...subscriptionTable(seen.subscriptions)]),
-    ...defaultsLines(seen),
   ];
 }
 
@@ -48,12 +46,6 @@ function triggerLines({ triggers = [], needs }: Overview): string[] {
   return triggers
     .filter(({ name }) => !needs.some(({ trigger }) => trigger === name))
     .map(({ name, backlog = 0 }) => `Trigger ${name} has ${count(backlog, 'message')} in its queue.`);
-}
-
-function defaultsLines({ agents_without_level: agents }: Overview): string[] {
-  if (agents === undefined) return [];
-  const subject = `${count(agents, 'agent')} ${agents === 1 ? 'has' : 'have'}`;
-  return ['', `${subject} defaults 0.2 by omission, and 0.3 is safer.`, `  Next: ${SWITCH_DEFAULTS}.`];
 }
 
 function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {

@@ -224,7 +224,6 @@ function taskText(task: ShownTask): string[] {
     ],
     ['untrusted', task.untrusted && `from ${chainText(task.untrusted)}`],
     ['tenant', task.tenant],
-    ['defaults', task.defaults],
     ['order key', task.order_key],
     ['merged submissions', task.merged?.toString()],
     ['risk', task.risk === undefined ? undefined : String(task.risk)],

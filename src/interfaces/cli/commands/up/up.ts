@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path';
 import { InvalidConfig } from '../../../../base/errors/errors.js';
-import { chosenLevel, fromEnvironment, loadConfig } from '../../../../base/process/config.js';
+import { fromEnvironment, loadConfig } from '../../../../base/process/config.js';
 import { missingPackage } from '../../../../base/process/packages.js';
 import { redactUrl } from '../../../../base/redis/address.js';
 import { referenceAgents } from '../../../../samples/reference/agents.js';
@@ -45,7 +45,6 @@ async function runFleet(
     addresses: addressesFromEnvironment(),
     postgres: choosePostgres(withPostgres, servicesDirectory),
     prefix,
-    defaults: chosenLevel(config),
     servicesDirectory,
     processesDirectory: join(claim.path, 'fleet'),
     keepData: true,

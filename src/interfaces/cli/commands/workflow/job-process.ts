@@ -3,7 +3,6 @@ import { inspect } from 'node:util';
 import { startTrialAgent } from '../../../../app/agent/agent.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
-import { setProgram } from '../../../../base/process/project.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
 import type { Offer } from '../../../../core/runtime/agent/capability.js';
 import type { RecordSource } from '../../../../core/runtime/workflows/record.js';
@@ -21,7 +20,6 @@ import { openRecords, recordQueryOf, releaseOf } from './records.js';
 const send = (message: JobMessage): void => write(MESSAGES_FD, `${JSON.stringify(message)}\n`);
 
 async function check({ file, options }: CheckJob): Promise<CheckReport> {
-  setProgram(file);
   const query = recordQueryOf(options);
   const offers = await loadWorkflows(file);
   return withRecords(options, (source) =>
@@ -35,7 +33,6 @@ async function check({ file, options }: CheckJob): Promise<CheckReport> {
 
 async function rehearse(job: RehearseJob): Promise<RehearsalReport> {
   const { file, options, budget, ignore, concurrency, last } = job;
-  setProgram(file);
   const query = { ...recordQueryOf(options), last };
   const offers = await loadWorkflows(file);
   const baseline = job.baseline === undefined ? undefined : await loadWorkflows(job.baseline);

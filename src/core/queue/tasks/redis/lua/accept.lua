@@ -184,14 +184,14 @@ end
 -- Starts a new task on an agent with a free slot. -> the answer | nil
 local function assign_new(submission)
   local task = submission.task
-  local grant, holder = try_start(submission.id, task, nil, nil, batch, submission.fields)
+  local grant, holder = try_start(submission.id, task, nil, batch, submission.fields)
   return grant and 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or '')
 end
 
 -- `submission`: a result of decode_submission.
 -- -> one of the following. The caller already has the task's data, so the answer omits it:
 --   "ready" | "routed": ready, see routes.lua | "waits" |
---     "running <instance of the assigned agent> <token>[ <level of defaults>]": stored
+--     "running <instance of the assigned agent> <token>[ <TASK.defaults>]": stored
 --   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}

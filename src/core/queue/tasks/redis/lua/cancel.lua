@@ -55,8 +55,7 @@ local function cancel(given)
   record_decision(decision)
   -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
   if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
-  -- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
-  local is_stopping = state == 'running' and task.defaults and lazy.grace.begin(id, task)
+  local is_stopping = state == 'running' and lazy.grace.begin(id, task)
   local ready, ended, parents = {}, {}, {}
   end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
   local holder = ''

@@ -8,7 +8,6 @@
 --   attempt: the attempt that the message was published for
 --   copy: the marker of a republished message | 0: the original
 --   class: the priority in the message
---   level: the index of the holder's level of defaults
 --   nonce: identifies the request of a bus-only agent that waits for this decision
 --   fingerprint: identifies a published message
 --   queue: '<capability>.p<class>' if the message comes from a task queue
@@ -135,7 +134,7 @@ local function write_deliveries()
   end
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class, level, nonce, fingerprint, queue)
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue)
   local task = read_task(id)
   -- A handoff changes the body, so that the published message no longer describes the task.
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
@@ -165,7 +164,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   local grant, obstacle
   -- The first grant proved that the caller may write this holder's set.
   if is_ready then
-    grant, obstacle = start_or_wait(id, task, holder, level, ready, leased[holder] and batch)
+    grant, obstacle = start_or_wait(id, task, holder, ready, leased[holder] and batch)
   end
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', KEY.timers, id) end
@@ -196,8 +195,8 @@ end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 11 do
-    answers[#answers + 1] = claim(unpack(ARGV, i, i + 10))
+  for i = 4, #ARGV, 10 do
+    answers[#answers + 1] = claim(unpack(ARGV, i, i + 9))
   end
   write_deliveries()
   admit_freed(BUDGET, ready)

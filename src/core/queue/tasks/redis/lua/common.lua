@@ -96,8 +96,6 @@ local function read_task(id) return to_task(redis.call('HGETALL', KEY.task(id)))
 local FROM_MESSAGE = 'adopted'
 -- TASK.queued_for, instead of an attempt: RabbitMQ may yet confirm a message for the task.
 local UNCONFIRMED = '0'
--- The index of defaults 0.2, which TASK.defaults does not store.
-local BASE_LEVEL = '0'
 
 -- A task that is not stored counts as ended.
 local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end

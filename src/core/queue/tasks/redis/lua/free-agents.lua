@@ -6,12 +6,12 @@
 -- they do not overtake it.
 
 -- @include common
--- @include core/queue/admission/release-0.2/opening
+-- @include core/queue/admission/opening
 
 -- With more agents than this, a random sample of this size is compared.
 local MAX_COMPARED = '32'
 
--- By capability: { { instance =, slots =, urgent =, prefetch =, level = }, ... }. By instance: its number of running tasks.
+-- By capability: { { instance =, slots =, urgent =, prefetch = }, ... }. By instance: its number of running tasks.
 local openings_of, running_on = {}, {}
 -- By capability or route: ms until which its tasks go through queues.
 local queued_until = {}
@@ -104,7 +104,7 @@ local function find_free(id, task, may_buffer)
   return best and read_queued_until(capability) <= now and best or nil
 end
 
--- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance and level | nil
+-- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance | nil
 -- `collected`: if given, the caller must flush it with write_index('SADD', collected).
 -- `may_buffer`: the task may also go to a full agent that buffers tasks.
 local function assign(id, task, collected, may_buffer)
@@ -125,7 +125,7 @@ local function assign(id, task, collected, may_buffer)
     return nil
   end
   running_on[agent.instance] = running_on[agent.instance] + 1
-  return agent.instance, digits(agent.level)
+  return agent.instance
 end
 
 return { assign = assign, use_queues = use_queues }

@@ -4,7 +4,6 @@
 --
 -- ARGV[4..], per request:
 --   holder: the agent's instance
---   level: the index of its level of defaults
 --   kind: "started" | "addressed"
 --   class
 --   agent
@@ -20,10 +19,9 @@
 -- The maximum number of outdated entries that one request removes, and of tasks that it skips in one list.
 local MAX_SKIPPED = 100
 
-local function decode_request(holder, level, kind, class, agent, failing, capabilities)
+local function decode_request(holder, kind, class, agent, failing, capabilities)
   return {
     holder = holder,
-    level = level,
     kind = kind,
     class = class,
     own_list = '@' .. agent,
@@ -104,7 +102,7 @@ local function start_listed(request, id, task, list)
   if not is_pickable(request, task, list) then return nil end
   local is_retry = task.state == 'retrying'
   if is_retry then task.ready_at = task.due_at end
-  local grant = try_start(id, task, request.holder, request.level)
+  local grant = try_start(id, task, request.holder)
   if not grant then return nil end
   if is_retry then redis.call('ZREM', KEY.timers, id) end
   record_spare(id, task)
@@ -114,7 +112,7 @@ end
 -- A manager dispatches the task if it is still ready afterwards.
 local function start_routed(request, id, task, route)
   if task.state ~= 'ready' or task.listed_in ~= route then return nil end
-  local grant = start_or_wait(id, task, request.holder, request.level, {})
+  local grant = start_or_wait(id, task, request.holder, {})
   if not grant and task.state == 'ready' and not task.withheld_by then
     redis.call('ZADD', KEY.ready(task.priority), NOW, id)
   end
@@ -158,8 +156,8 @@ local function pick(request)
 end
 
 local answers = {}
-for i = 4, #ARGV, 7 do
-  answers[#answers + 1] = pick(decode_request(unpack(ARGV, i, i + 6)))
+for i = 4, #ARGV, 6 do
+  answers[#answers + 1] = pick(decode_request(unpack(ARGV, i, i + 5)))
 end
 admit_later()
 flush_notices()

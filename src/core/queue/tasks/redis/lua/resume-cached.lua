@@ -28,7 +28,7 @@ local function start()
   keeps_token[task] = true
   local is_only_ready_task = #ready == 1 and ready[1].id == id
   local grant
-  if may_continue and is_only_ready_task then grant = try_start(id, task, holder, BASE_LEVEL) end
+  if may_continue and is_only_ready_task then grant = try_start(id, task, holder) end
   if grant then
     ready = {}
   else

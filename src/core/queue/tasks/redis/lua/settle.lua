@@ -11,7 +11,6 @@
 --   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
 --   successors: capabilities for which the agent can start another task now: ',review,deploy,'
 --   unstarted: 1 if the attempt ended before its handler. Unless it is suspended, its limits get their tokens back
---   level: the index of the agent's level of defaults
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
 --   {tasks that are now ready}
@@ -31,7 +30,7 @@
 -- @include assign-ready
 -- @lazy verdicts
 
-local function decode_settlement(id, token, verdict, output, err, details, successors, unstarted, level)
+local function decode_settlement(id, token, verdict, output, err, details, successors, unstarted)
   local settlement = {
     id = id,
     token = token,
@@ -40,7 +39,6 @@ local function decode_settlement(id, token, verdict, output, err, details, succe
     error = err,
     successors = successors,
     is_unstarted = unstarted ~= '',
-    level = level,
   }
   if details ~= '' then
     for name, value in pairs(cjson.decode(details)) do
@@ -79,8 +77,7 @@ local function take_next(ready, settlement, holder)
     local task = described.record
     local is_shared = not described.is_routed and not described.address
     if is_shared and is_listed_in(settlement.successors, task.capability, ',') then
-      local grant = not is_any_ready_before(tonumber(task.priority))
-        and try_start(described.id, task, holder, settlement.level)
+      local grant = not is_any_ready_before(tonumber(task.priority)) and try_start(described.id, task, holder)
       return grant and table.remove(ready, n), grant
     end
   end
@@ -142,9 +139,9 @@ end
 local may_assign, answers = ARGV[4] == '1', {}
 collected_ends = { held = {}, retention = {} }
 write_after(function()
-  for i = 5, #ARGV, 9 do
+  for i = 5, #ARGV, 8 do
     local changes = { ready = {}, ended = {}, parents = {}, more = 0 }
-    answers[#answers + 1] = encode_answer(settle(decode_settlement(unpack(ARGV, i, i + 8)), changes), changes)
+    answers[#answers + 1] = encode_answer(settle(decode_settlement(unpack(ARGV, i, i + 7)), changes), changes)
   end
 end, function()
   write_collected_ends()

@@ -75,8 +75,8 @@ export class Comparison {
 
   /** The code asks another question under a decided approval. Another decision would run the other branch as well. */
   onAskedAgain({ name, at = 0, number }: Numbered<StepEntry>): void {
-    const { host, isStrict, fail } = this.#deps;
-    if (!isStrict || !host.client.callerContext.defaults.exactQuestions) return;
+    const { isStrict, fail } = this.#deps;
+    if (!isStrict) return;
     const acted = this.fit.unreached.find(
       (each) => (each.kind === 'step' || each.kind === 'task') && each.number > number && each.beganAt >= at,
     );

@@ -21,9 +21,8 @@ export class Probation {
   /** The error with which the attempt ends if the code does not reach the last step. */
   doubt: Error | undefined;
   readonly #deps: ProbationDeps;
-  /** The steps that the code has yet to reach. */
-  readonly #missing = new Set<string>();
-  readonly #last: string | undefined;
+  /** The last step of the history, until the code reaches it. */
+  #last: string | undefined;
   /** The steps whose code has finished a nested step. */
   readonly #entered = new Set<string>();
   readonly #delayed: (() => void)[] = [];
@@ -38,25 +37,22 @@ export class Probation {
       if ('within' in entry && entry.within !== undefined) this.#entered.add(entry.within);
       else if (entry.number > number) [this.#last, number] = [name, entry.number];
     }
-    if (this.#last !== undefined) this.#missing.add(this.#last);
   }
 
   /** Whether the code has reached the last step of the history. */
   get hasCaughtUp(): boolean {
-    return this.#last === undefined || !this.#missing.has(this.#last);
+    return this.#last === undefined;
   }
 
-  /** `others`: finished steps that the code must reach too, and has not begun. */
-  assume(doubt: Error, others: readonly string[]): void {
-    for (const name of others) this.#missing.add(name);
-    if (this.#missing.size > 0) this.doubt ??= doubt;
+  assume(doubt: Error): void {
+    if (!this.hasCaughtUp) this.doubt ??= doubt;
   }
 
   /** The code has received the end of this step, or has begun it if it has not ended. */
   onReached(name: string): void {
-    this.#missing.delete(name);
+    if (name === this.#last) this.#last = undefined;
     if (this.doubt === undefined) return;
-    if (this.#missing.size === 0) {
+    if (this.hasCaughtUp) {
       this.doubt = undefined;
       for (const start of this.#delayed.splice(0)) start();
       this.stop();
