@@ -15,7 +15,7 @@ const swc = [
 
 const support = (...files) => files.map((file) => `<rootDir>/test/support/${file}`);
 /** Not `setupFiles`, which Jest always loads in its sandbox. */
-const SETUP = support('log-start.cjs', 'seed.cjs', 'set-level.cjs', 'context-storage.ts');
+const SETUP = support('log-start.cjs', 'seed.cjs', 'hide-addresses.cjs', 'context-storage.ts');
 
 const common = {
   setupFilesAfterEnv: [...SETUP, ...support('omit-certificates.cjs')],

@@ -11,4 +11,4 @@ const planTrip = capability('plan-trip', {
   return { city, nights };
 });
 
-export default agent('planner', planTrip, { defaults: '0.3' });
+export default agent('planner', planTrip);

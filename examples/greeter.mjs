@@ -7,5 +7,4 @@ const greet = capability('greet', { input: z.object({ name: z.string() }), outpu
 export default agent(
   'greeter',
   greet.handle(({ name }) => `Hello, ${name}!`),
-  { defaults: '0.3' },
 );

@@ -11,5 +11,4 @@ const countWords = capability('count-words', {
 export default agent(
   'counter',
   countWords.handle(({ text }) => ({ words: text.match(/\S+/g)?.length ?? 0 })),
-  { defaults: '0.3' },
 );

@@ -2,4 +2,4 @@
 import { agent, capability } from 'muster';
 
 const review = capability('review-post').handle(({ text }) => `${text.split(' ').length} words, no objections`);
-export default agent('post-reviewer', [review], { defaults: '0.3' });
+export default agent('post-reviewer', [review]);

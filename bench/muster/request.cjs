@@ -27,8 +27,7 @@ if (require.main === module)
     async open(settings, { agentId, ...options }) {
       ({ isLive } = options);
       client = await connect({ settings });
-      if (agentId !== undefined)
-        running = await agent(agentId, requestOffers, { concurrency: 1000, defaults: '0.3' }).start(client);
+      if (agentId !== undefined) running = await agent(agentId, requestOffers, { concurrency: 1000 }).start(client);
     },
     ...readers(async function* (tokenMs) {
       const task = await client.submit('request', { tokenMs, isLive }, { budget: { usd: 5 } });

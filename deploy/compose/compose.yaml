@@ -237,8 +237,6 @@ services:
       AGENT_ID: python-1
       MUSTER_API_URL: http://api:8009
       MUSTER_API_KEY: ${MUSTER_PYTHON_KEY-}
-      # A separate variable, so that an upgrade does not change this agent's level if .env has only MUSTER_DEFAULTS.
-      MUSTER_DEFAULTS: ${MUSTER_PYTHON_DEFAULTS-}
     deploy:
       resources: { limits: { memory: 256m } }
 

@@ -17,7 +17,7 @@ const up = fork(new URL('bin/muster.cjs', import.meta.resolve('muster/package.js
 const upEnded = once(up, 'exit');
 await Promise.race([once(up.stdout, 'data'), upEnded.then(([code]) => code === 5 || process.exit(code))]);
 if (up.exitCode === 5) console.log('Using that fleet.');
-const client = await connect({ defaults: '0.3' });
+const client = await connect();
 
 let agent;
 function startAgent() {

@@ -100,10 +100,6 @@ module.exports = function lintSource(tree) {
     ),
     'Read the environment through base/process/config.ts': uses(except(ENVIRONMENT), /\bprocess\.env\b/g),
     'Throw only errors from the error table': uses(except(BARE_ERRORS), /\bnew (Type|Range)?Error\(/g),
-    'An integration reads the defaults only in its strategies.ts': uses(
-      sources.filter(({ file }) => file.startsWith('integrations/') && !file.endsWith('/strategies.ts')),
-      /\bcallerContext\.defaults\b|\bdefaults\b[^=\n]*\} = .*callerContext|\b(defaultsAt|byLevel)\b/g,
-    ),
     'An integration may not use client.instance. Use core/runtime/adapter/ or app/integrations.ts': uses(
       sources.filter(({ file }) => file.startsWith('integrations/')),
       // In the record of an agent, `instance` is an id.

@@ -5,8 +5,7 @@ import { z } from 'zod';
 export type DefaultsLevel = '0.3';
 
 export const defaultsOption = z.literal('0.3', {
-  error:
-    'has no effect, and accepts only \'0.3\', because Muster always uses the safe defaults; remove it, and apply the steps under "Upgrading from level 0.2" in CHANGELOG.md',
+  error: `must be removed, because Muster always uses the safe defaults of level '0.3'. First apply the steps under "Upgrading from level 0.2" in CHANGELOG.md`,
 });
 
 /** The field `defaults` in stored data. See core/queue/tasks/rules/level.ts. */

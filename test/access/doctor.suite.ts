@@ -164,10 +164,9 @@ it('finds policies and limits before anything is deployed, and leaves nothing be
   const doctor = async (over = {}) => (await json(['doctor'], { ...environment, ...over })).document;
   const finding = (check: string, level: string, cause: string) =>
     expect.objectContaining({ check, level, cause: expect.stringContaining(cause) });
-  const blind = await doctor({ MUSTER_MANAGEMENT_URL: undefined, MUSTER_DEFAULTS: undefined });
+  const blind = await doctor({ MUSTER_MANAGEMENT_URL: undefined });
   expect(blind.findings).toContainEqual(finding('broker trial', 'ok', 'quorum queue'));
   expect(blind.findings).toContainEqual(finding('store trial', 'ok', 'Pub/Sub'));
-  expect(blind.findings).toContainEqual(finding('defaults', 'note', 'run at defaults 0.2'));
   expect(blind.unchecked).toContainEqual(expect.objectContaining({ check: 'broker settings' }));
   const management = openManagement(services.managementUrl!);
   expect(await management.get('/queues/empty')).toEqual([]);

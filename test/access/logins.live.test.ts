@@ -21,7 +21,7 @@ const GRANTS = { subscriptions: ['billing', 'ordered'], schedules: ['nightly', '
 let w: DeployedWorld;
 let client: Client;
 beforeAll(async () => {
-  w = await DeployedWorld.open({ settings: { ...(await postgresSettings()), MUSTER_DEFAULTS: '0.3' } });
+  w = await DeployedWorld.open({ settings: { ...(await postgresSettings()) } });
   await w.logins.apply({
     agents: [
       { id: 'web', pool: true, capabilities: ['review'], ...GRANTS },

@@ -316,15 +316,6 @@ describe('a submission', () => {
   });
 });
 
-it("with defaults 0.2, the SDK refuses to post into another tenant's conversation", async () => {
-  const client = await fleet.connect('earlier', { MUSTER_DEFAULTS: '0.2' });
-  const post = (tenant: string, idempotencyKey: string) =>
-    client.workflows.postOrStart({ workflow: 'chat', key: 'shared', tenant }, 'in', 1, { idempotencyKey });
-  const id = await post('acme', 'm1');
-  for (const message of ['m1', 'm2']) await expect(post('bits', message)).rejects.toThrow('belongs to another tenant');
-  expect(await post('acme', 'm2')).toBe(id);
-});
-
 describe('one subject with a token for each of two tenants', () => {
   it('has separate idempotency keys and guest tasks', async () => {
     const principalOf = (tenant: string): Principal => ({

@@ -25,7 +25,7 @@ let w: DeployedWorld;
 let client: Client;
 let http: Caller | undefined;
 beforeAll(async () => {
-  w = await DeployedWorld.open({ settings: { ...(await postgresSettings()), MUSTER_DEFAULTS: '0.3' } });
+  w = await DeployedWorld.open({ settings: { ...(await postgresSettings()) } });
   client = await w.connect();
 });
 afterAll(async () => {
@@ -65,7 +65,7 @@ async function startPython(): Promise<void> {
   const python = await spawnPython(['-B', '-c', PYTHON_AGENT], {
     api: http.api.url,
     cwd: join(ROOT, 'templates/python'),
-    env: { AGENT_ID: 'python', MUSTER_API_KEY: out.trim(), MUSTER_DEFAULTS: '0.3' },
+    env: { AGENT_ID: 'python', MUSTER_API_KEY: out.trim() },
   });
   await python.printed('is running');
 }

@@ -11,7 +11,6 @@ import { keptRecovery, type RecoveryResult, readLines, recoveryOf, reportOf } fr
 import { type ChaosReport, chaos } from './run.js';
 
 // As in the tests.
-process.env.MUSTER_DEFAULTS ??= '0.3';
 
 const { values } = parseArgs({
   options: {

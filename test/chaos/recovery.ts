@@ -8,7 +8,6 @@ import { percentile, type RecoveryResult } from './report.js';
 import { Servers } from './servers.js';
 
 // As in the tests.
-process.env.MUSTER_DEFAULTS ??= '0.3';
 
 const { values } = parseArgs({
   options: { times: { type: 'string', default: '3' }, only: { type: 'string', default: '' }, json: { type: 'string' } },

@@ -21,7 +21,6 @@ import { strangerAt } from '../support/amqp.js';
 import { growing, type Sample } from './growth.js';
 
 // As in the tests.
-process.env.MUSTER_DEFAULTS ??= '0.3';
 
 const SAMPLES = 120;
 const MIN_SAMPLE_MS = 5000;

@@ -61,10 +61,6 @@ export function describeCompose(): void {
       expect(await tasks.until(id, 'completed')).toMatchObject({ result: 'Hello, Ann!' });
     });
 
-    it('has defaults 0.3', async () => {
-      expect(await manager.exec('sh', '-c', 'muster doctor || true')).toMatch(/defaults 0\.3/);
-    });
-
     it("runs a workflow on the worker's image, added as the manual says", async () => {
       await compose.up('helpdesk');
       const id = await publish(amqpUrl, 'answer-ticket', ticket(5));

@@ -121,21 +121,6 @@ describe('docker-compose', () => {
     expect(missing('agents')).toContain('MUSTER_MANAGEMENT_URL');
   });
 
-  withCompose('gives a new installation defaults 0.3, and keeps the levels of an existing one', () => {
-    const levels = (file: string) => {
-      writeFileSync(at('.env'), file);
-      execFileSync('sh', [`${DEPLOY}/secrets.sh`, at('.env')]);
-      const { out } = config('*');
-      writeFileSync(at('.env'), made);
-      const { services } = JSON.parse(out) as Compose;
-      return ['api', 'agents', 'python'].map((name) => services[name]!.environment!.MUSTER_DEFAULTS || 'unset');
-    };
-    const existing = made.replace(/^MUSTER_(PYTHON_)?DEFAULTS=.*\n/gm, '');
-    expect(levels(made)).toEqual(['0.3', '0.3', '0.3']);
-    expect(levels(existing)).toEqual(['unset', 'unset', 'unset']);
-    expect(levels(`${existing}MUSTER_DEFAULTS=0.3\n`)).toEqual(['0.3', '0.3', 'unset']);
-  });
-
   withCompose('gives every process PostgreSQL and 30 days, or neither', () => {
     const storage = (lines: string) => {
       const services = servicesWith(lines);
@@ -326,8 +311,8 @@ it('.env defines every variable that compose.yaml uses, and its example contains
   const asked = new Set(
     [...read('deploy/compose/compose.yaml').matchAll(/(?<!\$)\$\{([A-Z_]+)/g)].map((match) => match[1]!),
   );
-  // Compose itself reads COMPOSE_PROFILES, and settings.list passes MUSTER_DEFAULTS on. `access` reads all of .env.
-  const indirect = ['COMPOSE_PROFILES', 'MUSTER_DEFAULTS', 'MUSTER_APP_PASSWORD'];
+  // Compose itself reads COMPOSE_PROFILES. `access` reads all of .env.
+  const indirect = ['COMPOSE_PROFILES', 'MUSTER_APP_PASSWORD'];
   const names = [...made.matchAll(/^#?([A-Z_]+)=/gm)].map((match) => match[1]!);
   expect(new Set(names.filter((name) => !indirect.includes(name)))).toEqual(asked);
   for (const [, name, value] of read('deploy/compose/.env.example').matchAll(/^([A-Z_]+)=(.*)$/gm))

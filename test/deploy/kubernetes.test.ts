@@ -542,27 +542,6 @@ describe('[describe] additional rules', () => {
     expect(named(resources('prod'), 'NetworkPolicy', 'muster-rabbitmq').spec.ingress).toContainEqual({ from, ports });
   });
 
-  withKustomize.each([
-    ['a new installation has', (text: string) => text, '0.3'],
-    ['an upgrade does not set', (text: string) => text.replace(/^MUSTER_DEFAULTS=.*\n/m, ''), undefined],
-  ])('%s the level of defaults', (_, change, level) => {
-    const made = readFileSync(join(copy, USERS), 'utf8');
-    writeFileSync(join(copy, USERS), change(made));
-    execFileSync('sh', ['secrets.sh', USERS], { cwd: copy });
-    const all = build(overlay('elsewhere')).resources;
-    writeFileSync(join(copy, USERS), made);
-    const levels = podsOf(all)
-      .filter(({ name }) => name !== 'muster-jaeger')
-      .map(({ spec }) =>
-        resolveEnvironment(
-          spec.containers[0]!,
-          lookupIn(all, () => 'outside'),
-        ),
-      )
-      .map((env) => env.MUSTER_DEFAULTS ?? env.INSTALLED_DEFAULTS);
-    expect([...new Set(levels)]).toEqual([level]);
-  });
-
   withKustomize.each(OVERLAYS)('in %s, each process logs in to PostgreSQL as itself', (name) => {
     const all = resources(name);
     for (const { spec } of podsOf(all).filter(({ labels }) => 'muster' === labels['app.kubernetes.io/part-of'])) {

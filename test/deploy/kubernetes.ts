@@ -297,7 +297,7 @@ function wrongUser({ metadata }: Resource, container: Container, all: readonly R
   const others = env.flatMap(({ name, valueFrom }) =>
     valueFrom?.secretKeyRef === undefined ||
     valueFrom.secretKeyRef.name === 'muster-blobs' ||
-    ['MUSTER_PASSWORD', 'AMQP_URL', 'REDIS_URL', 'MUSTER_POSTGRES_URL', 'MUSTER_DEFAULTS'].includes(name)
+    ['MUSTER_PASSWORD', 'AMQP_URL', 'REDIS_URL', 'MUSTER_POSTGRES_URL'].includes(name)
       ? []
       : [name],
   );

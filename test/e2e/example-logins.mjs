@@ -8,5 +8,5 @@ export function agent(id, ...rest) {
   const definition = define(id, ...rest);
   const settings = JSON.parse(process.env.EXAMPLE_LOGINS ?? '{}')[id];
   if (settings === undefined) return definition;
-  return { ...definition, start: () => definition.start({ settings, defaults: '0.3' }) };
+  return { ...definition, start: () => definition.start({ settings }) };
 }

@@ -18,7 +18,7 @@ mkdirSync(project);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const BUNDLER = `@esbuild/${process.platform}-${process.arch}`;
-const { AMQP_URL: _, REDIS_URL: __, MUSTER_DEFAULTS: ___, ...environment } = process.env;
+const { AMQP_URL: _, REDIS_URL: __, ...environment } = process.env;
 
 /** Set if Muster could not be installed because no registry is reachable. Other failures are thrown. */
 function install(): string | undefined {

@@ -27,7 +27,7 @@ function answersAt(url: string): Promise<boolean> {
 const TMPDIR = aFolder();
 const temporary = (): string[] => readdirSync(TMPDIR).filter((name) => name.startsWith('muster-demo-'));
 const program = (folder: string, ...words: string[]): Program =>
-  run(folder, [join(root, 'bin/muster.cjs'), ...words], { TMPDIR, MUSTER_DEFAULTS: '' });
+  run(folder, [join(root, 'bin/muster.cjs'), ...words], { TMPDIR });
 
 /** The shared servers, for tests that need no private ones. */
 let foreign: Foreign;
@@ -65,7 +65,7 @@ describe('muster demo', () => {
     expect(document.files.filter((file: string) => !existsSync(file))).toEqual([]);
     expect(running.err()).toMatch(/✓ deploy +infrastructure +[\d.]+ m?s/);
     const { api, metrics } = settingsOf(folder);
-    expect(await (await fetch(`${api}/api/v1/tasks/${document.run}`)).json()).toMatchObject({ defaults: '0.3' });
+    expect(await (await fetch(`${api}/api/v1/tasks/${document.run}`)).json()).toMatchObject();
     // The agent that worked last briefly counts as busy.
     await eventually(
       async () => (await fetch(`${metrics}`)).text(),

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { eventually } from '../support/eventually.js';
 
 export const INSTALL = 'npm install --prefer-offline --no-audit --no-fund';
-const { AMQP_URL: _, REDIS_URL: __, NODE_ENV: ___, MUSTER_DEFAULTS: ____, ...inherited } = process.env;
+const { AMQP_URL: _, REDIS_URL: __, NODE_ENV: ___, ...inherited } = process.env;
 const ENVIRONMENT = { ...inherited, ANTHROPIC_API_KEY: '', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1', PORT: '0' };
 
 export interface Terminal {

@@ -11,10 +11,7 @@ import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
 
-const config = loadConfig(
-  { MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', MUSTER_PREFIX: 'early', MUSTER_ASSIGN: 'off' },
-  '/',
-);
+const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'early', MUSTER_ASSIGN: 'off' }, '/');
 
 let clock: ManualClock;
 let world: MemoryWorld;

@@ -16,7 +16,7 @@ import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
 import { serving } from '../support/http.js';
 
-const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', MUSTER_PREFIX: 'starts' }, '/');
+const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'starts' }, '/');
 
 let clock: ManualClock;
 let world: MemoryWorld;

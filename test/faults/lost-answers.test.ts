@@ -12,7 +12,7 @@ import type { AgentStore } from '../../src/core/queue/registry/store.js';
 import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
 
-const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', MUSTER_PREFIX: 'lost' }, '/');
+const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'lost' }, '/');
 
 /** A view of the store whose responses can be lost after the operation took effect. */
 class LossyStore {

@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 async function offer(handler: Parameters<typeof agent>[1]): Promise<void> {
-  agents.push(await agent('worker', handler, { concurrency: 3, defaults: '0.3' }).start(world.client));
+  agents.push(await agent('worker', handler, { concurrency: 3 }).start(world.client));
 }
 const resultOf = (task: { id: string }) => world.until(world.client.result(task.id));
 

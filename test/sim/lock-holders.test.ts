@@ -122,10 +122,9 @@ describe.each([
   ['a section of a workflow', 'durable', {}],
 ])('a handler with %s that is cancelled after 1 s', (_, name, options) => {
   it.each([
-    ['0.3', 10_000, 10_000],
-    ['0.3', 100_000, 31_000],
-    ['0.2', 10_000, 1000],
-  ] as const)('with defaults %s, works for %i ms and excludes the next until %i', async (defaults, ms, until) => {
+    [10_000, 10_000],
+    [100_000, 31_000],
+  ] as const)('works for %i ms and excludes the next until %i', async (ms, until) => {
     const world = await ManualWorld.open();
     const { client } = world;
     const code = gauge(world);
@@ -136,7 +135,7 @@ describe.each([
       workflow('durable', (_, flow) => flow.context.lock(LOCK, () => flow.step('work', work))),
     ];
     await client.limits.set('gpu', { concurrency: 1 });
-    const running = await agent('ann', offers, { concurrency: 2, defaults }).start(client);
+    const running = await agent('ann', offers, { concurrency: 2 }).start(client);
     const first = await client.submit(name, {}, options);
     await world.advance(1000);
     await world.until(client.cancel(first));
@@ -156,7 +155,7 @@ describe.each([
   ['a section of a workflow', 'section', {}],
   ['a lock that a workflow releases itself', 'releasing', {}],
   ['locks, as a workflow', 'durable', { locks: [LOCK] }],
-])('with defaults 0.3, a task with %s excludes others exactly until its code returns', (_, name, options) => {
+])('a task with %s excludes others exactly until its code returns', (_, name, options) => {
   it.each(['timeout', 'timeout and retry', 'deadline'])('after a %s, whenever it is replayed', async (end) => {
     const times = [fc.integer({ min: 6000, max: 12_000 }), fc.integer({ min: 3500, max: 5500 })] as const;
     const check = fc.asyncProperty(...times, async (workMs, replayMs) => {
@@ -175,7 +174,7 @@ describe.each([
         }),
       ];
       await client.limits.set('gpu', { concurrency: 1 });
-      const running = await agent('ann', offers, { concurrency: 4, defaults: '0.3' }).start(client);
+      const running = await agent('ann', offers, { concurrency: 4 }).start(client);
       const retry = { max_attempts: end === 'timeout and retry' ? 2 : 1, base_ms: 100 };
       const limit = end === 'deadline' ? { deadlineAt: new Date(clock.now() + 2000) } : { timeoutMs: 2000 };
       const { id } = await client.submit(name, {}, { ...options, ...limit, retry });

@@ -10,7 +10,6 @@ import { planOf } from './plan.js';
 import { type Travels, tripPlan } from './travellers.js';
 
 // As in the tests.
-process.env.MUSTER_DEFAULTS ??= '0.3';
 
 const { values } = parseArgs({
   options: {

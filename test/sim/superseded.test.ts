@@ -242,7 +242,7 @@ async function withOrder(
       calls === 'flow'
         ? workflow('order', (_, flow) => run(flow.context))
         : capability('order').handle((_, context) => run(context));
-    const worker = await agent('orders', [order, card], { concurrency: 10, defaults: '0.3' }).start(world.client);
+    const worker = await agent('orders', [order, card], { concurrency: 10 }).start(world.client);
     const { id } = await world.client.submit('order', {}, ONCE);
     await world.advance(10_000);
     isDown = false;

@@ -31,7 +31,7 @@ const passed = (ms: number): Promise<void> => new Promise((resolve) => clock.aft
 
 it('a fleet counts each run and each step once, whether retried, dead, replayed or extended', async () => {
   const world = new MemoryWorld({ clock });
-  const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3' }, '/');
+  const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent' }, '/');
   const managers = [await startManager(portsOf(world), config, 0, async () => {})];
   managers.push(await startManager(portsOf(world), config, 0, async () => {}));
   const client = new Client(await Instance.open(portsOf(world), config, 'client'), async () => {});

@@ -26,7 +26,7 @@ export class HttpAgent {
 
   register(capabilities: readonly string[], more: object = {}): Promise<Answered> {
     const card = { agent_id: this.id, agent_name: this.id, capabilities: capabilities.map((name) => ({ name })) };
-    return this.post('/register', { ...card, defaults: process.env.MUSTER_DEFAULTS, ...more });
+    return this.post('/register', { ...card, ...more });
   }
 
   post(path: string, body: unknown = {}): Promise<Answered> {

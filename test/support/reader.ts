@@ -87,7 +87,7 @@ export class Reader {
   start(script = this.next()): Terminal {
     const { AMQP_URL: _, REDIS_URL: __, MUSTER_PREFIX: ___, ANTHROPIC_API_KEY: ____, ...inherited } = process.env;
     // Offline, npx cannot fall back to a registry if the local command is missing.
-    const env = { ...inherited, MUSTER_DEFAULTS: '', MUSTER_API_PORT: '0', npm_config_offline: 'true' };
+    const env = { ...inherited, MUSTER_API_PORT: '0', npm_config_offline: 'true' };
     const shell = spawn('bash', ['-ec', `exec 2>&1\n${script}`], {
       cwd: this.#project,
       env,

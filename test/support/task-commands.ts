@@ -354,7 +354,7 @@ function randomOpenings(chance: Chance): Command {
   const capabilities = chance
     .some(CAPABILITIES, 2)
     .map((name) => ({ name, slots: chance.below(4), urgent: chance.below(5), prefetch: chance.one([0, 0, 2]) }));
-  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities, ...levelOf(agent) };
+  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities };
 }
 
 function randomGates(chance: Chance, { now }: TaskModel): Command {
@@ -372,9 +372,6 @@ function randomGates(chance: Chance, { now }: TaskModel): Command {
   return { do: 'setGates', paused: chance.hit(0.25) ? [chance.one(CAPABILITIES)] : [], breakers };
 }
 
-/** The agents have different levels of defaults. */
-const levelOf = (agent = '') => (agent.startsWith('ann') ? ({ defaults: '0.3' } as const) : {});
-
 function randomPick(chance: Chance, model: TaskModel): Command {
   const listed = [...model.tasks.values()].filter(({ listedIn }) => listedIn !== undefined);
   const task = listed.length === 0 ? undefined : chance.one(listed).task;
@@ -383,7 +380,7 @@ function randomPick(chance: Chance, model: TaskModel): Command {
   const kind = task?.assignedTo !== undefined && chance.hit(0.8) ? 'addressed' : 'started';
   const holder = chance.one(HOLDERS.slice(0, 2));
   const capabilities = kind === 'started' ? CAPABILITIES : [];
-  return { do: 'pick', holder, ...levelOf(holder), kind, priority: task?.priority ?? 2, agent, capabilities };
+  return { do: 'pick', holder, kind, priority: task?.priority ?? 2, agent, capabilities };
 }
 
 function randomClaim(chance: Chance, model: TaskModel): Command {
@@ -399,7 +396,7 @@ function randomClaim(chance: Chance, model: TaskModel): Command {
     do: 'claim',
     id,
     holder,
-    ...levelOf(holder),
+
     ...(holder.startsWith('bus:') && maybe(chance, 'nonce', chance.one([7, 8]), 0.4)),
     redelivered: chance.hit(0.5),
     ...maybe(chance, 'deaths', chance.below(2), 0.3),

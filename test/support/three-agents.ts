@@ -73,7 +73,7 @@ export class Fleet {
   #stopManager!: () => Promise<void>;
 
   constructor(settings: Readonly<Record<string, string>> = {}) {
-    this.#config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', ...settings }, '/');
+    this.#config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', ...settings }, '/');
   }
 
   static async open(settings?: Readonly<Record<string, string>>): Promise<Fleet> {

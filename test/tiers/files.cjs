@@ -251,7 +251,6 @@ const SLOW_UNIT = [
   'core/runtime/agent/workspace.test.ts',
   'core/runtime/mismatches/overview.test.ts',
   'core/runtime/outcomes/outcomes.test.ts',
-  'defaults/levels.test.ts',
   'interfaces/api/a2a/a2a.test.ts',
   'interfaces/api/events.test.ts',
   'interfaces/api/lint.test.ts',

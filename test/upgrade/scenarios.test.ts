@@ -1,5 +1,6 @@
 // This version finishes the scenarios that each release left in Redis, RabbitMQ and PostgreSQL (record-scenarios.ts),
 // on real servers. Each test passes on its own: npx jest test/upgrade/scenarios -t 'in Redis.*flow.all'
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,6 +21,7 @@ import type { ScenarioRecording } from './recording.js';
 import { isTested, LATEST, readFixture, releasesWith } from './releases.js';
 import { restore } from './restore.js';
 import { AfterUpgrade } from './scenarios/after-upgrade.js';
+import { APPROVED_AT_02 } from './scenarios/defaults-0.2-workflows.js';
 import { levelOf, type Suite, scenarioNamed, usesPostgres, usesPython } from './scenarios/index.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
@@ -75,7 +77,9 @@ const releasesFor = (suite: Suite): string[] =>
 function testRecording(release: string, suite: Suite, { isRedisLost = false } = {}): void {
   const whole = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
   const fixture = isRedisLost ? { ...whole, redis: {} } : whole;
-  const names = isRedisLost ? RECOVERED : withWaitsLast(Object.keys(fixture.scenarios));
+  const names = isRedisLost
+    ? [...RECOVERED, ...APPROVED_AT_02].filter((name) => name in fixture.scenarios)
+    : withWaitsLast(Object.keys(fixture.scenarios));
   let blobs: string;
   let directory: string;
   let w: World;
@@ -88,7 +92,6 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     directory = mkdtempSync(join(tmpdir(), 'muster-workspaces-'));
     const settings = {
       ...SETTINGS,
-      MUSTER_DEFAULTS: levelOf(suite),
       WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),
       ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
@@ -238,6 +241,11 @@ for (const release of ['86961799', '879b3ad5', '2c92d97c', '792d4279', LATEST].f
 
 for (const release of releasesFor('defaults-0.2'))
   describeWithPostgres(`release ${release}, at defaults 0.2`, () => testRecording(release, 'defaults-0.2'));
+
+for (const release of releasesFor('defaults-0.2'))
+  describeWithPostgres(`release ${release}, at defaults 0.2 after the loss of Redis`, () =>
+    testRecording(release, 'defaults-0.2', { isRedisLost: true }),
+  );
 
 for (const release of releasesFor('python-defaults-0.2'))
   describeWithPostgres(`release ${release}, in Python at defaults 0.2`, () =>

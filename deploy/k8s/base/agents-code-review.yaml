@@ -44,8 +44,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: MUSTER_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - { name: MUSTER_USER, value: muster.pool.muster-agents-code-review }
             - name: MUSTER_PASSWORD
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_POOL_MUSTER_AGENTS_CODE_REVIEW_PASSWORD } }

@@ -44,8 +44,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: MUSTER_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - { name: MUSTER_USER, value: muster.pool.muster-agents-greeter }
             - name: MUSTER_PASSWORD
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_POOL_MUSTER_AGENTS_GREETER_PASSWORD } }

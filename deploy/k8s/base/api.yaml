@@ -45,8 +45,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: MUSTER_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - name: MUSTER_PASSWORD
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_MANAGER_PASSWORD } }
             - { name: MUSTER_API_HOST, value: 0.0.0.0 }

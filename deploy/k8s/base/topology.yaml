@@ -54,8 +54,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: MUSTER_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - name: MUSTER_PASSWORD
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_MANAGER_PASSWORD } }
           readinessProbe: { exec: { command: [test, -e, /tmp/applied] }, periodSeconds: 5 }

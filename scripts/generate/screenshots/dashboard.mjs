@@ -60,7 +60,7 @@ export async function failures(page, path) {
 }
 
 async function withDashboard(definition, show) {
-  const client = await connect({ memory: true, defaults: '0.3', settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const { config, ports } = client.instance;
   const noKeys = { find: async () => undefined, list: async () => [] };
   const authenticator = openAccess(config, noKeys, ports.clock, true);

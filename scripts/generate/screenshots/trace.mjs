@@ -60,7 +60,7 @@ async function runPipeline(collectorUrl) {
     MUSTER_JAEGER_ENDPOINT: collectorUrl,
     OTEL_SERVICE_NAME: 'muster-ci',
   };
-  const client = await connect({ memory: true, defaults: '0.3', settings });
+  const client = await connect({ memory: true, settings });
   const ci = await agent('ci', handlers, { concurrency: 2 }).start(client);
   try {
     const { id } = await client.run({

@@ -1,6 +1,6 @@
 // The conversations that the history has, and what the code of one attempt has claimed of them.
 
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import { type Steps, taskOf } from '../../core/runtime/adapter/index.js';
 import { parseAiStep } from './history/model-steps.js';
 import { recordKey } from './identity.js';
 import { PromptChanged } from './models/errors.js';
@@ -99,7 +99,9 @@ export class Records {
 
   /** Ends the attempt, since the code no longer fits this step. */
   stop(step: string, error = this.#doubt(step)): Promise<never> {
-    this.stopped ??= this.#steps.abort(error);
+    const steps = this.#steps;
+    // Compensation would otherwise fail for lack of the `undo` functions after this step.
+    this.stopped ??= steps.abort(steps.isCompensating() ? taskOf(steps.context).refusal(error) : error);
     return this.stopped;
   }
 

@@ -63,7 +63,10 @@ export class Questions {
     // Any answer runs all interrupted nodes, and a refused one might no longer ask.
     for (const [name, { id }] of asked)
       if (this.#saver.notes.has(REFUSED + id)) await this.#steps.whileStopped(this.#requests.get(name)!.answered);
-    const given = [...asked.keys()].flatMap((name) => this.#requests.get(name)!.answer ?? []);
+    const given = [...asked].flatMap(([name, question]) => {
+      const { answer } = this.#requests.get(name)!;
+      return answer === undefined ? [] : { ...answer, question };
+    });
     await this.#requireNoRefusal(given);
     for (const { question, value } of given) {
       const isDeclined = declines(question, value);
@@ -78,12 +81,14 @@ export class Questions {
   async reportChanges(questions: readonly Question[]): Promise<void> {
     const history = await this.#steps.open();
     for (const [question, decided] of await this.#changed(questions)) {
-      if (decided.length >= MAX_CHANGES && !this.#beganAtLevel02) {
+      if (decided.length >= MAX_CHANGES) {
         // A replay then asks again.
         await history.repeat(decided.map(({ name }) => name));
-        throw new NonRetryableError(
-          `The question '${keyOf(question)}' has changed after each of ${decided.length} answers. Next: ${ADVICE}, and replay the task.`,
-          { code: 'GRAPH_CHANGED' },
+        throw taskOf(this.#context).refusal(
+          new NonRetryableError(
+            `The question '${keyOf(question)}' has changed after each of ${decided.length} answers. Next: ${ADVICE}. Then replay the task if it has failed.`,
+            { code: 'GRAPH_CHANGED' },
+          ),
         );
       }
       this.#context.log.warn(`A question has changed, and is asked again. If that recurs, ${ADVICE}`, {

@@ -14,7 +14,7 @@ export interface ModelChoice {
   /** The first argument of ai.model(). Default: the model of MUSTER_LLM_URL. */
   readonly model?: Models;
   /** The second argument of ai.model(). */
-  readonly modelOptions?: Omit<ModelOptions, 'name' | 'changedPrompt'>;
+  readonly modelOptions?: Omit<ModelOptions, 'name'>;
   /** The most tokens that the model may write per response, including its reasoning. Default: MUSTER_PLANNER_MAX_TOKENS. */
   readonly maxOutputTokens?: number;
 }

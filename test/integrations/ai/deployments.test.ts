@@ -9,7 +9,7 @@ import { z } from 'zod';
 import {
   delay,
   HOUR,
-  offerAt,
+  offer,
   result,
   stopAgents,
   useManualWorld,
@@ -51,7 +51,7 @@ interface Program {
 let ids = 0;
 const inserted = (like: Call, changes: Partial<Call>): Call => ({ ...like, customer: 'new', ...changes });
 
-/** These never defer a task whose calls have keys, or with defaults 0.2 different messages. */
+/** These never defer a task whose calls have keys. */
 const HARMLESS = {
   instructions: (p) => ({ ...p, instructions: 'Be polite.' }),
   model: (p) => ({ ...p, modelId: 'gpt-4o-mini' }),
@@ -153,23 +153,13 @@ const RARE = (
   return [{ host, edit, deployAt, program: { calls, isConcurrent, maxRounds: 10 } }];
 }) as never;
 
-it.each([
-  ['0.3', 'none'],
-  ['0.3', 'given'],
-  ['0.3', 'added'],
-  ['0.2', 'given'],
-  ['0.2', 'none'],
-] as const)(
-  'repeats no effect and confuses no answers, wherever the code changes (defaults %s, keys: %s)',
-  async (defaults, keys) => {
-    const guesses = defaults === '0.2' && keys === 'none';
+it.each(['none', 'given', 'added'] as const)(
+  'repeats no effect and confuses no answers, wherever the code changes (keys: %s)',
+  async (keys) => {
     let runs = 0;
     const seen = { deferred: 0, continued: 0 };
     const property = fc.asyncProperty(plan, async ({ host, program: drawn, edit, deployAt }) => {
       const program: Program = { ...drawn, hasKeys: keys === 'given', varies: keys === 'given' };
-      const hasTwins = new Set(program.calls.map(({ topic }) => topic)).size < program.calls.length;
-      // The frozen matcher takes a call in the place of a loop in progress for that loop with new instructions.
-      const misleadsGuess = guesses && hasTwins && /^(reordered|removed)/.test(edit ?? '');
       const [paidByPlainSdk, paid, undone]: [string[], string[], string[]] = [[], [], []];
       const plain = await run(program, PLAIN, paidByPlainSdk, async () => undefined);
       const edited: Program = { ...(edit === undefined ? program : EDITS[edit](program)), hasKeys: keys !== 'none' };
@@ -180,7 +170,7 @@ it.each([
         await flow?.step('reserve', () => null, { undo: () => undone.push('reserve') });
         if (current.hasFirstStep) await flow?.step('inserted', () => null);
         const texts = await run(current, durable(flow ?? context), paid, async () => {
-          if (++begun === deployAt && !misleadsGuess) {
+          if (++begun === deployAt) {
             // Lets the results of the other calls be stored.
             await delay(1);
             deployed = edited;
@@ -192,8 +182,7 @@ it.each([
         return texts;
       };
       const name = `support-${++runs}`;
-      await offerAt(
-        defaults,
+      await offer(
         host === 'workflow'
           ? workflow(name, (_, flow) => code(flow.context, flow))
           : capability(name).handle((_, context) => code(context)),
@@ -206,14 +195,11 @@ it.each([
 
       const { status, error } = (await world.until(world.client.task(id)))!;
       if (status !== 'completed') {
-        expect(['PROMPT_CHANGED', ...(defaults === '0.3' ? ['WORKFLOW_HELD'] : [])]).toContain(error?.code);
-        // A handler may have skipped a finished loop, so other instructions may belong to its next one.
-        const maySkip = host === 'handler' && edit === 'instructions' && program.calls.length > 1;
+        expect(['PROMPT_CHANGED', 'WORKFLOW_HELD']).toContain(error?.code);
         if (keys === 'given') expect([...Object.keys(HARMLESS), 'question']).not.toContain(edit);
-        if (guesses && !hasTwins && !maySkip) expect(Object.keys(HARMLESS)).not.toContain(edit);
         expect(edit).toBeDefined();
         // Its request differs in every replay, so no rollback fits what it has recorded. Only the key in the error does.
-        if (edit === 'generatedDefault' && keys === 'none' && !guesses) {
+        if (edit === 'generatedDefault' && keys === 'none') {
           expect([error?.message, paid, undone]).toEqual([expect.stringContaining('key'), [...new Set(paid)], []]);
           await world.until(world.client.cancel(id));
           return void (await stopAgents());

@@ -6,7 +6,7 @@ import { durable, type ModelOptions } from 'muster/ai';
 import { chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import {
-  offerAt,
+  offer,
   outcome,
   replay,
   result,
@@ -56,7 +56,7 @@ async function settled(id: string) {
 }
 async function deploy(code: Offer): Promise<void> {
   await stopAgents();
-  await offerAt('0.3', code);
+  await offer(code);
 }
 
 type Code = (context: Context) => Promise<null>;
@@ -65,16 +65,13 @@ describe.each([
   ['a handler', (code: Code) => capability('desk', { retry }).handle((_, context) => code(context))],
   ['a step', (code: Code) => workflow('desk', (_, flow) => flow.step('all', () => code(flow.context), { retry }))],
 ])('the retry of %s', (host, offerOf) => {
-  const cases = (['0.2', '0.3'] as const).flatMap((defaults) =>
-    [false, true].flatMap((hasKeys) =>
-      (['repeats', 'skips', 'states the time'] as const).map((how) => ({ defaults, hasKeys, how })),
-    ),
+  const cases = [false, true].flatMap((hasKeys) =>
+    (['repeats', 'skips', 'states the time'] as const).map((how) => ({ hasKeys, how })),
   );
-  it.each(cases)('pays each customer once, or stops: %j', async ({ defaults, hasKeys, how }) => {
+  it.each(cases)('pays each customer once, or stops: %j', async ({ hasKeys, how }) => {
     const answers: Record<string, string> = {};
     let tries = 0;
-    await offerAt(
-      defaults,
+    await offer(
       offerOf(async (context) => {
         for (const customer of ['ann', 'bob']) {
           if (how === 'skips' && customer in answers) continue;
@@ -87,28 +84,20 @@ describe.each([
         return null;
       }),
     );
-    const { id, status, error } = await settled(await start('desk'));
-    const isGuessed =
-      !hasKeys && defaults === '0.2' && (how === 'states the time' || (how === 'skips' && host === 'a step'));
-    if (hasKeys || how === 'repeats' || isGuessed)
+    const { status, error } = await settled(await start('desk'));
+    if (hasKeys || how === 'repeats')
       expect([status, answers, paid]).toEqual(['completed', { ann: 'ann', bob: 'bob' }, ['ann/ann', 'bob/bob']]);
     else expect([error?.code, answers, paid]).toEqual(['PROMPT_CHANGED', { ann: 'ann' }, ['ann/ann']]);
-    const lines: string[] = [];
-    for await (const { message } of world.client.logs(id)) lines.push(message);
-    expect(lines.some((line) => line.includes('has guessed'))).toBe(isGuessed);
   });
 });
 
 /** The keys by which the error of a held task names its records, in their order. */
 const keysIn = (message = ''): string[] => message.match(/#[\w-]{12}/g) ?? [];
 
-it.each(['0.2', '0.3'] as const)('shows a held task the difference, and a remedy: defaults %s', async (defaults) => {
+it('shows a held task the difference, and a remedy', async () => {
   const release = async (key?: string) => {
     await stopAgents();
-    await offerAt(
-      defaults,
-      desk(() => ({ asks: true, note: `Try ${++ticks}`, key })),
-    );
+    await offer(desk(() => ({ asks: true, note: `Try ${++ticks}`, key })));
   };
   await release();
   const id = await start('desk');
@@ -148,7 +137,7 @@ it("gives a changed request only the record that its key names, even under 'reus
       });
     await deploy(release(before, () => ({})));
     const id = await start('desk');
-    await deploy(release(after, (customer) => ({ key: hasKeys ? customer : undefined, changedPrompt: 'reuse' })));
+    await deploy(release(after, (customer) => ({ key: hasKeys ? customer : undefined })));
     await world.until(world.client.approve(id));
     const { error } = await settled(id);
     expect([error?.code, paid.length]).toEqual(['PROMPT_CHANGED', before.length - 1]);
@@ -211,16 +200,15 @@ describe('conversations with one identity', () => {
   });
 });
 
-describe.each(['0.2', '0.3'] as const)('an approval whose question changes, with defaults %s', (defaults) => {
+describe('an approval whose question changes', () => {
   const cases = ['workflow', 'handler'].flatMap((host) => [0, 1, 2, 3, 9].map((changes) => ({ host, changes })));
-  it.each(cases)('is answered for its own question, or fails after three at 0.3: %j', async ({ host, changes }) => {
+  it.each(cases)('is answered for its own question, or fails after three: %j', async ({ host, changes }) => {
     let usd = 0;
     const code = async (steps: Pick<Flow, 'approval'>) => {
       const amount = usd;
       return (await steps.approval('pay', { question: `Pay ${amount}?` })) && amount;
     };
-    await offerAt(
-      defaults,
+    await offer(
       host === 'workflow'
         ? workflow('desk', (_, flow) => code(flow))
         : capability('desk').handle((_, context) => code(context)),
@@ -231,7 +219,7 @@ describe.each(['0.2', '0.3'] as const)('an approval whose question changes, with
       usd = Math.min(++answers, changes);
       await world.until(world.client.approve(id));
     }
-    const limit = defaults === '0.3' ? 3 : Infinity;
+    const limit = 3;
     expect(answers).toBe(Math.min(changes + 1, limit));
     if (changes >= limit) {
       expect((await outcome(id)).error?.message).toContain('has changed after each of 3 answers');

@@ -14,7 +14,6 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
-import { withBaseLevel } from '../../support/level.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
@@ -348,18 +347,6 @@ describe('a loop inside a step', () => {
     await world.advance(HOUR);
     return started;
   }
-
-  withBaseLevel(() => {
-    it.each([10, HOUR])('repeats no call when the step is retried after %i ms', async (ms) => {
-      const save = jest.fn((text) => text).mockRejectedValueOnce(new Error('busy'));
-      const retry = { max_attempts: 2, base_ms: ms, cap_ms: ms };
-      const { id, model, pay } = await failsOnce((flow, loop) =>
-        flow.step('loops', async () => save([await loop(durable(flow)), await loop(durable(flow))]), { retry }),
-      );
-      expect(await outcome(id)).toMatchObject({ error: { message: 'no' } });
-      expect([model.calls.length, pay.mock.calls.length, save.mock.calls.length]).toEqual([4, 2, 2]);
-    });
-  });
 
   it('continues an aborted loop in the retry of the step, without a second approval', async () => {
     let timeout: AbortController;

@@ -17,7 +17,6 @@ import {
   final,
   HOUR,
   offer,
-  offerAt,
   outcome,
   replay,
   result,
@@ -25,7 +24,6 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
-import { withBaseLevel } from '../../support/level.js';
 import { scripted, toolOf } from './scripted.js';
 import { AI_VERSION } from './version.js';
 
@@ -125,80 +123,29 @@ it('replays a chat whose tool has changed its input and failed', async () => {
   expect(model.calls).toHaveLength(2);
 });
 
-withBaseLevel(() => {
-  it.each(['the same conversation', 'another prompt'])(
-    'runs a call once that a repair has asked in %s',
-    async (how) => {
-      const model = scripted(({ question, results }) => {
-        if (question === 'letter' || results.includes('paid')) return `done ${question}`;
-        const isRepair = question === 'repair' || results.length > 0;
-        return [['refund', isRepair ? { usd: 5, currency: 'USD' } : { usd: '5' }, isRepair ? 'b' : 'a']];
-      });
-      let [inputSchema, paid]: [z.ZodObject, number] = [z.object({ usd: z.number() }), 0];
-      await offer(
-        workflow('support', async (_, flow) => {
-          const ai = durable(flow);
-          await generateText({
-            model: ai.model(model),
-            tools: ai.tools({ refund: tool({ inputSchema, execute: () => ++paid && 'paid' }) }),
-            stopWhen,
-            prompt: 'go',
-            async experimental_repairToolCall({ toolCall, messages }) {
-              const call = { toolCallId: toolCall.toolCallId, toolName: toolCall.toolName };
-              const again: ModelMessage[] = [
-                ...messages,
-                { role: 'assistant', content: [{ type: 'tool-call', ...call, input: toolCall.input }] },
-                {
-                  role: 'tool',
-                  content: [{ type: 'tool-result', ...call, output: { type: 'error-text', value: 'no' } }],
-                },
-              ];
-              const { toolCalls } = await generateText({
-                model: ai.model(model),
-                tools: { refund: tool({ inputSchema }) },
-                messages: how === 'another prompt' ? [{ role: 'user', content: 'repair' }] : again,
-              });
-              return { ...toolCall, input: JSON.stringify(toolCalls[0]!.input) };
-            },
-          });
-          await flow.sleep('replay', HOUR);
-          return (await generateText({ model: ai.model(model), prompt: 'letter' })).text;
-        }),
-      );
-      const id = await start('support');
-      inputSchema = z.object({ usd: z.number(), currency: z.string() });
-      expect([await result(id), paid]).toEqual(['done letter', 1]);
-    },
+it('repeats no tool after compensation, and asks again only what names an undone result', async () => {
+  const model = scripted(({ question, results }) =>
+    question === 'refund' && results.length === 0 ? [['refund', {}]] : `about ${question}`,
   );
+  let [seats, paid] = [0, 0];
+  await offer(
+    workflow('trip', async (_, flow) => {
+      const ai = durable(flow);
+      const tools = ai.tools({ refund: toolOf(() => ++paid) });
+      const ask = async (prompt: string, system?: string) =>
+        (await generateText({ model: ai.model(model), tools, stopWhen, system, prompt })).text;
+      const seat = await flow.step('book', () => `seat ${++seats}`, { undo() {} });
+      const texts = [await ask(seat), await ask('refund'), await ask('ticket', seat)];
+      if (seats === 1) throw final('declined');
+      return texts;
+    }),
+  );
+  const id = await start('trip');
+  await result(`${id}.undo-1`);
+  await replay(id);
+  expect([await result(id), paid]).toEqual([['about seat 2', 'about refund', 'about ticket'], 1]);
+  expect(model.calls.slice(4).map(({ question }) => question)).toEqual(['seat 2', 'ticket']);
 });
-
-it.each(['0.2', '0.3'] as const)(
-  'repeats no tool after compensation, and asks again only what names an undone result (%s)',
-  async (defaults) => {
-    const model = scripted(({ question, results }) =>
-      question === 'refund' && results.length === 0 ? [['refund', {}]] : `about ${question}`,
-    );
-    let [seats, paid] = [0, 0];
-    await offerAt(
-      defaults,
-      workflow('trip', async (_, flow) => {
-        const ai = durable(flow);
-        const tools = ai.tools({ refund: toolOf(() => ++paid) });
-        const ask = async (prompt: string, system?: string) =>
-          (await generateText({ model: ai.model(model), tools, stopWhen, system, prompt })).text;
-        const seat = await flow.step('book', () => `seat ${++seats}`, { undo() {} });
-        const texts = [await ask(seat), await ask('refund'), await ask('ticket', seat)];
-        if (seats === 1) throw final('declined');
-        return texts;
-      }),
-    );
-    const id = await start('trip');
-    await result(`${id}.undo-1`);
-    await replay(id);
-    expect([await result(id), paid]).toEqual([['about seat 2', 'about refund', 'about ticket'], 1]);
-    expect(model.calls.slice(4).map(({ question }) => question)).toEqual(['seat 2', 'ticket']);
-  },
-);
 
 it('defers a loop whose instructions named an undone result', async () => {
   let seats = 0;
@@ -218,31 +165,27 @@ it('defers a loop whose instructions named an undone result', async () => {
   expect((await world.until(world.client.task(id)))?.error?.message).toContain('changed since compensation');
 });
 
-it.each(['0.2', '0.3'] as const)(
-  'sends once if a step is retried after it has drafted and sent a reply (%s)',
-  async (defaults) => {
-    const model = scripted(({ question, results }) =>
-      question === 'draft' ? `reply ${model.calls.length}` : results.length === 0 ? [['send', { question }]] : 'sent',
-    );
-    const sent: unknown[] = [];
-    let tries = 0;
-    await offerAt(
-      defaults,
-      workflow('answer', (_, flow) => {
-        const ai = durable(flow);
-        const answer = async () => {
-          const { text } = await generateText({ model: ai.model(model, { name: 'writer' }), prompt: 'draft' });
-          const tools = ai.tools({ send: toolOf(({ question }) => sent.push(question)) });
-          await generateText({ model: ai.model(model), tools, stopWhen, prompt: text });
-          if (++tries === 1) throw new Error('unavailable');
-        };
-        return flow.step('answer', answer, { retry: { base_ms: 1 } });
-      }),
-    );
-    await result(await start('answer'));
-    expect([tries, sent]).toEqual([2, ['reply 1']]);
-  },
-);
+it('sends once if a step is retried after it has drafted and sent a reply', async () => {
+  const model = scripted(({ question, results }) =>
+    question === 'draft' ? `reply ${model.calls.length}` : results.length === 0 ? [['send', { question }]] : 'sent',
+  );
+  const sent: unknown[] = [];
+  let tries = 0;
+  await offer(
+    workflow('answer', (_, flow) => {
+      const ai = durable(flow);
+      const answer = async () => {
+        const { text } = await generateText({ model: ai.model(model, { name: 'writer' }), prompt: 'draft' });
+        const tools = ai.tools({ send: toolOf(({ question }) => sent.push(question)) });
+        await generateText({ model: ai.model(model), tools, stopWhen, prompt: text });
+        if (++tries === 1) throw new Error('unavailable');
+      };
+      return flow.step('answer', answer, { retry: { base_ms: 1 } });
+    }),
+  );
+  await result(await start('answer'));
+  expect([tries, sent]).toEqual([2, ['reply 1']]);
+});
 
 it('records the instructions whenever they change', async () => {
   let system = 'Be brief';

@@ -2,13 +2,7 @@
 import { generateText, stepCountIs, streamText, tool } from 'ai';
 import { capability, type Flow, workflow } from 'muster';
 import { durable } from 'muster/ai';
-import {
-  checkWorkflows,
-  rehearseWorkflows,
-  type ScriptedReply,
-  type ScriptedRequest,
-  scriptedModel,
-} from 'muster/testing';
+import { rehearseWorkflows, type ScriptedReply, type ScriptedRequest, scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 import { judgeRehearsal, type Thresholds } from '../../../src/integrations/changes/thresholds.js';
 import {
@@ -20,7 +14,6 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
-import { withBaseLevel } from '../../support/level.js';
 
 useManualWorld();
 
@@ -344,44 +337,5 @@ describe('the thresholds of a rehearsal', () => {
     expect(await passes(generous, { minScore: 1 }, options)).toBe(false);
     expect(await passes(generous, { minScore: 1, maxDifferent: 1 }, options)).toBe(true);
     expect((await rehearse(generous, options)).text).toContain("No tool or task has the ignored field 'refund.resaon'");
-  });
-});
-
-withBaseLevel(() => {
-  it('reports the approval that a changed tool withdraws, before and after the deployment', async () => {
-    await offer(support());
-    const id = await start('support', { order: 2 });
-    const changed = support(usual, { fields: { currency: z.string() } });
-    const { findings } = await checkWorkflows(changed, { from: world.client });
-    expect(findings).toMatchObject([{ kind: 'unreached', step: 'approve refund 1.2/1' }]);
-    await stopAgents();
-    await offer(changed);
-    await world.until(world.client.approve(id));
-    await result(id);
-    const lines: string[] = [];
-    for await (const { message } of world.client.logs(id)) lines.push(message);
-    expect(lines).toEqual([
-      expect.stringContaining('has guessed'),
-      expect.stringContaining("no longer reaches the recorded step 'approve: refund'"),
-    ]);
-    expect(ran).not.toContain('refund');
-  });
-
-  describe.each([false, true])('the check of a loop that waits for an approval (streamed: %s)', (isStreamed) => {
-    it('accepts new instructions, predicts that new messages defer it, and calls no model', async () => {
-      await offer(support(usual, { isStreamed }));
-      await start('support', { order: 2 });
-      const codes = [{}, { system: 'New' }, { prefix: 'Please: ' }].map((options) =>
-        support(usual, { ...options, isStreamed }),
-      );
-      const reports = await Promise.all(codes.map((code) => checkWorkflows(code, { from: world.client })));
-      expect(reports.map(({ checked, findings }) => [checked, ...findings.map(({ kind }) => kind)])).toEqual([
-        [1],
-        [1],
-        [1, 'prompt'],
-      ]);
-      expect(codes.flatMap(({ model }) => model.requests)).toEqual([]);
-      expect(ran).toEqual(['lookUp']);
-    });
   });
 });

@@ -7,7 +7,6 @@ import {
   delay,
   HOUR,
   offer,
-  offerAt,
   outcome,
   result,
   start,
@@ -15,7 +14,6 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
-import { withBaseLevel } from '../../support/level.js';
 import { caseCount } from '../../support/seeds.js';
 import { type Asked, interrupt, type Reply, scripted, toolOf } from './scripted.js';
 
@@ -37,15 +35,14 @@ const research = ({ question, results }: Asked): Reply =>
 
 /** Two loops make equal calls, and the second reaches its tools first. */
 const OVERTAKING = [
-  { defaults: '0.3', delays: [0, 700, 0, 0], interruptions: [1, 13] },
-  { defaults: '0.2', delays: [0, 0, 40, 700], interruptions: [9] },
+  { delays: [0, 700, 0, 0], interruptions: [1, 13] },
+  { delays: [0, 0, 40, 700], interruptions: [9] },
 ].map((plan) => [{ ...plan, host: 'workflow', loops: Array(2).fill({ question: 'a', streams: false }) }]) as never;
 
 it('gives every call its own result and repeats none, in any order of concurrent loops and interruptions', async () => {
   let runs = 0;
   const plan = fc.record({
     host: fc.constantFrom('workflow' as const, 'handler' as const),
-    defaults: fc.constantFrom('0.2' as const, '0.3' as const),
     loops: fc.array(fc.record({ question: fc.constantFrom('a', 'b', 'c'), streams: fc.boolean() }), {
       minLength: 1,
       maxLength: 3,
@@ -55,7 +52,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
     interruptions: fc.uniqueArray(fc.integer({ min: 1, max: 25 }), { maxLength: 4 }),
   });
   await fc.assert(
-    fc.asyncProperty(plan, async ({ host, defaults, loops, delays, interruptions }) => {
+    fc.asyncProperty(plan, async ({ host, loops, delays, interruptions }) => {
       let [turn, begun] = [0, 0];
       const pause = async () => {
         const ms = delays[turn++ % delays.length]!;
@@ -71,8 +68,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
           finished.push(what);
         };
         const answers = scripted((asked) => work('model').then(() => research(asked)));
-        const needsKey = (question: string) =>
-          defaults === '0.3' && loops.filter((each) => each.question === question).length > 1;
+        const needsKey = (question: string) => loops.filter((each) => each.question === question).length > 1;
         // All conversations make calls with the same ids and inputs.
         const look = toolOf(async (input, options) => {
           await work('tool');
@@ -94,7 +90,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
         return (await Promise.all(loops.map(loop))) as never;
       };
       const name = `loops-${++runs}`;
-      await offerAt(defaults, HOSTS[host](name, code));
+      await offer(HOSTS[host](name, code));
       const expected = loops.map(
         ({ question: q }) => `${q} -> ${[1, 2, 3, 4].map((n) => `found ${q}:${n}`).join(' ')}`,
       );
@@ -197,15 +193,6 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       return { ...(await outcome(id)), calls: model.calls.length };
     }
 
-    withBaseLevel(() => {
-      it('continues with new instructions', async () => {
-        expect(await changed((n) => ({ system: `Day ${n}`, prompt: 'pay' }))).toMatchObject({
-          output: 'paid',
-          calls: 2,
-        });
-      });
-    });
-
     it('continues with new instructions if it has a key', async () => {
       const ended = await changed((n) => ({ system: `Day ${n}`, prompt: 'pay' }), { key: 'pay' });
       expect(ended).toMatchObject({ output: 'paid', calls: 2 });
@@ -214,13 +201,6 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     it('is deferred on other messages, without calling the model, until the code is restored', async () => {
       const ended = await changed((n) => ({ prompt: n > 1 && n < 9 ? `pay ${n}` : 'pay' }));
       expect(ended).toMatchObject({ output: 'paid', calls: 2 });
-    });
-
-    withBaseLevel(() => {
-      it(`continues on other messages with changedPrompt: 'reuse'`, async () => {
-        const ended = await changed((n) => ({ prompt: `pay ${n}` }), { changedPrompt: 'reuse' });
-        expect(ended).toMatchObject({ output: 'paid', calls: 2 });
-      });
     });
   });
 });

@@ -10,15 +10,7 @@ import {
 } from 'ai';
 import { type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
-import {
-  delay,
-  offer,
-  offerAt,
-  outcome,
-  result,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { delay, offer, outcome, result, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 import { CARD, follow, masking, messageOf, type Said, streaming } from './streamed.js';
 
@@ -389,13 +381,13 @@ describe('a failure', () => {
 describe('deltas', () => {
   const text = Array.from({ length: 100 }, (_, n) => `word${n}`.padEnd(7)).join('');
 
-  async function deltasAt(level: '0.2' | '0.3', before: (part: number) => unknown, options = {}): Promise<string[]> {
+  async function deltasAt(before: (part: number) => unknown, options = {}): Promise<string[]> {
     const model = streaming(() => ({ text }), before);
     const turn = workflow('turn', (_, flow) => {
       const ai = durable(flow);
       return ai.stream(() => streamText({ ...loop, model: ai.model(model, options) }));
     });
-    await offerAt(level, turn);
+    await offer(turn);
     const { id } = await world.client.submit('turn', {});
     const reader = follow(world.client, id);
     await world.advance(5000);
@@ -405,15 +397,12 @@ describe('deltas', () => {
     return deltas;
   }
 
-  it.each([
-    ['0.2', {}],
-    ['0.3', {}],
-  ] as const)('arrive one by one at defaults %s with %j', async (level, options) => {
-    expect(await deltasAt(level, () => delay(10), options)).toEqual(text.match(/.{7}/g));
+  it('arrive one by one', async () => {
+    expect(await deltasAt(() => delay(10))).toEqual(text.match(/.{7}/g));
   });
 
   it('are joined on request, except the first eight', async () => {
-    const deltas = await deltasAt('0.3', () => delay(10), { joinDeltas: true });
+    const deltas = await deltasAt(() => delay(10), { joinDeltas: true });
     expect(deltas.join('')).toBe(text);
     expect(deltas.slice(0, 8)).toEqual(text.match(/.{7}/g)!.slice(0, 8));
     expect(deltas.length).toBeLessThan(30);
@@ -436,14 +425,14 @@ describe('deltas', () => {
       results.push(await ai.stream(make));
       await flow.sleep('suspend', 60_000);
     });
-    await offerAt('0.3', turn);
+    await offer(turn);
     await world.client.submit('turn', {});
     await world.advance(90_000);
     expect(results).toEqual([joinDeltas ? results[1] : text.replaceAll('word', '*'), results[0]]);
   });
 
   it('are not withheld while the model stalls', async () => {
-    const deltas = await deltasAt('0.3', (part) => part === 22 && never(), { joinDeltas: true });
+    const deltas = await deltasAt((part) => part === 22 && never(), { joinDeltas: true });
     expect(deltas.join('')).toBe(text.slice(0, 20 * 7));
   });
 });

@@ -7,7 +7,6 @@ import {
   DAY,
   HOUR,
   offer,
-  offerAt,
   outcome,
   result,
   start,
@@ -23,7 +22,6 @@ interface Setup {
   readonly tools: (context: Context) => ToolSet;
   readonly options?: ToolsOptions | (() => ToolsOptions);
   readonly calls: Reply;
-  readonly level?: '0.2' | '0.3';
   readonly rounds?: number;
   readonly others?: readonly Offer[];
   readonly submit?: object;
@@ -38,7 +36,7 @@ describe.each([
   ['handler', 'streamText'],
 ])('in a %s with %s', (host, how) => {
   /** The model makes the calls, and then repeats their results. The task returns that after one more replay. */
-  async function run({ tools, options, calls, rounds = 5, others = [], submit, onResult, level }: Setup) {
+  async function run({ tools, options, calls, rounds = 5, others = [], submit, onResult }: Setup) {
     const model = scripted(({ results }) => (results.length === 0 ? calls : results.join(' | ')));
     const seen: string[] = [];
     const code = async (ai: Durable, context: Context) => {
@@ -61,7 +59,7 @@ describe.each([
       host === 'workflow'
         ? workflow('act', (_, flow) => code(durable(flow), flow.context))
         : capability('act').handle((_, context) => code(durable(context), context));
-    await offerAt(level, own, ...others);
+    await offer(own, ...others);
     return { id: await start('act', {}, submit), model, seen };
   }
 
@@ -96,16 +94,15 @@ describe.each([
   });
 
   it.each([
-    [{ ticket: 7 }, '0.2', 1, 'paid 1'],
-    [{ usd: 1, ticket: 7 }, '0.2', 0, 'a person approved it only with other input: {"usd":1}'],
-    [{ uds: 1 }, '0.3', 0, 'a person approved it only with other input: {"uds":1}'],
-    [1, '0.3', 0, 'a person approved it only with other input: 1'],
-    [{ usd: 5 }, '0.3', 1, 'paid 1'],
+    [{ usd: 1, ticket: 7 }, 0, 'a person approved it only with other input: {"usd":1,"ticket":7}'],
+    [{ uds: 1 }, 0, 'a person approved it only with other input: {"uds":1}'],
+    [1, 0, 'a person approved it only with other input: 1'],
+    [{ usd: 5 }, 1, 'paid 1'],
   ] as const)(
     'never runs a call with input that the data %j of its approver contradicts',
-    async (data, level, payments, told) => {
+    async (data, payments, told) => {
       const paid: unknown[] = [];
-      const { id } = await run({ level, tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
+      const { id } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
       await world.until(world.client.approve(id, { data }));
       expect(await result(id)).toContain(told);
       expect(paid).toHaveLength(payments);

@@ -8,10 +8,10 @@ import { streamText } from 'ai';
 import fc from 'fast-check';
 import { agent, type Client, type Context, capability, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
-import { contextOf, graphCapability, MeteredEmbeddings } from 'muster/langgraph';
+import { graphCapability, MeteredEmbeddings } from 'muster/langgraph';
 import { ManualWorld } from 'muster/testing';
 import { caseCount } from '../../support/seeds.js';
-import { FAST_RETRY, parallel } from '../langgraph/stage.js';
+import { parallel } from '../langgraph/stage.js';
 
 const [INPUT, LIMIT, SEEN, BUDGET] = [1, 1000, 100, 4500];
 const reset = () => Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' });
@@ -163,37 +163,6 @@ const OTHERS = [
       .finally(release);
   }),
 ];
-const AT_BASE_LEVEL = [
-  capability('old-sdk', once).handle(askSdk),
-  ...['old-sdk', 'old-graph'].map((action) =>
-    capability(`request-${action}`, once).handle(async (_, context) => {
-      const { settle } = await context.reserve({ tokens: BUDGET });
-      await context.client.request(action, action);
-      await settle({ tokens: 7 });
-    }),
-  ),
-  graphCapability('old-graph', parallel({ ask: () => askChain() }), once),
-  graphCapability(
-    'reporting',
-    parallel({ ask: (_, runtime) => askChain().finally(() => contextOf(runtime)!.spend({ tokens: 7 })) }),
-  ),
-  capability('reporting-parent').handle(async (_, context) => {
-    await context.subtask('ask', 'old-graph', {});
-    await context.spend({ tokens: 7 });
-  }),
-  graphCapability(
-    'reporting-later',
-    parallel({
-      async ask(_, runtime) {
-        const { attempt, spend } = contextOf(runtime)!;
-        if (attempt > 1) return spend({ tokens: 7 }).then(() => ({}));
-        await askChain();
-        throw new Error('The report fails');
-      },
-    }),
-    FAST_RETRY,
-  ),
-];
 
 let client: Client;
 let stop: () => Promise<unknown>;
@@ -203,10 +172,7 @@ beforeEach(() => void jest.spyOn(console, 'error').mockClear());
 afterEach(() => expect(console.error).not.toHaveBeenCalled());
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  const agents = [
-    await agent('new', [...WAYS, ...OTHERS], { defaults: '0.3' }).start(client),
-    await agent('old', AT_BASE_LEVEL, { defaults: '0.2' }).start(client),
-  ];
+  const agents = [await agent('new', [...WAYS, ...OTHERS]).start(client)];
   stop = () => Promise.all(agents.map((each) => each.stop()));
 });
 afterAll(async () => {
@@ -309,18 +275,6 @@ it.each(['sdk', 'graph'])('the responder %s never waits for what its sender has 
   }
 });
 
-it.each(['reporting', 'reporting-parent', 'reporting-later'])('at level 0.2, %s pays only its report', async (way) => {
-  expect(await run(way, ['answered'])).toEqual({ total: 7, estimated: 0 });
-  expect(bill.calls).toBe(1);
-});
-
-it.each(['request-old-sdk', 'request-old-graph'])(
-  '%s reserves and reports for a responder of level 0.2',
-  async (way) => {
-    expect(await run(way, ['answered'])).toEqual({ total: 7, estimated: 0 });
-  },
-);
-
 it("charges a call with a node's config to its task, even in the context of another handler", async () => {
   const borrowed = new Promise<(value: null) => void>((resolve) => {
     borrow = (inContext, end) => {
@@ -346,7 +300,7 @@ describe('on virtual time', () => {
 
   it('a call is charged or refused wherever capped work leads, and is sent elsewhere', async () => {
     const { client: shared } = world;
-    const outer = shared.onBehalfOf({ traceparent: '', defaults: '0.3' });
+    const outer = shared.onBehalfOf({ traceparent: '' });
     const calls = {
       invoke: askChain,
       stream: async () => {
@@ -389,7 +343,7 @@ describe('on virtual time', () => {
       // A task under a budget may use only its own client.
       await hops[name!]!(whose === 'outer' && context.kind === 'request' ? outer : context.client, rest);
     });
-    const worker = await world.until(agent('worker', walk, { defaults: '0.3', concurrency: 8 }).start(shared));
+    const worker = await world.until(agent('worker', walk, { concurrency: 8 }).start(shared));
     await world.until(outer.subscribe('asked', ask));
 
     const oneOf = (names: string[]) => fc.constantFrom(...names);
@@ -437,16 +391,13 @@ describe('on virtual time', () => {
       world.client.instance.ports.clock.after(ms, () => void release());
       return askChain();
     });
-    const worker = await world.until(agent('worker', offer, { defaults: '0.3' }).start(world.client));
+    const worker = await world.until(agent('worker', offer).start(world.client));
     const task = await world.until(world.client.submit('hold', {}, { budget: { tokens: BUDGET } }));
     expect((await world.until(world.client.outcome(task), 60_000)).error?.code).toBe(code);
     await world.until(worker.stop());
   });
 
-  it.each([
-    ['0.2', 1],
-    ['0.3', 0],
-  ] as const)('at level %s, compensation makes %i model calls beyond the budget', async (defaults, calls) => {
+  it('compensation makes no model call beyond the budget', async () => {
     let isRefunded = false;
     const saga = workflow('saga', async (_, flow) => {
       await flow.step('write', () => null, { undo: (_, context) => askSdk(null, context) });
@@ -458,13 +409,13 @@ describe('on virtual time', () => {
       });
       await flow.context.spend({ tokens: BUDGET + 1 });
     });
-    const worker = await world.until(agent('worker', saga, { defaults }).start(world.client));
+    const worker = await world.until(agent('worker', saga).start(world.client));
     const { id } = await world.until(world.client.submit('saga', {}, { budget: { tokens: BUDGET } }));
     await world.until(world.client.outcome(id));
     await world.advance(1000);
     const undone = await world.until(world.client.outcome(`${id}.undo-1`));
-    expect([isRefunded, bill.calls, undone.status]).toEqual([true, calls, calls === 0 ? 'dead' : 'completed']);
-    expect(JSON.stringify(undone).includes('budget raise')).toBe(calls === 0);
+    expect([isRefunded, bill.calls, undone.status]).toEqual([true, 0, 'dead']);
+    expect(JSON.stringify(undone)).toContain('budget raise');
     await world.until(worker.stop());
   });
 });

@@ -7,15 +7,7 @@ import { exportLines } from '../../../src/core/runtime/workflows/export-lines.js
 import { exportedRecords } from '../../../src/core/runtime/workflows/file-records.js';
 import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
-import {
-  DAY,
-  offer,
-  offerAt,
-  start,
-  stopAgents,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { DAY, offer, start, stopAgents, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
 
 useManualWorld();
 
@@ -132,10 +124,10 @@ it.each(['check', 'report', 'tool', 'model'])(
   async (verb) => {
     let runs = 0;
     const release = (noun: string) => order((flow) => flow.step(`${verb} ${noun} 1/2`, () => ++runs));
-    await offerAt('0.3', release('usage'));
+    await offer(release('usage'));
     const id = await start('order');
     await stopAgents();
-    await offerAt('0.3', release('hours'));
+    await offer(release('hours'));
     await world.until(world.client.approve(id));
     await world.advance(30_000);
     expect([runs, (await world.client.task(id))?.error?.code]).toEqual([1, 'WORKFLOW_HELD']);

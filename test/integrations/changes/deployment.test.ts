@@ -21,7 +21,6 @@ import {
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
 import { eventually } from '../../support/eventually.js';
-import { withBaseLevel } from '../../support/level.js';
 
 useManualWorld();
 
@@ -71,23 +70,21 @@ const charging =
   };
 
 describe('a renamed step', () => {
-  withBaseLevel(() => {
-    it('is named by the check, runs again, and is logged once', async () => {
-      const id = await begin(charging('debit'));
-      expect(await check(charging('debit'))).toEqual([]);
-      expect(await check(charging('charge'))).toEqual(['behind: charge', 'unreached: debit']);
-      await deploy(charging('charge'));
-      await send(id, 'shipped');
-      await world.advance(10_000);
-      expect(await check(charging('charge'))).toEqual([]);
-      await send(id, 'delivered');
-      await result(id);
-      expect(ran).toEqual(['charge', 'mail']);
-      expect(await logOf(id)).toEqual([
-        expect.stringContaining("step 'charge' is new"),
-        expect.stringContaining("no longer reaches the recorded step 'debit'"),
-      ]);
-    });
+  it('is named by the check, runs again, and is logged once', async () => {
+    const id = await begin(charging('debit'));
+    expect(await check(charging('debit'))).toEqual([]);
+    expect(await check(charging('charge'))).toEqual(['behind: charge', 'unreached: debit']);
+    await deploy(charging('charge'));
+    await send(id, 'shipped');
+    await world.advance(10_000);
+    expect(await check(charging('charge'))).toEqual([]);
+    await send(id, 'delivered');
+    await result(id);
+    expect(ran).toEqual(['charge', 'mail']);
+    expect(await logOf(id)).toEqual([
+      expect.stringContaining("step 'charge' is new"),
+      expect.stringContaining("no longer reaches the recorded step 'debit'"),
+    ]);
   });
 
   it('holds a strict workflow, which continues with the earlier code', async () => {
@@ -163,48 +160,46 @@ describe('a renamed step', () => {
     expect([ran, await logOf(same)]).toEqual([[], [expect.stringContaining("'charge' is new")]]);
   });
 
-  withBaseLevel(() => {
-    it('is found behind an approval whose question has changed too', async () => {
-      const code =
-        (question: string, name: string): Code =>
-        async (flow, step) => {
-          if (await flow.approval('pay', { question })) await charging(name)(flow, step);
-        };
-      const id = await begin(code('Pay?', 'debit'));
-      await world.until(world.client.approve(id));
-      await world.advance(5000);
-      expect(await check(code('Pay now?', 'charge'))).toEqual(['approval: pay', 'behind: charge', 'unreached: debit']);
-      await deploy(code('Pay now?', 'charge'), { strict: true });
-      await send(id, 'shipped');
-      await world.approval(id);
-      await world.advance(10_000);
-      await world.until(world.client.approve(id));
-      await world.advance(60_000);
-      expect(ran).toEqual([]);
-      expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
-    });
+  it('is found behind an approval whose question has changed too', async () => {
+    const code =
+      (question: string, name: string): Code =>
+      async (flow, step) => {
+        if (await flow.approval('pay', { question })) await charging(name)(flow, step);
+      };
+    const id = await begin(code('Pay?', 'debit'));
+    await world.until(world.client.approve(id));
+    await world.advance(5000);
+    expect(await check(code('Pay now?', 'charge'))).toEqual(['approval: pay', 'behind: charge', 'unreached: debit']);
+    await deploy(code('Pay now?', 'charge'), { strict: true });
+    await send(id, 'shipped');
+    await world.approval(id);
+    await world.advance(10_000);
+    await world.until(world.client.approve(id));
+    await world.advance(60_000);
+    expect(ran).toEqual([]);
+    expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
+  });
 
-    it('does not make the ordinary steps after it suspect', async () => {
-      const code =
-        (name: string): Code =>
-        async (flow, step) => {
-          await flow.event(name);
-          await step('ship');
-          await flow.event('delivered');
-          await step('mail');
-        };
-      const id = await begin(code('paid'));
-      await deploy(code('payment'));
-      for (const event of ['paid', 'payment', 'delivered']) {
-        await send(id, event);
-        await world.advance(10_000);
-      }
-      await result(id);
-      expect(await logOf(id)).toEqual([
-        expect.stringContaining("'payment' is new"),
-        expect.stringContaining("step 'paid'"),
-      ]);
-    });
+  it('does not make the ordinary steps after it suspect', async () => {
+    const code =
+      (name: string): Code =>
+      async (flow, step) => {
+        await flow.event(name);
+        await step('ship');
+        await flow.event('delivered');
+        await step('mail');
+      };
+    const id = await begin(code('paid'));
+    await deploy(code('payment'));
+    for (const event of ['paid', 'payment', 'delivered']) {
+      await send(id, event);
+      await world.advance(10_000);
+    }
+    await result(id);
+    expect(await logOf(id)).toEqual([
+      expect.stringContaining("'payment' is new"),
+      expect.stringContaining("step 'paid'"),
+    ]);
   });
 });
 
@@ -226,17 +221,15 @@ describe('a step that is added to a loop', () => {
     return id;
   }
 
-  withBaseLevel(() => {
-    it('is reported for every past round, and not for later ones', async () => {
-      const id = await inThirdRound();
-      expect(await check(loop(() => true))).toEqual(['behind: audit 1, audit 2, audit 3']);
-      await deploy(loop(() => true));
-      await send(id, 'next 3');
-      await send(id, 'next 4');
-      await result(id);
-      expect(ran).toEqual(['audit 1', 'audit 2', 'audit 3', 'work 4', 'audit 4']);
-      expect((await logOf(id)).map((line) => /'(.*?)'/.exec(line)![1])).toEqual(['audit 1', 'audit 2', 'audit 3']);
-    });
+  it('is reported for every past round, and not for later ones', async () => {
+    const id = await inThirdRound();
+    expect(await check(loop(() => true))).toEqual(['behind: audit 1, audit 2, audit 3']);
+    await deploy(loop(() => true));
+    await send(id, 'next 3');
+    await send(id, 'next 4');
+    await result(id);
+    expect(ran).toEqual(['audit 1', 'audit 2', 'audit 3', 'work 4', 'audit 4']);
+    expect((await logOf(id)).map((line) => /'(.*?)'/.exec(line)![1])).toEqual(['audit 1', 'audit 2', 'audit 3']);
   });
 
   it('runs only from now on under a patch, in every replay', async () => {

@@ -83,6 +83,6 @@ export function agency(hooks: Hooks) {
     model,
     effects,
     users,
-    agent: agent('agency', [travel, hotel, broker], { concurrency: 8, defaults: '0.3' }),
+    agent: agent('agency', [travel, hotel, broker], { concurrency: 8 }),
   };
 }

@@ -1,4 +1,4 @@
-// Invariant: with defaults 0.3, a message is one task however often the browser runs a tool, and each call runs once.
+// Invariant: a message is one task however often the browser runs a tool, and each call runs once.
 import {
   convertToModelMessages,
   generateText,
@@ -8,7 +8,7 @@ import {
   tool,
 } from 'ai';
 import fc from 'fast-check';
-import { agent, type Client, connect, type DefaultsLevel } from 'muster';
+import { agent, type Client, connect } from 'muster';
 import { chat, chatHandler } from 'muster/chat';
 import {
   checkWorkflows,
@@ -39,11 +39,10 @@ function reply({ text, prompt }: ScriptedRequest): ScriptedReply {
 
 interface Options {
   readonly client?: Client;
-  readonly defaults?: DefaultsLevel;
   readonly maxSteps?: number;
 }
 
-async function open({ client: given, defaults = '0.3', maxSteps = 9 }: Options = {}) {
+async function open({ client: given, maxSteps = 9 }: Options = {}) {
   const client = given ?? (await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } }));
   if (given === undefined) closers.push(() => client.close());
   const effects: string[] = [];
@@ -101,12 +100,12 @@ function answer({ chat }: ReturnType<typeof openTab>, output: string) {
   return chat.addToolOutput({ tool: 'seat', toolCallId, output });
 }
 
-it.each(['0.2', '0.3'] as const)('runs each call once with defaults %s, in any order of tools', async (defaults) => {
+it('runs each call once, in any order of tools', async () => {
   const round = fc.array(fc.constantFrom('seat', 'seat', 'pay'), { minLength: 1, maxLength: 3 });
   const plans = fc.array(round, { minLength: 1, maxLength: 3 });
   const browsers = fc.constantFrom('two tabs', 'released', 'not following');
   const property = fc.asyncProperty(plans, browsers, async (rounds, browser) => {
-    const { client, effects, model, handler, tab } = await open({ defaults });
+    const { client, effects, model, handler, tab } = await open();
     const pages = [
       tab({ follows: browser !== 'not following' }, browser === 'released' ? withoutTab(handler) : handler),
     ];
@@ -121,7 +120,7 @@ it.each(['0.2', '0.3'] as const)('runs each call once with defaults %s, in any o
     expect(model.requests).toHaveLength(rounds.length + 1);
     const told = JSON.stringify(model.requests.at(-1)!.prompt).match(/(?<="seat )\d\.\d/g) ?? [];
     expect(told).toEqual(calls.flatMap(({ name, call }) => (name === 'seat' ? call : [])));
-    if (defaults === '0.3') expect(await client.tasks()).toHaveLength(1);
+    expect(await client.tasks()).toHaveLength(1);
   });
   await fc.assert(property.afterEach(closeAll), { numRuns: caseCount(8), endOnFailure: true });
 });
@@ -182,9 +181,9 @@ it('ends its task if the user stays away, and still continues the answer', async
   expect([linesOf((await world.until(stored(handler))).messages), effects]).toEqual([['seat', SEATED], ['charge']]);
 });
 
-describe.each(['0.2', '0.3'] as const)('Stop while the browser runs a tool, with defaults %s', (defaults) => {
+describe('Stop while the browser runs a tool', () => {
   it.each(['chat', 'transport'] as const)('ends the answer with %s.stop(), although the result follows', async (by) => {
-    const { effects, tab } = await open({ defaults });
+    const { effects, tab } = await open();
     const page = tab(BY_HAND);
     await page.say('seat pay');
     const { toolCallId } = Object(page.chat.messages.at(-1)!.parts.at(-1));
@@ -205,12 +204,4 @@ it('explains the wait for a call that began before a reload', async () => {
   first.close();
   await tab().shows('seat', 'tool-seat input-available | data-delay');
   expect(effects).toEqual(['charge']);
-});
-
-it('runs a call without a result again after a reload, with defaults 0.2', async () => {
-  const { tab } = await open({ defaults: '0.2' });
-  const first = tab(BY_HAND);
-  await first.say('seat');
-  first.close();
-  await tab().shows('seat', SEATED);
 });

@@ -5,7 +5,6 @@ import { type ChatHandlerOptions, chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, ManualWorld, rehearseWorkflows, scriptedModel } from 'muster/testing';
 import { connect } from '../../../src/app/client/connect.js';
 import { eventually } from '../../support/eventually.js';
-import { withBaseLevel } from '../../support/level.js';
 import { LONG, type ShopOptions, shop } from './shop.js';
 import { linesOf, openTab, stored, type TabOptions } from './tab.js';
 
@@ -238,33 +237,6 @@ describe('approvals', () => {
     await page.say('never mind');
     await page.shows('twice A1', /approval refused.*approval refused/, 'never mind', 'You said: never mind');
     expect(effects).toEqual([]);
-  });
-
-  withBaseLevel(() => {
-    it('are withdrawn if a deployment makes their call invalid', async () => {
-      const { tab, client, running, effects, handler } = await open();
-      const page = tab({ follows: false });
-      const answered = page.say('refund A1');
-      const approval = await page.asked();
-      await eventually(
-        () => client.task(approval.task),
-        (task) => task?.status === 'suspended',
-      );
-      await running.stop();
-      await page.transport.approve(approval);
-      const next = await shop({ needsReason: true }).agent('next').start(client);
-      closers.push(() => next.stop());
-      await answered;
-      for (const { messages } of [page.chat, await stored(handler)]) {
-        expect(linesOf(messages)[1]).toMatch(
-          /^One moment. \| tool-refund output-error \| data-approval withdrawn \| refund failed/,
-        );
-        expect(messages[1]!.parts.find(({ type }) => type === 'tool-refund')).toMatchObject({
-          errorText: expect.stringContaining('reason'),
-        });
-      }
-      expect(effects).toEqual([]);
-    });
   });
 
   it('wait for the staff if the user may not decide', async () => {

@@ -1,14 +1,14 @@
 /** The chat 'desk' on virtual time, with one page that does not follow it. */
-import { agent, type DefaultsLevel, type Offer } from 'muster';
+import { agent, type Offer } from 'muster';
 import { chatHandler } from 'muster/chat';
 import { ManualWorld } from 'muster/testing';
 import { eventually } from '../../support/eventually.js';
 import { openTab } from './tab.js';
 
-async function open(offers: Offer[], defaults: DefaultsLevel) {
+async function open(offers: Offer[]) {
   const world = await ManualWorld.open();
   const { client } = world;
-  const start = (offered: Offer[]) => agent('desk', offered, { defaults, concurrency: 1 }).start(client);
+  const start = (offered: Offer[]) => agent('desk', offered, { concurrency: 1 }).start(client);
   let running = await start(offers);
   const handler = chatHandler('desk', { client, authorize: () => ({ user: 'ann' }) });
   return {
@@ -25,10 +25,9 @@ async function open(offers: Offer[], defaults: DefaultsLevel) {
 
 export async function withChat(
   offers: Offer[],
-  defaults: DefaultsLevel,
   use: (opened: Awaited<ReturnType<typeof open>>) => Promise<void>,
 ): Promise<void> {
-  const opened = await open(offers, defaults);
+  const opened = await open(offers);
   try {
     await use(opened);
   } finally {

@@ -66,7 +66,7 @@ describeWithPostgres('after Redis has lost everything', () => {
     const { offers } = shop({ onEffect: (effect) => effects.push(effect) });
     await w.manager();
     await w.join('desk', [...offers, chat('notes', drafting), slow], { concurrency: 16 });
-    await w.join('seating', [chat('seat', seating)], { defaults: '0.3' });
+    await w.join('seating', [chat('seat', seating)]);
     const leaving = await w.join('leaving', [chat('left', drafting)]);
     handlerOf = (id) =>
       chatHandler(['notes', 'slow', 'left', 'seat'].includes(id) ? id : 'support', {

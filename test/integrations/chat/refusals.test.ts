@@ -28,7 +28,7 @@ it('shrinks the window of a conversation that is too long, and tells the user an
         onError: () => undefined,
       });
     });
-    await withChat([desk], '0.3', async ({ world, handler, page }) => {
+    await withChat([desk], async ({ world, handler, page }) => {
       const whole: string[] = [];
       const notices: string[] = [];
       for (const [n, size] of sizes.entries()) {
@@ -82,7 +82,7 @@ it('omits only what was refused, however often the user tries it', async () => {
   });
   const property = fc.asyncProperty(episodes, async (plan) => {
     const { desk, model } = filtered();
-    await withChat([desk], '0.3', async ({ world, page }) => {
+    await withChat([desk], async ({ world, page }) => {
       await world.until(page.say('booking'));
       for (const [text, retries] of plan) {
         await world.until(page.say(text));
@@ -109,7 +109,7 @@ it('omits only what was refused, however often the user tries it', async () => {
 });
 
 it('tries a history that the model refuses less and less often', async () => {
-  await withChat([filtered().desk], '0.3', async ({ world, page }) => {
+  await withChat([filtered().desk], async ({ world, page }) => {
     let outcomes = '';
     for (const text of ['input', ...'abcdefghijk']) {
       await world.until(page.say(text));

@@ -50,7 +50,7 @@ function office() {
   return { effects, clerk: workflow(clerk, (input, flow) => flow.step('act', () => void act(input))), book, work };
 }
 
-it.each(['0.2', '0.3'] as const)('runs the steps of a regenerated answer as defaults %s specify', async (defaults) => {
+it('runs the steps of a regenerated answer once', async () => {
   const kinds = fc.array(fc.constantFrom(...KINDS), { maxLength: 4 });
   const property = fc.asyncProperty(kinds, kinds, async (before, after) => {
     const { effects, clerk, work } = office();
@@ -65,18 +65,13 @@ it.each(['0.2', '0.3'] as const)('runs the steps of a regenerated answer as defa
         },
       });
     });
-    await withChat([desk, clerk], defaults, async ({ world, page }) => {
+    await withChat([desk, clerk], async ({ world, page }) => {
       await world.until(page.say('hi'));
       for (const _ of [1, 2]) await world.until(page.chat.regenerate());
       expect(page.lines()).toEqual(['hi', 'hi#3']);
     });
-    // A program of release 0.2 may charge for each answer, or copy it to its own database.
     const ofAnswer = [...before.map((_, n) => `before ${n}`), ...after.map((_, n) => `after ${n}`)];
-    expect(effects).toEqual(
-      Array(defaults === '0.2' ? 3 : 1)
-        .fill(ofAnswer)
-        .flat(),
-    );
+    expect(effects).toEqual(ofAnswer);
   });
   await fc.assert(property, { numRuns: caseCount(6), endOnFailure: true, examples: [[[...KINDS], [...KINDS]]] });
 });
@@ -88,7 +83,7 @@ it('tells a loop whose request has changed what its tool has already done', asyn
     await generateText({ model: ai.model(model), tools: ai.tools({ book }), prompt: `room#${flow.id}`, stopWhen });
     return streamText({ model: ai.model(caller()), prompt: 'hi' });
   });
-  await withChat([desk], '0.3', async ({ world, page }) => {
+  await withChat([desk], async ({ world, page }) => {
     await world.until(page.say('hi'));
     await world.until(page.chat.regenerate());
   });
@@ -102,7 +97,7 @@ it('does not repeat a call that the first step of an answer forces', async () =>
   const desk = chat('desk', ({ ai, flow }) =>
     streamText({ model: ai.model(model), tools: ai.tools({ book }), prompt: `room#${flow.id}`, stopWhen }),
   );
-  await withChat([desk], '0.3', async ({ world, page }) => {
+  await withChat([desk], async ({ world, page }) => {
     await world.until(page.say('hi'));
     for (const _ of [1, 2]) await world.until(page.chat.regenerate());
     expect(JSON.stringify(page.chat.messages)).toContain('has already run for this message."');
@@ -129,7 +124,7 @@ it.each(['Stop', 'Stop in a loop', 'a timeout'])(
       },
       { timeoutMs: 60_000, retry: { max_attempts: 1 } },
     );
-    await withChat([desk], '0.3', async ({ world, page, until }) => {
+    await withChat([desk], async ({ world, page, until }) => {
       const answered = page.say('hi');
       await until(() => runs === 1);
       await (end === 'a timeout' ? world.advance(61_000) : world.until(page.transport.stop()));
@@ -151,7 +146,7 @@ it('keeps a call that the provider has made to an MCP server', async () => {
     yield { type: 'tool-output-available', ...call, output: 'booked' };
     yield* ['start', 'delta', 'end'].map((phase) => ({ type: `text-${phase}`, id: 'text', delta: 'Done' }));
   });
-  await withChat([desk], '0.2', async ({ world, page }) => {
+  await withChat([desk], async ({ world, page }) => {
     await world.until(page.say('hi'));
     await world.until(page.chat.regenerate());
   });
@@ -169,7 +164,7 @@ describe('a tool of the browser', () => {
   });
 
   it('does not run again if the model of a regenerated answer asks for it', async () => {
-    await withChat([desk], '0.3', async ({ world, handler }) => {
+    await withChat([desk], async ({ world, handler }) => {
       const calls: string[] = [];
       const page = openTab(handler, {
         follows: false,
@@ -185,7 +180,7 @@ describe('a tool of the browser', () => {
   });
 });
 
-describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
+describe('after Stop', () => {
   it('gives a new sub-agent the results of the one that was stopped', async () => {
     const { effects, book } = office();
     const model = scriptedModel(({ tools, toolResults }) => {
@@ -201,7 +196,7 @@ describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults
     const desk = chat('desk', ({ ai, flow }) =>
       streamText({ model: ai.model(model), tools: ai.tools({}, { capabilities: [hotel] }), prompt: flow.id, stopWhen }),
     );
-    await withChat([desk, hotel], defaults, async ({ world, page, until }) => {
+    await withChat([desk, hotel], async ({ world, page, until }) => {
       const stopped = page.say('hi');
       await until(() => page.approvals().length > 0);
       await world.until(Promise.all([page.transport.stop(), stopped]));
@@ -219,7 +214,7 @@ describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults
       await flow.step('charge', (key) => keys.push(key) === 1 && aborted(flow.context.signal));
       return streamText({ model: ai.model(caller()), prompt: 'hi' });
     });
-    await withChat([desk], defaults, async ({ world, page, until }) => {
+    await withChat([desk], async ({ world, page, until }) => {
       const answered = page.say('hi');
       await until(() => keys.length > 0);
       await world.until(Promise.all([page.transport.stop(), answered]));
@@ -247,7 +242,7 @@ describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults
         stopWhen,
       }),
     );
-    await withChat([desk], defaults, async ({ world, page, until }) => {
+    await withChat([desk], async ({ world, page, until }) => {
       const answered = page.say('pay');
       await until(() => payments.length > 0);
       await world.until(Promise.all([page.transport.stop(), answered]));

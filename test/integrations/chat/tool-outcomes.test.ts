@@ -1,7 +1,7 @@
 // What the customer and the model learn about a tool call that cannot take its usual course.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { convertToModelMessages, generateText, stepCountIs, streamText, type ToolSet, tool } from 'ai';
-import { capability, type DefaultsLevel, workflow } from 'muster';
+import { capability, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
@@ -14,7 +14,7 @@ import { openTab } from './tab.js';
 const inputSchema = z.object({ ask: z.string() });
 
 /** `text`: the tool to call, and then the one that its sub-agent calls. A second message follows. */
-async function outcomeOf(text: string, defaults: DefaultsLevel = '0.3', policy?: object) {
+async function outcomeOf(text: string, policy?: object) {
   const model = scriptedModel((request) => {
     const [name = '', ask = ''] = request.text.split(' ');
     if (name === 'outage') return httpError(402, 'INTERNAL');
@@ -46,7 +46,7 @@ async function outcomeOf(text: string, defaults: DefaultsLevel = '0.3', policy?:
     workflow(hotel, async ({ ask }, flow) => await streamText({ ...loop(durable(flow)), prompt: ask }).text),
   ];
   const outcome = { ran: [] as string[], answer: '', shown: '', told: '', remembered: '' };
-  await withChat(offers, defaults, async ({ world, handler }) => {
+  await withChat(offers, async ({ world, handler }) => {
     const page = openTab(handler, {
       follows: false,
       onToolCall: ({ toolCall }) => void outcome.ran.push(toolCall.toolName),
@@ -81,16 +81,16 @@ it('passes a BigInt on as its digits', async () => {
   for (const each of [shown, told, remembered]) expect(each).toContain('{"rows":"18446744073709551616"}');
 });
 
-describe.each(['0.2', '0.3'] as const)('with defaults %s, the browser', (defaults) => {
+describe('the browser', () => {
   it('does not run a tool that needs approval', async () => {
-    const { ran, answer, told } = await outcomeOf('sign', defaults);
+    const { ran, answer, told } = await outcomeOf('sign');
     expect([ran, answer]).toEqual([[], 'tool-sign output-error | Done']);
     expect(told).toContain('before its approval');
   });
 
   it('runs a tool only with the input that needs no approval', async () => {
-    expect((await outcomeOf('spend little', defaults)).ran).toEqual(['spend']);
-    expect(await outcomeOf('spend much', defaults)).toMatchObject({
+    expect((await outcomeOf('spend little')).ran).toEqual(['spend']);
+    expect(await outcomeOf('spend much')).toMatchObject({
       ran: [],
       answer: expect.stringMatching(/^tool-spend output-error/),
     });
@@ -103,6 +103,6 @@ describe.each(['0.2', '0.3'] as const)('with defaults %s, the browser', (default
       ['not-applicable', ['locate']],
     ])("follows the status '%s' of toolApproval", async (status, expected) => {
       const policy = () => new Promise((resolve) => setImmediate(resolve, status));
-      expect((await outcomeOf('locate', defaults, policy)).ran).toEqual(expected);
+      expect((await outcomeOf('locate', policy)).ran).toEqual(expected);
     });
 });

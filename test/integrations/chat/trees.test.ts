@@ -54,7 +54,7 @@ async function effectsOf(paths: string[][], isStopped: boolean, tries = 1): Prom
     workflow(agent, delegate),
     handler.handle((_, context) => context.once('act', act).then(() => linger(context))),
   ];
-  await withChat(offers, '0.3', async ({ world, page, until }) => {
+  await withChat(offers, async ({ world, page, until }) => {
     const answered = page.say('hi');
     await until(() => effects > 0);
     await world.advance(500);

@@ -5,7 +5,6 @@ import { workflow } from 'muster';
 import { chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { sampleOf } from '../../support/seeds.js';
 import { withChat } from './manual.js';
 import { openTab, stored } from './tab.js';
 
@@ -32,7 +31,7 @@ function desk(effects: string[], firstStep = 'greet') {
 
 it('says that a held turn is delayed, and shows the approval that was given', async () => {
   const effects: string[] = [];
-  await withChat([desk(effects)], '0.3', async ({ world, handler, page, until, deploy }) => {
+  await withChat([desk(effects)], async ({ world, handler, page, until, deploy }) => {
     const dataOf = (name: string, { messages }: Pick<typeof page.chat, 'messages'> = page.chat) =>
       Object(messages.at(-1)!.parts.find(({ type }) => type === `data-${name}`)).data;
     const answered = page.say('ask');
@@ -52,35 +51,32 @@ it('says that a held turn is delayed, and shows the approval that was given', as
   });
 });
 
-it.each(sampleOf(['0.3', '0.2'] as const))(
-  "uses no slot, timeout or shutdown for an inline sub-agent's approval, with defaults %s",
-  async (defaults) => {
-    const effects: string[] = [];
-    await withChat([desk(effects)], defaults, async ({ world, handler, page, until, deploy }) => {
-      void page.say('delegate');
-      const { task } = await world.approval();
-      const other = openTab(handler, { id: 'other', follows: false });
-      await world.until(other.say('hello'));
-      expect(other.lines()).toEqual(['hello', 'Done']);
-      await world.advance(600_000);
-      const { clock } = world.client.instance.ports;
-      const before = clock.now();
-      await deploy([desk(effects)]);
-      // On virtual time: the agent has not waited for its grace period.
-      expect(clock.now() - before).toBeLessThan(5000);
-      await world.advance(600_000);
-      const reloaded = openTab(handler, { follows: false });
-      void reloaded.chat.resumeStream();
-      await until(() => reloaded.approvals().length > 0);
-      await world.until(reloaded.transport.approve(reloaded.approvals()[0]!));
-      expect([await world.until(world.client.result(task)), effects]).toEqual(['Done', ['paid']]);
-    });
-  },
-);
+it("uses no slot, timeout or shutdown for an inline sub-agent's approval", async () => {
+  const effects: string[] = [];
+  await withChat([desk(effects)], async ({ world, handler, page, until, deploy }) => {
+    void page.say('delegate');
+    const { task } = await world.approval();
+    const other = openTab(handler, { id: 'other', follows: false });
+    await world.until(other.say('hello'));
+    expect(other.lines()).toEqual(['hello', 'Done']);
+    await world.advance(600_000);
+    const { clock } = world.client.instance.ports;
+    const before = clock.now();
+    await deploy([desk(effects)]);
+    // On virtual time: the agent has not waited for its grace period.
+    expect(clock.now() - before).toBeLessThan(5000);
+    await world.advance(600_000);
+    const reloaded = openTab(handler, { follows: false });
+    void reloaded.chat.resumeStream();
+    await until(() => reloaded.approvals().length > 0);
+    await world.until(reloaded.transport.approve(reloaded.approvals()[0]!));
+    expect([await world.until(world.client.result(task)), effects]).toEqual(['Done', ['paid']]);
+  });
+});
 
 // A list is read by the times of its entries, so it would miss one that moves.
 it('keeps an approval at its place in the list while its task is being suspended', async () => {
-  await withChat([workflow('ask', (_, flow) => flow.approval('pay'))], '0.3', async ({ world }) => {
+  await withChat([workflow('ask', (_, flow) => flow.approval('pay'))], async ({ world }) => {
     const { client } = world;
     const { id } = await world.until(client.submit('ask', {}));
     const lists = new Map<unknown, unknown>();

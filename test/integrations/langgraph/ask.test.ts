@@ -1,13 +1,10 @@
-// ask() within a task is a recorded step. equivalence.test.ts covers its combinations with failures and restarts.
-import { EventEmitter, once } from 'node:events';
 import { interrupt, MemorySaver, START, StateGraph } from '@langchain/langgraph';
 import { z } from 'zod';
 import { agent } from '../../../src/app/agent/define.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
-import { withBaseLevel } from '../../support/level.js';
-import { FAST_RETRY, parallel, Stage, State } from './stage.js';
+import { parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
 
@@ -144,27 +141,6 @@ it('uses the result of a dead task that was replayed before the graph', async ()
   await stage.replay(task);
   expect(await stage.client.result(task)).toEqual({ log: ['fine'] });
   expect(calls).toHaveLength(2);
-});
-
-withBaseLevel(() => {
-  it('keeps the results of a node that was aborted by the failure of a parallel node', async () => {
-    const events = new EventEmitter();
-    let runs = 0;
-    const graph = parallel({
-      async innocent(_, runtime) {
-        const text = await ask(stage.client, draft, 'mail', runtime);
-        events.emit('asked');
-        if (runs === 1) await once(runtime.signal!, 'abort');
-        return { log: [text] };
-      },
-      async failing() {
-        if (++runs === 1) await once(events, 'asked').then(() => Promise.reject(new Error('busy')));
-        return {};
-      },
-    });
-    await stage.start(graphCapability('graph', graph, FAST_RETRY), drafter);
-    expect(await stage.client.result(await submit())).toEqual({ log: ['mail 1'] });
-  });
 });
 
 it('does not suspend the task while a node runs, although a task and a question are open', async () => {

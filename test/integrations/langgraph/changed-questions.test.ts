@@ -4,7 +4,6 @@ import { entrypoint, interrupt, Send, START, StateGraph, task } from '@langchain
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
-import { withBaseLevel } from '../../support/level.js';
 import { parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -19,15 +18,6 @@ afterEach(() => stage.close());
 
 type Body = () => { log: string[] };
 type Task = { readonly id: string };
-
-/** Answers the open question with a note, and returns its text. */
-async function answerOpen(task: Task, note: string): Promise<string> {
-  await stage.untilSuspended(task);
-  const { approvals, questions } = (await stage.client.approvals()).find((one) => one.task === task.id)!;
-  expect(approvals).toHaveLength(1);
-  await stage.client.approve(task.id, { note });
-  return questions![approvals[0]!]!;
-}
 
 describe.each([
   ['a node', (body: Body) => parallel({ body })],
@@ -58,32 +48,13 @@ describe.each([
     for (const question of askedAgain) await Promise.race([result, stage.answer(task, question, 'new')]);
     expect(await result).toEqual({ log });
   });
-
-  withBaseLevel(() => {
-    it('tolerates the present time, but no number that resembles a time', async () => {
-      const version = (account: number) => () =>
-        ['Refund 5', `Close ${account}`].map((what) => `${what} at ${new Date().toISOString()}?`);
-      await deploy(version(2000000001));
-      const task = await stage.client.submit('desk', {});
-      await stage.untilSuspended(task);
-      await deploy(version(2000000001));
-      expect(await answerOpen(task, 'first')).toMatch(/^Refund 5 /);
-      await stage.untilSuspended(task);
-      await deploy(version(1900000002));
-      expect(await answerOpen(task, 'second')).toMatch(/^Close 2000000001 /);
-      expect(await answerOpen(task, 'third')).toMatch(/^Close 1900000002 /);
-      expect(await stage.client.result(task)).toEqual({
-        log: [expect.stringMatching(/^Refund 5 .* first$/), expect.stringMatching(/^Close 1900000002 .* third$/)],
-      });
-    });
-  });
 });
 
-describe('without a deployment, with defaults 0.3', () => {
+describe('without a deployment', () => {
   const cases = [false, true].flatMap((suspends) => [1, 3].map((changes) => ({ suspends, changes })));
   it.each(cases)('a changed question is asked again, at most three times: %j', async ({ suspends, changes }) => {
     await stage.close();
-    stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+    stage = await Stage.open();
     let usd = 0;
     await stage.start(
       graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
@@ -102,7 +73,7 @@ describe('without a deployment, with defaults 0.3', () => {
 
   it('a changed question is asked again if its answer arrives while it is being stored', async () => {
     await stage.close();
-    stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+    stage = await Stage.open();
     let usd = 0;
     const { tasks } = stage.client.instance.ports;
     const observe = tasks.observe.bind(tasks);
@@ -123,12 +94,10 @@ describe('without a deployment, with defaults 0.3', () => {
   });
 });
 
-describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
+describe('a question with a part that varies', () => {
   let runs: number;
   let paid: number[];
   beforeEach(async () => {
-    await stage.close();
-    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
     runs = 0;
     paid = [];
   });
@@ -168,29 +137,20 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
     return question;
   }
 
-  // The numbers of answers and of node runs are those of release 0.2.0.
-  it.each<[part: Part, restarts: boolean, answers: number, runs: number]>([
-    ['nothing', false, 1, 2],
-    ['time', false, 1, 2],
-    ['id', false, 1, 2],
-    ['draft', false, 1, 2],
-    ['nothing', true, 1, 3],
-    ['time', true, 1, 3],
-    ['id', true, 1, 4],
-    ['time and id', true, 1, 4],
-    ['draft', true, 2, 4],
-  ])('unchanged code whose question varies in %s, with a restart: %s', async (part, restarts, ...released) => {
-    await deploy(2000000001, part);
-    const task = await stage.client.submit('desk', {});
-    await stage.untilSuspended(task);
-    if (restarts) await deploy(2000000001, part);
-    let answers = 0;
-    for (; answers < 5 && (await openQuestion(task)) !== undefined; answers++) await stage.client.approve(task.id);
-    const { error } = await stage.client.outcome(task.id);
-    if (defaults === '0.2') expect([paid, answers, runs]).toEqual([[2000000001], ...released]);
-    else if (part === 'nothing') expect([paid, answers, runs]).toEqual([[2000000001], 1, 3]);
-    else expect([paid, answers, error?.code]).toEqual([[], 3, 'GRAPH_CHANGED']);
-  });
+  it.each((Object.keys(PARTS) as Part[]).flatMap((part) => [false, true].map((restarts) => [part, restarts] as const)))(
+    'unchanged code whose question varies in %s, with a restart: %s',
+    async (part, restarts) => {
+      await deploy(2000000001, part);
+      const task = await stage.client.submit('desk', {});
+      await stage.untilSuspended(task);
+      if (restarts) await deploy(2000000001, part);
+      let answers = 0;
+      for (; answers < 5 && (await openQuestion(task)) !== undefined; answers++) await stage.client.approve(task.id);
+      const { error } = await stage.client.outcome(task.id);
+      if (part === 'nothing') expect([paid, answers, runs]).toEqual([[2000000001], 1, 3]);
+      else expect([paid, answers, error?.code]).toEqual([[], 3, 'GRAPH_CHANGED']);
+    },
+  );
 
   it.each(Object.keys(PARTS) as Part[])('an approval pays no other account, beside %s', async (part) => {
     await deploy(2000000001, part);
@@ -200,16 +160,6 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
     await stage.client.approve(task.id);
     expect(await openQuestion(task)).toMatch(/^Pay 1900000002 /);
     expect(paid).toEqual([]);
-  });
-});
-
-withBaseLevel(() => {
-  it('finishes in one process although each question states the time', async () => {
-    const body = () => ({ log: ['A', 'B'].map((what) => interrupt(`${what} at ${new Date().toISOString()}?`)) });
-    await stage.start(graphCapability('desk', parallel({ body })));
-    const task = await stage.client.submit('desk', {});
-    expect([await answerOpen(task, 'a'), await answerOpen(task, 'b')].map((text) => text[0])).toEqual(['A', 'B']);
-    expect(await stage.client.result(task)).toEqual({ log: ['a', 'b'] });
   });
 });
 

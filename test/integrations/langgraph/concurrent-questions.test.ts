@@ -101,8 +101,8 @@ async function decideUntilEnd({ client }: Stage, id: string, { awaitsSuspension,
 }
 
 /** `turns`: of the event loop, for each look-up. One with -1 never ends. */
-async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: readonly number[], person = PEOPLE[0]!) {
-  const stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+async function play(graphOf: (desk: Desk) => Graph, turns: readonly number[], person = PEOPLE[0]!) {
+  const stage = await Stage.open();
   const paid = new Set<string>();
   let calls = 0;
   const graph = graphOf({
@@ -126,32 +126,29 @@ async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: rea
   }
 }
 
-describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
-  it.each(Object.entries(RACING))('no answer reaches another question in %s', async (where, graphOf) => {
-    const property = fc.asyncProperty(fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }), async (turns) => {
-      const { paid, error } = await play(defaults, graphOf, turns);
-      expect(paid).not.toContain('bob');
-      if (error === undefined) expect(paid).toEqual(['ann']);
-      else expect(error).toContain('Concurrent code of one node');
-    });
-    // In the example, Bob's branch does not reach its question until it overtakes Ann's.
-    // With defaults 0.3, a tool node waits for all its calls.
-    const delay = defaults === '0.3' && where === 'a tool node' ? 100 : -1;
-    await fc.assert(property, { numRuns: caseCount(6), examples: [[[0, delay, 3, 0]]] });
+it.each(Object.entries(RACING))('no answer reaches another question in %s', async (where, graphOf) => {
+  const property = fc.asyncProperty(fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }), async (turns) => {
+    const { paid, error } = await play(graphOf, turns);
+    expect(paid).not.toContain('bob');
+    if (error === undefined) expect(paid).toEqual(['ann']);
+    else expect(error).toContain('Concurrent code of one node');
   });
+  // In the example, Bob's branch does not reach its question until it overtakes Ann's.
+  // A tool node waits for all its calls.
+  const delay = where === 'a tool node' ? 100 : -1;
+  await fc.assert(property, { numRuns: caseCount(6), examples: [[[0, delay, 3, 0]]] });
+});
 
-  it.each(Object.entries(ORDERED))('each question has its answer in %s', async (_, graphOf) => {
-    for (const person of PEOPLE)
-      expect(await play(defaults, graphOf, [0, 3, 3, 0, 1, 2], person)).toEqual({ paid: ['ann'] });
-  });
+it.each(Object.entries(ORDERED))('each question has its answer in %s', async (_, graphOf) => {
+  for (const person of PEOPLE) expect(await play(graphOf, [0, 3, 3, 0, 1, 2], person)).toEqual({ paid: ['ann'] });
+});
 
-  it('each question has its answer, however long a subgraph outlasts the question beside it', async () => {
-    const lags = fc.array(fc.oneof(fc.nat(3), fc.nat(40)), { minLength: 12, maxLength: 12 });
-    const property = fc.asyncProperty(lags, fc.constantFrom(...PEOPLE), async (turns, person) => {
-      expect(await play(defaults, ORDERED['subgraphs that start together']!, turns, person)).toEqual({ paid: ['ann'] });
-    });
-    await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });
+it('each question has its answer, however long a subgraph outlasts the question beside it', async () => {
+  const lags = fc.array(fc.oneof(fc.nat(3), fc.nat(40)), { minLength: 12, maxLength: 12 });
+  const property = fc.asyncProperty(lags, fc.constantFrom(...PEOPLE), async (turns, person) => {
+    expect(await play(ORDERED['subgraphs that start together']!, turns, person)).toEqual({ paid: ['ann'] });
   });
+  await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });
 });
 
 it.each<[string, (desk: Desk) => Graph]>([
@@ -159,9 +156,8 @@ it.each<[string, (desk: Desk) => Graph]>([
     'branches that ask immediately',
     (desk) => inNode(() => Promise.all(NAMES.map(async (who) => desk.pay(who, ask(who))))),
   ],
-])('only defaults 0.2 allow %s', async (_, graphOf) => {
-  expect(await play('0.2', graphOf, [])).toEqual({ paid: ['ann'] });
-  expect(await play('0.3', graphOf, [])).toEqual({ paid: [], error: expect.stringContaining('Concurrent code') });
+])('refuses %s', async (_, graphOf) => {
+  expect(await play(graphOf, [])).toEqual({ paid: [], error: expect.stringContaining('Concurrent code') });
 });
 
 it('stops in another process if a branch has asked after the suspension, until the task is replayed', async () => {

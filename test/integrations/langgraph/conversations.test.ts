@@ -144,9 +144,7 @@ describe('a turn', () => {
   const logOf = async (task: Promise<{ id: string }> | { id: string }) =>
     ((await stage.client.result((await task).id)) as typeof State.State).log;
 
-  it.each(['0.2', '0.3'])('continues the thread of its own tenant, with defaults %s', async (level) => {
-    await stage.close();
-    stage = await Stage.open({ MUSTER_DEFAULTS: level });
+  it('continues the thread of its own tenant', async () => {
     const graph = parallel({ name: (_, { configurable }) => ({ log: [configurable!.thread_id] }) });
     await stage.start(graphCapability('chat', graph, { thread }));
     await logOf(say('a', { tenant: 'acme' }));

@@ -14,8 +14,8 @@ afterEach(() => stage.close());
 
 type Body = () => object;
 
-async function submit(graph: Graph, defaults = '0.3') {
-  stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+async function submit(graph: Graph) {
+  stage = await Stage.open();
   const running = await stage.start(graphCapability('desk', graph, { retry: { base_ms: 1, max_attempts: 2 } }));
   return { running, submitted: await stage.client.submit('desk', {}) };
 }
@@ -63,17 +63,16 @@ it.each<[string, (pay: Body, mail: Body) => Graph]>([
 });
 
 it.each([
-  ['after an outage', '0.3', { cause: new Response('', { status: 503 }) }],
-  ['after a rate limit', '0.3', { cause: new Response('', { status: 429 }), retryable: false }],
-  ['with defaults 0.2', '0.2', {}],
-])('a replay keeps the answer %s', async (_, defaults, fields) => {
+  ['after an outage', { cause: new Response('', { status: 503 }) }],
+  ['after a rate limit', { cause: new Response('', { status: 429 }), retryable: false }],
+])('a replay keeps the answer %s', async (_, fields) => {
   let isBroken = true;
   const pay = () => {
     const amount = interrupt('Amount?');
     if (isBroken) throw Object.assign(new Error('broken'), fields);
     return { log: [amount] };
   };
-  const { submitted } = await submit(parallel({ pay }), defaults);
+  const { submitted } = await submit(parallel({ pay }));
   await stage.answer(submitted, 'Amount?', '5');
   expect(await errorOf(submitted)).toBeDefined();
   isBroken = false;

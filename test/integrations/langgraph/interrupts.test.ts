@@ -3,7 +3,6 @@ import { entrypoint, interrupt, NodeInterrupt, Send, START, StateGraph, task } f
 import { z } from 'zod';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
-import { withBaseLevel } from '../../support/level.js';
 import { FAST_RETRY, parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -161,18 +160,6 @@ describe('an answer', () => {
     ['is checked against a JSON Schema', { type: 'integer' }, [{ note: 'many' }, { note: '3' }], 3],
   ])('%s', receives);
 
-  withBaseLevel(() => {
-    it.each<[string, unknown, Given[], unknown]>([
-      ['is false for a refusal that fits', amount.or(z.literal(false)), ['refusal'], false],
-      [
-        'is requested again after a refusal that does not fit',
-        amount,
-        ['refusal', { note: '{"amount":1}' }],
-        { amount: 1 },
-      ],
-    ])('%s', receives);
-  });
-
   it.each([
     [amount, { amount: 'five' }],
     [tree, { children: [{ children: 1 }] }],
@@ -211,24 +198,6 @@ it('withdraws a question that a node no longer asks', async () => {
   await stage.answer(submitted, 'Other?', 'other');
   const key = await stage.asked(submitted, 'Ship v2?');
   expect((await stage.client.approvals())[0]?.approvals).toEqual([key]);
-});
-
-withBaseLevel(() => {
-  it('finishes although the text of a question differs in each run, and the node fails once', async () => {
-    let runs = 0;
-    const body = () => {
-      if (++runs === 2) throw new Error('busy');
-      return { log: [interrupt(`Run ${runs}?`)] };
-    };
-    await stage.start(graphCapability('graph', parallel({ body }), FAST_RETRY));
-    const submitted = await stage.client.submit('graph', { log: [] });
-    for (const run of [1, 3]) {
-      await stage.asked(submitted, `Run ${run}?`);
-      await stage.untilSuspended(submitted);
-      await stage.answer(submitted, `Run ${run}?`, `answer ${run}`);
-    }
-    expect(await stage.client.result(submitted)).toEqual({ log: ['answer 3'] });
-  });
 });
 
 it('runs a node again whose conditional edge failed, instead of ending the graph there', async () => {

@@ -47,7 +47,6 @@ interface Program {
   readonly approves: boolean;
   readonly version?: 'v1' | 'v2';
   readonly invokedBy?: 'Muster' | 'a node' | 'a tool';
-  readonly defaults?: string;
 }
 
 class Scripted extends BaseChatModel {
@@ -137,7 +136,7 @@ type Review = (stage: Stage, id: string, key: string) => Promise<unknown>;
 
 async function runOnMuster(program: Program, review: Review, needsReview?: () => boolean) {
   const effects: string[] = [];
-  const stage = await Stage.open({ MUSTER_DEFAULTS: program.defaults ?? '0.3' });
+  const stage = await Stage.open();
   const { client } = stage;
   try {
     const options = { config: CONFIG, retry: { base_ms: 1 }, prices: { Scripted: { input: 1, output: 1 } } };
@@ -197,17 +196,15 @@ it.each(['Muster', 'a tool'] as const)(
   60_000,
 );
 
-describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
-  it.each(['Muster', 'a node', 'a tool'] as const)(
-    'an agent that is invoked by %s does not take a suspension for the result of its tool',
-    async (invokedBy) => {
-      const rounds = [['waits'], ['works']];
-      const program: Program = { rounds, middleware: [], review: 'batched', approves: true, invokedBy, defaults };
-      expect(await runOnMuster(program, approve)).toEqual(await runAlone(program));
-    },
-    60_000,
-  );
-});
+it.each(['Muster', 'a node', 'a tool'] as const)(
+  'an agent that is invoked by %s does not take a suspension for the result of its tool',
+  async (invokedBy) => {
+    const rounds = [['waits'], ['works']];
+    const program: Program = { rounds, middleware: [], review: 'batched', approves: true, invokedBy };
+    expect(await runOnMuster(program, approve)).toEqual(await runAlone(program));
+  },
+  60_000,
+);
 
 it('equals LangChain for generated agents', async () => {
   const calls = fc.array(fc.constantFrom(...TOOLS), { minLength: 1, maxLength: 3 });

@@ -11,7 +11,7 @@ const PROGRAM = `
   const model = new FakeListChatModel({ responses: ['Hello'] });
   const ask = capability('ask').handle(async () => (await model.invoke('Hi', { callbacks: [] })).text);
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  const worker = await agent('worker', ask, { defaults: '0.3' }).start(client);
+  const worker = await agent('worker', ask).start(client);
   const task = await client.submit(ask, {});
   await client.result(task);
   console.log(JSON.stringify((await client.costs({ root: task })).total));

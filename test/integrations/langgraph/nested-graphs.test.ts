@@ -17,42 +17,40 @@ const CALLERS = {
 let stage: Stage;
 afterEach(() => stage.close());
 
-describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
-  describe.each(Object.entries(CALLERS))('a graph that is invoked by %s', (_, around) => {
-    async function submit(first: Work) {
-      const seen = { payments: 0, ends: 0 };
-      const pay = () => ({ log: [`payment ${++seen.payments}`] });
-      const inner = new StateGraph(State).addSequence({ first, pay }).addEdge(START, 'first').compile();
-      const graph = around(() => inner.invoke({}).finally(() => ++seen.ends));
-      stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
-      await stage.start(graphCapability('desk', graph));
-      const submitted = await stage.client.submit('desk', {});
-      await eventually(
-        () => seen.ends,
-        (ends) => ends > 0,
-      );
-      return { seen, submitted };
-    }
+describe.each(Object.entries(CALLERS))('a graph that is invoked by %s', (_, around) => {
+  async function submit(first: Work) {
+    const seen = { payments: 0, ends: 0 };
+    const pay = () => ({ log: [`payment ${++seen.payments}`] });
+    const inner = new StateGraph(State).addSequence({ first, pay }).addEdge(START, 'first').compile();
+    const graph = around(() => inner.invoke({}).finally(() => ++seen.ends));
+    stage = await Stage.open();
+    await stage.start(graphCapability('desk', graph));
+    const submitted = await stage.client.submit('desk', {});
+    await eventually(
+      () => seen.ends,
+      (ends) => ends > 0,
+    );
+    return { seen, submitted };
+  }
 
-    it('does not continue with a suspension that it has caught', async () => {
-      const { seen, submitted } = await submit(async () => {
-        const [{ status }] = await Promise.allSettled([contextOf(getConfig())!.approval('pay')]);
-        return { log: [status] };
-      });
-      await stage.untilSuspended(submitted);
-      expect(seen.payments).toBe(0);
-      await stage.client.approve(submitted);
-      expect(await stage.client.result(submitted)).toEqual({ log: ['fulfilled', 'payment 1'] });
+  it('does not continue with a suspension that it has caught', async () => {
+    const { seen, submitted } = await submit(async () => {
+      const [{ status }] = await Promise.allSettled([contextOf(getConfig())!.approval('pay')]);
+      return { log: [status] };
     });
+    await stage.untilSuspended(submitted);
+    expect(seen.payments).toBe(0);
+    await stage.client.approve(submitted);
+    expect(await stage.client.result(submitted)).toEqual({ log: ['fulfilled', 'payment 1'] });
+  });
 
-    it('begins no node after a cancellation', async () => {
-      const { seen } = await submit(async () => {
-        const { id, signal } = contextOf(getConfig())!;
-        const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
-        await Promise.all([stage.client.cancel(id), aborted]);
-        return { log: [] };
-      });
-      expect(seen.payments).toBe(0);
+  it('begins no node after a cancellation', async () => {
+    const { seen } = await submit(async () => {
+      const { id, signal } = contextOf(getConfig())!;
+      const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
+      await Promise.all([stage.client.cancel(id), aborted]);
+      return { log: [] };
     });
+    expect(seen.payments).toBe(0);
   });
 });

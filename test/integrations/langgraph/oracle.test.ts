@@ -178,7 +178,7 @@ async function runAlone(program: Program) {
 
 async function runOnMuster(program: Program) {
   const outside = new Outside();
-  const stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  const stage = await Stage.open();
   const { client } = stage;
   try {
     const retry = { base_ms: 1, cap_ms: 1, max_attempts: 100 };

@@ -19,13 +19,11 @@ const refuse = async (submitted: { id: string }, question: string) =>
   stage.client.refuse(submitted.id, { key: await stage.asked(submitted, question), reason: 'Fraud' });
 
 const answerNo = (submitted: { id: string }, question: string) => stage.answer(submitted as never, question, 'false');
-/** With defaults 0.3, only an answer reaches a node. */
-const sayNoAt = (defaults: string) => (defaults === '0.2' ? refuse : answerNo);
 
-async function refusedAfterChange(defaults: string, graph: Graph, decide = sayNoAt(defaults)) {
+async function refusedAfterChange(graph: Graph, decide = answerNo) {
   payments = 0;
   needsApproval = true;
-  stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+  stage = await Stage.open();
   await stage.start(graphCapability('desk', graph), capability('pay').handle(pay));
   const submitted = await stage.client.submit('desk', {});
   await stage.untilSuspended(submitted);
@@ -64,53 +62,51 @@ it.each<[string, z.ZodType]>([
   expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
 });
 
-describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
-  it.each<[string, (key: string) => Promise<unknown>]>([
-    ['once()', (key) => contextOf(getConfig())!.once(key, pay)],
-    ['ask()', (key) => ask(stage.client, 'pay', { key }, getConfig())],
-    ['a tool', (key) => tool(pay, { name: 'pay' }).invoke(key)],
-    ['a task', () => task('pay', pay)()],
-  ])('a node does not begin %s before it has read its refusal', async (_, effect) => {
-    const refund = async () => {
-      await effect('fee');
-      payments = 0;
-      if (!needsApproval || confirm('Pay?')) await effect('refund');
-    };
-    const submitted = await refusedAfterChange(defaults, parallel({ inner: parallel({ refund }) }));
-    expect([await errorOf(submitted), payments]).toEqual(['GRAPH_CHANGED', 0]);
-    needsApproval = true;
-    await stage.replay(submitted);
-    expect([await stage.client.result(submitted), payments]).toEqual([{ log: [] }, 0]);
-  });
+it.each<[string, (key: string) => Promise<unknown>]>([
+  ['once()', (key) => contextOf(getConfig())!.once(key, pay)],
+  ['ask()', (key) => ask(stage.client, 'pay', { key }, getConfig())],
+  ['a tool', (key) => tool(pay, { name: 'pay' }).invoke(key)],
+  ['a task', () => task('pay', pay)()],
+])('a node does not begin %s before it has read its refusal', async (_, effect) => {
+  const refund = async () => {
+    await effect('fee');
+    payments = 0;
+    if (!needsApproval || confirm('Pay?')) await effect('refund');
+  };
+  const submitted = await refusedAfterChange(parallel({ inner: parallel({ refund }) }));
+  expect([await errorOf(submitted), payments]).toEqual(['GRAPH_CHANGED', 0]);
+  needsApproval = true;
+  await stage.replay(submitted);
+  expect([await stage.client.result(submitted), payments]).toEqual([{ log: [] }, 0]);
+});
 
-  it.each<[string, () => unknown]>([
-    ['its question', () => confirm('Pay?')],
-    ['the subgraph that asks', () => parallel({ asks: () => void confirm('Pay?') }).invoke({})],
-  ])('nothing follows a node that skips %s, and a replay does not repeat it', async (_, asks) => {
-    let runs = 0;
-    const check = async () => {
-      runs += 1;
-      if (needsApproval) await asks();
-      return {};
-    };
-    const graph = new StateGraph(State).addSequence({ check, pay: () => ({ log: [`${pay()}`] }) });
-    const submitted = await refusedAfterChange(defaults, graph.addEdge(START, 'check').compile());
-    expect(await errorOf(submitted)).toBe('GRAPH_CHANGED');
-    await stage.replay(submitted);
-    expect([await errorOf(submitted), payments, runs]).toEqual(['GRAPH_CHANGED', 0, 2]);
-  });
+it.each<[string, () => unknown]>([
+  ['its question', () => confirm('Pay?')],
+  ['the subgraph that asks', () => parallel({ asks: () => void confirm('Pay?') }).invoke({})],
+])('nothing follows a node that skips %s, and a replay does not repeat it', async (_, asks) => {
+  let runs = 0;
+  const check = async () => {
+    runs += 1;
+    if (needsApproval) await asks();
+    return {};
+  };
+  const graph = new StateGraph(State).addSequence({ check, pay: () => ({ log: [`${pay()}`] }) });
+  const submitted = await refusedAfterChange(graph.addEdge(START, 'check').compile());
+  expect(await errorOf(submitted)).toBe('GRAPH_CHANGED');
+  await stage.replay(submitted);
+  expect([await errorOf(submitted), payments, runs]).toEqual(['GRAPH_CHANGED', 0, 2]);
 });
 
 describe('a deployment before the answer false', () => {
-  async function refusedAfterDeployment(before: Graph, after: () => Graph, defaults = '0.3') {
+  async function refusedAfterDeployment(before: Graph, after: () => Graph) {
     payments = 0;
-    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    stage = await Stage.open();
     const first = await stage.start(graphCapability('desk', before));
     const submitted = await stage.client.submit('desk', {});
     await stage.untilSuspended(submitted);
     await first.stop();
     const second = await stage.start(graphCapability('desk', after()));
-    await sayNoAt(defaults)(submitted, 'Pay?');
+    await answerNo(submitted, 'Pay?');
     const error = await errorOf(submitted);
     await second.stop();
     return { submitted, error };
@@ -124,11 +120,5 @@ describe('a deployment before the answer false', () => {
     await stage.start(graphCapability('desk', asking));
     await stage.replay(submitted);
     expect([await stage.client.result(submitted), payments]).toEqual([{ log: [] }, 0]);
-  });
-
-  it('with defaults 0.2, delivers it to changed code', async () => {
-    const changed = () => parallel({ refund: () => ({ log: [String(confirm('Pay?'))] }) });
-    const { submitted } = await refusedAfterDeployment(asking, changed, '0.2');
-    expect(await stage.client.result(submitted)).toEqual({ log: ['false'] });
   });
 });

@@ -18,20 +18,19 @@ const handler = (tools: Tool[]) =>
     Promise.all(tools.map((tool) => tool(context))).then(() => null),
   );
 
-it.each<[string, string, (tools: Tool[]) => Offer]>([
-  ['once() in a handler', '0.2', (tools) => handler(recorded(tools))],
-  ['once() in nodes', '0.2', (tools) => graphCapability('desk', nodesOf(recorded(tools)), FAST_RETRY)],
-  ['nodes', '0.3', (tools) => graphCapability('desk', nodesOf(tools), FAST_RETRY)],
+it.each<[string, (tools: Tool[]) => Offer]>([
+  ['once() in a handler', (tools) => handler(recorded(tools))],
+  ['once() in nodes', (tools) => graphCapability('desk', nodesOf(recorded(tools)), FAST_RETRY)],
+  ['nodes', (tools) => graphCapability('desk', nodesOf(tools), FAST_RETRY)],
   [
     'nodes of subgraphs',
-    '0.3',
     (tools) =>
       graphCapability('desk', parallel({ a: nodesOf(tools.slice(0, 2)), b: nodesOf(tools.slice(2)) }), FAST_RETRY),
   ],
-])('each effect happens once: %s, with defaults %s', async (_, defaults, offerOf) => {
+])('each effect happens once: %s', async (_, offerOf) => {
   const plan = fc.array(fc.record({ turns: fc.nat(40), fails: fc.boolean() }), { minLength: 3, maxLength: 4 });
   const property = fc.asyncProperty(plan, async (plans) => {
-    const stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    const stage = await Stage.open();
     const effects: number[] = [];
     const failed = new Set<number>();
     const tools = plans.map(({ turns, fails }, i) => async () => {
@@ -74,7 +73,7 @@ it('begins no further effect once the handler has failed', async () => {
 });
 
 it('suspends a graph for a larger budget only when its other nodes are recorded', async () => {
-  const stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  const stage = await Stage.open();
   let payments = 0;
   const pays: Tool = async () => {
     payments += 1;

@@ -63,14 +63,6 @@ it("does not open the thread of another tenant's task by its id", async () => {
   expect(await chat('bits', task.id, 'b')).toEqual(['b']);
 });
 
-it('with defaults 0.2 and no option, a program outside a task reads what the task of a tenant wrote', async () => {
-  const common = capability('common').handle((word) => say(new MusterSaver(client), 'common', word as string));
-  const earlier = await agent('earlier', common, { defaults: '0.2' }).start(client);
-  await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
-  await earlier.stop();
-  expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
-});
-
 it.each(['cached', 'nested'])("a node's cache serves only the tenant that has filled it: %s", async (name) => {
   reads = 0;
   const results = [];

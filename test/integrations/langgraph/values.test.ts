@@ -24,7 +24,7 @@ const anyValue = fc.anything({
   maxDepth: 3,
 });
 
-it('with defaults 0.3, a retry sees the values that the failed node saw', async () => {
+it('a retry sees the values that the failed node saw', async () => {
   const values = fc.sample(anyValue, { numRuns: caseCount(300), seed: seedOr(1) });
   const State = Annotation.Root({ values: Annotation<unknown[]>(), message: Annotation<ToolMessage>() });
   const seen: unknown[] = [];
@@ -40,7 +40,7 @@ it('with defaults 0.3, a retry sees the values that the failed node saw', async 
     .addNode('read', read)
     .addEdge(START, 'write')
     .addConditionalEdges('write', (state) => ['read', new Send('read', state)]);
-  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  stage = await Stage.open();
   await stage.start(graphCapability('graph', graph.compile(), FAST_RETRY));
   await stage.client.result(await stage.client.submit('graph', {}));
   expect(seen).toEqual(Array(4).fill([values, values]));
@@ -70,7 +70,7 @@ it("an instance of a class resumes as it does with LangGraph's own checkpointer"
   const thread = { configurable: { thread_id: '1' } };
   await alone.invoke({}, thread);
   const expected = await alone.invoke(new Command({ resume: 'yes' }), thread);
-  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  stage = await Stage.open();
   await stage.start(graphCapability('graph', graph.compile()));
   const task = await stage.client.submit('graph', {});
   await stage.answer(task, 'Continue?', 'yes');

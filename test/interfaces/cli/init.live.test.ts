@@ -1,7 +1,6 @@
 // `muster init`: the files that it writes, and those that it leaves alone. test/e2e/init.test.ts runs the projects.
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { loadConfig } from '../../../src/base/process/config.js';
 import { packInstallation, shippedFiles } from '../../../src/interfaces/cli/commands/init/installation.js';
 import { aFolder, muster, root } from '../../support/muster-program.js';
 import { tarEntries } from '../../support/tar-entries.js';
@@ -27,7 +26,6 @@ it.each([
   );
   expect(files.filter((file: string) => !existsSync(join(directory, file)))).toEqual([]);
   expect(manifestIn(directory)).toMatchObject({ name, dependencies: { muster: 'file:vendor/muster.tgz' } });
-  expect(loadConfig({}, directory).MUSTER_DEFAULTS).toBe('0.3');
   expect(existsSync(join(directory, 'vendor/muster-python/src/muster/py.typed'))).toBe(template === 'python');
   expect(tarEntries(join(directory, 'vendor/muster.tgz'))).toContain('package/dist/interfaces/cli/main.js');
 });

@@ -80,9 +80,9 @@ it('a lock is released when it expires, or when its agent learns that it has los
   );
 });
 
-it('with defaults 0.3, a cancelled task keeps its locks until its agent reports the end', async () => {
+it('a cancelled task keeps its locks until its agent reports the end', async () => {
   await w.manager();
-  await ann!.register(['deploy'], { defaults: '0.3' });
+  await ann!.register(['deploy']);
   const submit = () => w.client.submit('deploy', {}, { locks: ['db:orders'] });
   await submit();
   const task = await ann!.one();

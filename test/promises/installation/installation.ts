@@ -40,10 +40,7 @@ export interface Installation {
   close(): Promise<void>;
 }
 
-export const DEFAULTS = { MUSTER_DEFAULTS: '0.3' };
-
 export const settingsFor = (folder: string) => ({
-  ...DEFAULTS,
   MUSTER_LOG_LEVEL: 'silent',
   MUSTER_SIGNALS: 'off',
   MUSTER_API_RATE: '0',

@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream';
 import type { Settings } from '../../support/world.js';
 import type { Setup } from '../ways/desk.js';
 import type { WayName } from '../ways/index.js';
-import { type AgentProcess, DEFAULTS } from './installation.js';
+import type { AgentProcess } from './installation.js';
 
 const ROOT = join(__dirname, '../../..');
 const { findPython } = require('../../../scripts/install/python-tools.cjs') as { findPython(): Promise<string> };
@@ -33,7 +33,7 @@ const launchers = new Map<string, Promise<{ child: ChildProcess; port: number }>
 
 async function startLauncher(module: string) {
   const child = spawn(await findPython(), [join(__dirname, '../ways/python/launcher.py'), module], {
-    env: { PATH: process.env.PATH, PYTHONPATH: join(ROOT, 'clients/python/src'), ...DEFAULTS },
+    env: { PATH: process.env.PATH, PYTHONPATH: join(ROOT, 'clients/python/src') },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   return { child, port: await readNumber(child.stdout) };

@@ -78,7 +78,6 @@ export const httpAgent: Way = {
       agent_id: id,
       agent_name: id,
       release: setup.releaseName,
-      defaults: '0.3',
       capabilities: [{ name: 'desk' }],
     };
     const register = async (): Promise<string> => (await callApi(`${setup.api}/register`, card)).instance;

@@ -2,7 +2,6 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { defaultsAt } from '../../../src/base/defaults.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { codeReview, codeReviewInput, codeReviewOutput } from '../../../src/samples/reference/code-review.js';
 import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
@@ -68,15 +67,16 @@ it.each([
 });
 
 const SCRIPTS = 'The change alters scripts of package.json: postinstall.';
-it.each([
-  ['0.2', { unchecked: [], findings: [{ severity: 'warning', message: SCRIPTS }] }],
-  ['0.3', { unchecked: [SCRIPTS], findings: [], risk: 1 }],
-] as const)('approves no changed script of the root package at defaults %s', async (level, expected) => {
+it('approves no changed script of the root package', async () => {
   const repo = await aRepository({ 'package.json': '{}' }, { 'package.json': '{"scripts":{"postinstall":"c"}}' });
   const context = await aContext();
-  const client = { ...context.client, callerContext: { defaults: defaultsAt(level) } };
   const input = codeReviewInput.parse({ repo, base: 'main~1', head: 'main' });
-  expect(await codeReview(input, { ...context, client })).toMatchObject({ verdict: 'comment', ...expected });
+  expect(await codeReview(input, context)).toMatchObject({
+    verdict: 'comment',
+    unchecked: [SCRIPTS],
+    findings: [],
+    risk: 1,
+  });
 });
 
 it('reviews the changes of the branch, not later changes on main', async () => {

@@ -19,7 +19,7 @@ afterEach(async () => {
   await stopDeployments();
 });
 
-async function aTeam(actions: Action[] = [], defaults: '0.2' | '0.3' = '0.2') {
+async function aTeam(actions: Action[] = []) {
   const { command, seen, folder } = await aScript(actions);
   const settings = {
     WORKSPACE_DIR: await aDirectory(),
@@ -27,7 +27,7 @@ async function aTeam(actions: Action[] = [], defaults: '0.2' | '0.3' = '0.2') {
     MUSTER_CODING_AGENT: join(folder, 'coder.yaml'),
   } as const;
   await writeFile(settings.MUSTER_CODING_AGENT, JSON.stringify({ command }));
-  const client = await connect({ memory: true, settings, defaults });
+  const client = await connect({ memory: true, settings });
   ends.push(() => client.close());
   for (const [id, agent] of referenceAgents) {
     const running = await agent.as(id, settings).start(client);
@@ -49,11 +49,10 @@ async function approve(client: Client, containing: string): Promise<string> {
 }
 
 it.each([
-  ['a commit of another branch', 'other', '0.2', 'not_approved'],
-  ['an ancestor', 'first', '0.2', 'deployed'],
-  ['an ancestor', 'first', '0.3', 'not_approved'],
-] as const)('decides on %s that goes live during the approval (%s, %s)', async (_, head, level, status) => {
-  const { client } = await aTeam([], level);
+  ['a commit of another branch', 'other'],
+  ['an ancestor', 'first'],
+] as const)('does not replace %s that goes live during the approval', async (_, head) => {
+  const { client } = await aTeam();
   const { repo, page } = await aProject();
   await aBranch(repo, 'other', { 'page.txt': 'good other', 'other.txt': '' });
   await aBranch(repo, 'first', { 'page.txt': 'good first' });
@@ -63,8 +62,8 @@ it.each([
   expect(asked.text).toContain('replaces whatever is live');
   await client.result(await client.submit('deploy-site', { repo, head }));
   await client.approve(asked.task);
-  expect(await client.result(task)).toMatchObject({ status });
-  expect(await page()).toBe(status === 'deployed' ? 'good second' : `good ${head}`);
+  expect(await client.result(task)).toMatchObject({ status: 'not_approved' });
+  expect(await page()).toBe(`good ${head}`);
   if (head !== 'other') return;
 
   const again = await client.submit(prDeploymentContract, { repo, head: 'second' });
@@ -159,8 +158,8 @@ it('tells a coder only the outcomes of its repository', async () => {
   expect(seen('prompt').map((prompt) => prompt.includes('Not in December.'))).toEqual([true, false]);
 });
 
-it('refuses an environment that a project with a deploy command does not list, at level 0.3', async () => {
-  const { client } = await aTeam([], '0.3');
+it('refuses an environment that a project with a deploy command does not list', async () => {
+  const { client } = await aTeam();
   const { repo, log } = await aProject();
   const { error } = await client.outcome(await client.submit('deploy-site', { repo, head: 'main', environment: 'qa' }));
   expect([error?.code, await log()]).toEqual(['PROJECT_INVALID', []]);

@@ -65,10 +65,10 @@ describe('`deploy` and `health` in two places', () => {
   const deploy = { deploy: 'ship' };
   const health = { health: 'check' };
   /** The commands, or undefined if the configuration is refused. */
-  function selected(operator: Settings, repository: Settings, allowsSplitTarget: boolean) {
+  function selected(operator: Settings, repository: Settings) {
     const configuration = { operator, repository, environment: 'staging', project: 'shop', branch: 'main' };
     try {
-      return textsOf(deploymentOf({ configuration: { ...configuration, allowsSplitTarget } }));
+      return textsOf(deploymentOf({ configuration }));
     } catch (error) {
       expect(error).toEqual(failure('PROJECT_INVALID'));
       return undefined;
@@ -80,9 +80,8 @@ describe('`deploy` and `health` in two places', () => {
     ["the operator's health", health, deploy],
     ['a general deploy', {}, { ...deploy, environments: { staging: health } }],
     ['a general health', { ...health, environments: { staging: deploy } }, { test: 'make' }],
-  ])('form the only target with %s, only with defaults 0.2', (_what, operator, repository) => {
-    expect(selected(operator, repository, true)).toEqual({ ...deploy, ...health, rollback: null });
-    expect(selected(operator, repository, false)).toBeUndefined();
+  ])('do not form one target with %s', (_what, operator, repository) => {
+    expect(selected(operator, repository)).toBeUndefined();
   });
 
   it.each<[string, Settings, Settings]>([
@@ -98,7 +97,7 @@ describe('`deploy` and `health` in two places', () => {
   it('change no configuration that is valid without them', () => {
     const sparse = (name: string) => fc.oneof(fc.constant({}), file(name));
     const holds = fc.property(sparse('operator'), sparse('repository'), (operator, repository) => {
-      const strict = selected(operator, repository, false);
+      const strict = selected(operator, repository);
       if (strict !== undefined) expect(selected(operator, repository, true)).toEqual(strict);
     });
     fc.assert(holds, { numRuns: 500 });

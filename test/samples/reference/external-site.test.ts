@@ -4,7 +4,6 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { defaultsAt } from '../../../src/base/defaults.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
 import { deploySite, deploySiteInput, deploySiteOutput } from '../../../src/samples/reference/infrastructure.js';
@@ -194,15 +193,10 @@ it("passes values as variables, and the operator's variables only to the deploym
   });
 });
 
-it("checks the repository's deploy with the operator's health only with defaults 0.2", async () => {
-  const { repo, page, commands } = await aProject(() => ({ health: undefined }));
+it("refuses the repository's deploy with the operator's health", async () => {
+  const { repo, commands } = await aProject(() => ({ health: undefined }));
   const context = await aContext({}, never, await operatorFile({ [repo]: { health: commands.health } }));
-  const deployWith = (level: '0.2' | '0.3') =>
-    deploySite(deploySiteInput.parse({ head: 'main', repo }), {
-      ...context,
-      client: { ...context.client, callerContext: { defaults: defaultsAt(level) } },
-    });
-  await expect(deployWith('0.3')).rejects.toEqual(failure('PROJECT_INVALID'));
-  await deployWith('0.2');
-  expect(await page()).toBe('good 1');
+  await expect(deploySite(deploySiteInput.parse({ head: 'main', repo }), context)).rejects.toEqual(
+    failure('PROJECT_INVALID'),
+  );
 });

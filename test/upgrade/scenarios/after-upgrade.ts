@@ -46,12 +46,15 @@ export class AfterUpgrade extends Stage {
     return applyEntries(entries).map(({ data }) => data);
   }
 
-  /** Waits until the main task is deferred with an error that states this remedy. */
-  async untilHeld(remedy: string): Promise<void> {
-    await eventually(
-      () => this.client.task(this.id),
-      (task) => task?.status === 'retrying' && task.error?.message.includes(remedy) === true,
-    );
+  /** Waits until a task is held with this remedy. Resolves to its question, and the approval that continues it. */
+  async untilHeld(remedy: string, id = this.id) {
+    const find = async () =>
+      Object.entries((await this.client.approvals()).find(({ task }) => task === id)?.questions ?? {}).find(
+        ([, question]) => question.includes('began at defaults 0.2') && question.includes(remedy),
+      );
+    const [key, question] = (await eventually(find, Boolean))!;
+    await this.untilStatus('suspended', id);
+    return { question, release: () => this.client.approve(id, { key }) };
   }
 
   /** Replays the dead letter of a task. */

@@ -23,7 +23,8 @@ async function untilAsked({ client, id }: Stage, question: string): Promise<stri
 }
 
 const approve = async (s: Stage, question: string) => s.client.approve(s.id, { key: await untilAsked(s, question) });
-const refuse = async (s: Stage, question: string) => s.client.refuse(s.id, { key: await untilAsked(s, question) });
+const refuse = async (s: Stage, question: string) =>
+  s.client.refuse(s.id, { key: await untilAsked(s, question), reason: 'No' });
 
 const oneNode = (node: (state: typeof State.State) => unknown[] | Promise<unknown[]>) =>
   new StateGraph(State)
@@ -108,11 +109,10 @@ const varyingQuestion: Scenario = {
   ],
   arrange: (s) => s.startUntilSuspended('graph-varying'),
   async check(s) {
-    // A new task would fail at the third answer.
-    for (let answers = 0; answers < 4; answers++) await eventually(() => approve(s, 'Ship'), Boolean);
-    await untilAsked(s, 'Ship');
+    for (let answers = 0; answers < 3; answers++) await eventually(() => approve(s, 'Ship'), Boolean);
+    const held = await s.untilHeld('in an earlier node or in once()');
     requestId = '7';
-    await approve(s, 'Ship');
+    await held.release();
     await approve(s, 'Ship 7?');
     await s.completes({ scenario: s.scenario, log: [true, 'ship done'] }, ['ship']);
   },
@@ -138,8 +138,9 @@ const concurrentQuestions: Scenario = {
   arrange: (s) => s.startUntilSuspended('graph-together'),
   async check(s) {
     await approve(s, 'Book?');
-    await s.untilHeld('ask in sequence');
+    const held = await s.untilHeld('ask in sequence');
     asksInSequence = true;
+    await held.release();
     await approve(s, 'Pay?');
     await s.completes({ scenario: s.scenario, log: [true, true, 'book done'] }, ['book']);
   },
@@ -163,8 +164,9 @@ const sharedThread: Scenario = {
   arrange: (s) => s.startUntilSuspended('flow', { tenant: 'wayne' }),
   async check(s) {
     await s.client.approve(s.id);
-    await s.untilHeld('perTenant: false');
+    const held = await s.untilHeld('perTenant: false');
     saverOptions = { perTenant: false };
+    await held.release();
     await s.completes(['one', 'two'], []);
   },
 };

@@ -16,7 +16,7 @@ import type { Scenario, Script } from './scenario.js';
 /** The remedy of a held task is a change of its code. By task id: the keys that its conversations have been given. */
 const givenKeys = new Map<string, readonly string[]>();
 
-const idOf = (target: Flow | Context): string => ('context' in target ? target.context : target).id;
+const keysIn = (remedy: string): string[] => remedy.match(/#[\w-]{12}/g)!;
 
 /** Waits until the task is held, and gives its conversations the keys that the error names. */
 async function applyRemedy(s: AfterUpgrade, id = s.id): Promise<void> {
@@ -25,11 +25,17 @@ async function applyRemedy(s: AfterUpgrade, id = s.id): Promise<void> {
     (found) => found?.error?.code === 'PROMPT_CHANGED',
   );
   expect(task!.status).not.toBe('dead');
-  givenKeys.set(id, task!.error!.message.match(/#[\w-]{12}/g)!);
+  givenKeys.set(id, keysIn(task!.error!.message));
+}
+
+async function applyRemedyToUndo(s: AfterUpgrade): Promise<void> {
+  const held = await s.untilHeld('pass the key of that record', `${s.id}.undo-1`);
+  givenKeys.set(s.id, keysIn(held.question));
+  await held.release();
 }
 
 function keyed(target: Flow | Context, index: number) {
-  const key = givenKeys.get(idOf(target))?.[index];
+  const key = givenKeys.get(target.id)?.[index];
   return { model: key === undefined ? {} : { key } };
 }
 
@@ -165,6 +171,7 @@ function endingsOf({ name, run, result, tokens, drive, remedy }: Past): Scenario
   const completes = async (s: AfterUpgrade): Promise<void> => {
     await remedy?.(s);
     await s.completes([result, 'last done'], ['last']);
+    givenKeys.delete(s.id);
     expect((await s.client.task(s.id))!.cost?.tokens).toBe(tokens);
   };
   return [
@@ -194,6 +201,7 @@ function endingsOf({ name, run, result, tokens, drive, remedy }: Past): Scenario
       arrange: untilAsking,
       async check(s) {
         await s.client.cancel(s.id);
+        if (remedy !== undefined) await applyRemedyToUndo(s);
         await s.untilUndone(['reserve']);
         expect(s.effects).toEqual(['undo']);
       },
@@ -270,8 +278,9 @@ export const workflowsAt02: Scenario[] = [
     async check(s) {
       outerClient = s.client;
       await s.client.approve(s.id);
-      await s.untilHeld('Use context.client');
+      const held = await s.untilHeld('Use context.client');
       outerClient = undefined;
+      await held.release();
       await s.completes('ship done', ['ship']);
     },
   },

@@ -1,5 +1,4 @@
 // All scenarios.
-import type { DefaultsLevel } from 'muster';
 import { ai } from './ai.js';
 import { aiKeys } from './ai-keys.js';
 import { archive } from './archive.js';
@@ -55,8 +54,8 @@ export type Suite =
 
 export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
 export const usesPython = (suite: Suite): boolean => suite.startsWith('python') || suite === 'defaults-0.3';
-/** The level of all processes, before and after the upgrade. */
-export const levelOf = (suite: Suite): DefaultsLevel =>
+/** The level of defaults of the release's processes. */
+export const levelOf = (suite: Suite): '0.2' | '0.3' =>
   suite === 'defaults-0.3' || suite === 'delivery' ? '0.3' : '0.2';
 
 /** Their data is in PostgreSQL if MUSTER_POSTGRES_URL is set. */

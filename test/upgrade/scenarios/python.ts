@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { DefaultsLevel } from 'muster';
 import type { BeforeUpgrade } from './before-upgrade.js';
 import type { Effect } from './offers.js';
 import type { Scenario } from './scenario.js';
@@ -12,7 +11,7 @@ import type { Scenario } from './scenario.js';
 export async function spawnPythonAgent(
   version: 'release' | 'current',
   api: string,
-  level: DefaultsLevel,
+  level: string,
   onEffect: (effect: Effect) => void,
 ): Promise<() => Promise<unknown>> {
   const { findPython } = require('../../../scripts/install/python-tools.cjs') as { findPython(): Promise<string> };

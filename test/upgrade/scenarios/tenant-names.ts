@@ -1,4 +1,4 @@
-// Names that belong to a tenant. At defaults 0.2 a second tenant is refused, and at 0.3 each tenant has its own.
+// Names that belong to a tenant. At defaults 0.2 they were stored without it.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import type { Client } from 'muster';
 import { MusterSaver } from 'muster/langgraph';
@@ -57,10 +57,13 @@ export const ownedNames: Scenario = {
     await s.client.result(await submitFor(s, 'wayne'));
   },
   async check(s) {
-    await expect(submitWithKey(s.client, s, 'wonka')).rejects.toThrow('belongs to another tenant');
-    await expect(resultFor(s, 'wonka')).rejects.toThrow('belongs to another tenant');
     expect((await submitWithKey(s.client, s, 'wayne')).id).toBe(s.id);
-    expect([await resultFor(s, 'wayne'), s.effects]).toEqual([['wayne', 'wayne'], []]);
+    expect(s.effects).toEqual([]);
+    const other = await submitWithKey(s.client, s, 'wonka');
+    expect([other.id === s.id, await s.result(other.id)]).toEqual([false, 'order done']);
+    expect(await resultFor(s, 'wonka')).toEqual(['wonka']);
+    await expect(resultFor(s, 'wayne')).rejects.toThrow('{ perTenant: false } to keep sharing');
+    expect(await say(new MusterSaver(s.client, { perTenant: false }), 'owned', 'all')).toEqual(['wayne', 'all']);
   },
 };
 

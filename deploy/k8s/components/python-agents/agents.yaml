@@ -27,13 +27,10 @@ spec:
       containers:
         - name: agent
           image: muster-python:0.7.0-dev
-          command: [sh, -c, 'read -r MUSTER_API_KEY <"/etc/muster/keys/$AGENT_ID"; export MUSTER_API_KEY MUSTER_DEFAULTS="${MUSTER_DEFAULTS:-$INSTALLED_DEFAULTS}"; exec python /app/agent.py']
+          command: [sh, -c, 'read -r MUSTER_API_KEY <"/etc/muster/keys/$AGENT_ID"; export MUSTER_API_KEY; exec python /app/agent.py']
           env:
             - name: AGENT_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Under another name, so that an overlay can still set MUSTER_DEFAULTS.
-            - name: INSTALLED_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - { name: MUSTER_API_URL, value: 'http://muster-api:8009' }
             - { name: MUSTER_STARTUP, value: wait }
             - { name: MUSTER_LOG_FORMAT, value: json }

@@ -29,8 +29,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: MUSTER_DEFAULTS
-              valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_DEFAULTS, optional: true } }
             - { name: MUSTER_TOPOLOGY, value: check }
             - { name: WORKSPACE_DIR, value: /work }
           ports:

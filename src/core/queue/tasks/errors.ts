@@ -15,12 +15,6 @@ export const DecisionNotSaved = defineError(
   (id: string) =>
     `The decision about task '${id}' has taken effect, but could not be saved in PostgreSQL, so a loss of Redis may undo it. Next: run 'muster doctor'. The decision need not be repeated.`,
 );
-export const UpgradeHeld = defineError(
-  'UPGRADE_HELD',
-  { status: 409, retryable: true },
-  (refusal: string) =>
-    `The task began at defaults 0.2, and is held until its code follows the safe rules. It continues when that code is deployed. ${refusal}`,
-);
 export const UnknownDependency = defineError(
   'UNKNOWN_DEPENDENCY',
   { status: 422, retryable: false },

@@ -58,30 +58,18 @@ function mismatchNeed({ type, count: workflows, example, steps, at }: Mismatched
 }
 
 function heldNeed({ capability, count: tasks, example, error }: DeferredGroup, isMore: boolean): Need {
-  const held = {
-    kind: 'workflow_held',
-    count: tasks,
-    ...(isMore && { count_is_more: isMore }),
-    capability,
-    task: example,
-  } as const;
-  const detail = `${example}: ${error.message}`;
-  if (error.code === 'UPGRADE_HELD')
-    return {
-      ...held,
-      title: `${amount(tasks, 'task', isMore)} of ${capability} from before the upgrade ${tasks === 1 ? 'is' : 'are'} held: ${error.code}`,
-      detail,
-      note: 'Change the code as the error says, and deploy it. See "Upgrading from level 0.2" in CHANGELOG.md.',
-      command: `muster task why ${example}`,
-    };
   // A plain handler can call a model too.
   const isPrompt = error.code === 'PROMPT_CHANGED';
   const remedy = isPrompt ? '' : ", guard the change with flow.patched(), or keep the old code in 'previous'";
   return {
-    ...held,
+    kind: 'workflow_held',
     title: `${amount(tasks, isPrompt ? 'task' : 'workflow', isMore)} of ${capability} ${tasks === 1 ? 'is' : 'are'} held because the code has changed: ${error.code}`,
-    detail,
+    detail: `${example}: ${error.message}`,
     note: `${tasks === 1 ? 'It continues' : 'They continue'} automatically when the code fits. Restore the earlier code${remedy}. ${GUIDE}`,
+    count: tasks,
+    ...(isMore && { count_is_more: true }),
+    capability,
+    task: example,
     command: CHECK,
   };
 }

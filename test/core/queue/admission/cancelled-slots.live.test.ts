@@ -13,7 +13,7 @@ const CASES = PLACES.flatMap((place) => [
 async function claim({ client }: Fleet, id: string): Promise<number> {
   const { id: holder, ports } = client.instance;
   await ports.locks.poll(holder, 60_000, []);
-  const grant = await ports.tasks.claim({ id, holder, redelivered: false, defaults: '0.3' });
+  const grant = await ports.tasks.claim({ id, holder, redelivered: false });
   if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
   return grant.token;
 }

@@ -1,6 +1,3 @@
-// A spent budget starts no task, and reservations keep concurrent tasks within it.
-import { once } from 'node:events';
-import type { Reservation } from '../../../../src/core/queue/budgets/reservations.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../../src/core/runtime/agent/workflow/workflow.js';
 import { Handoffs } from '../../../../src/modules/collaboration/handoffs/client.js';
@@ -137,21 +134,6 @@ describe.each(KINDS)('%s', (kind) => {
     expect(await statesOf(client, run.id)).toEqual({ completed: 11, dead: 9 });
     const { spent, reserved } = await client.budgets.get(run);
     expect([spent, reserved, mostOpen <= 5]).toEqual([{ usd: 4.4 }, {}, true]);
-  });
-
-  it('with defaults 0.2, ends a reservation with its attempt, and still records a late settlement', async () => {
-    const { client } = fleet;
-    const held: Reservation[] = [];
-    const forgetful = capability('pay').handle(async (_, context) => {
-      held.push(await context.reserve({ usd: 1 }, { timeoutMs: 5000 }));
-      if (context.attempt === 1) throw new Error('The call failed.');
-      if (context.attempt === 2) await once(context.signal, 'abort');
-    });
-    await fleet.join(forgetful, { defaults: '0.2' });
-    const task = await client.submit('pay', {}, { budget: { usd: 1 }, timeoutMs: 1000, retry: { base_ms: 1 } });
-    await client.result(task);
-    expect([held.length, (await client.budgets.get(task)).reserved]).toEqual([3, {}]);
-    expect(await held[0]!.settle({ usd: 0.25 })).toEqual({ usd: 0.75 });
   });
 
   it('breaks a deadlock of attempts that hold one reservation and wait for another', async () => {

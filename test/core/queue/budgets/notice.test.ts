@@ -10,7 +10,7 @@ it.each([
   const { client } = world;
   const pay = capability('pay').handle(async (_, context) => (await context.reserve({ usd: 2 })).settle());
   const order = capability('order').handle((_, context) => context.subtask('pay', 'pay', {}));
-  const ann = await world.until(agent('ann', [pay, order], { defaults: '0.3' }).start(client));
+  const ann = await world.until(agent('ann', [pay, order]).start(client));
   const root = await world.until(client.submit('order', {}, { budget: { usd: 1 }, onBudgetSpent: 'ask' }));
   const states: string[] = [];
   const read = async (): Promise<void> => {

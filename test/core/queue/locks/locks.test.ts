@@ -215,26 +215,6 @@ describe('context.lock', () => {
     await ann.stop();
   });
 
-  it('with defaults 0.2, releases the lock when the task is cancelled, although its handler continues', async () => {
-    const reasons: unknown[] = [];
-    const begun = gate();
-    const over = gate();
-    const deploy = capability('deploy').handle((_, context) =>
-      context.lock('env:production', async ({ signal }) => {
-        signal.addEventListener('abort', () => reasons.push(signal.reason.code));
-        begun.open();
-        await over.passed;
-      }),
-    );
-    const ann = await agent('ann', deploy, { defaults: '0.2' }).start(client);
-    const task = await client.submit('deploy');
-    await begun.passed;
-    await client.cancel(task);
-    expect(await client.locks.acquire('env:production', () => reasons)).toEqual(['TASK_CANCELLED']);
-    over.open();
-    await ann.stop();
-  });
-
   it('defers the victim of a deadlock, and both tasks complete without a failed attempt', async () => {
     const both = gate();
     let inside = 0;

@@ -32,7 +32,7 @@ beforeEach(() => {
 afterEach(() => world.broker.close());
 
 const open = (settings: Record<string, string> = {}): Promise<Instance> =>
-  Instance.open(ports, loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', ...settings }, '/'), 'client');
+  Instance.open(ports, loadConfig({ MUSTER_LOG_LEVEL: 'silent', ...settings }, '/'), 'client');
 
 /** Flushes pending work without advancing the clock. */
 async function settle(): Promise<void> {

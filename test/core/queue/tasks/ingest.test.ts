@@ -40,10 +40,7 @@ describe.each(KINDS)('with an agent %s', (kind) => {
 async function open(retentionMs = 86_400_000) {
   const clock = new ManualClock();
   const world = new MemoryWorld({ clock, retentionMs });
-  const config = loadConfig(
-    { MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', MUSTER_RETENTION_MS: String(retentionMs) },
-    '/',
-  );
+  const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_RETENTION_MS: String(retentionMs) }, '/');
   const advance = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 20) {
       await new Promise(setImmediate);

@@ -145,7 +145,7 @@ it.each<[string, Step]>([
   });
   const steps: Step[] = [
     submit({ locks: ['db:a', 'db:b'], orderKey: 'k' }),
-    { commands: [{ do: 'claim', id: 's1', holder: 'ann-1', defaults: '0.3', redelivered: false }] },
+    { commands: [{ do: 'claim', id: 's1', holder: 'ann-1', redelivered: false }] },
     { commands: [{ do: 'cancel', id: 's1', how: { state: 'cancelled', reason: 'cancelled_by_request' } }] },
     { pass: 3_600_001 },
     deletion,

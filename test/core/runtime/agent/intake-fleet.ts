@@ -11,7 +11,7 @@ import type { AgentOptions } from '../../../../src/core/runtime/agent/agent-opti
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 
 export const LATENCY_MS = 5;
-const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3', MUSTER_PREFIX: 'intake' }, '/');
+const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'intake' }, '/');
 export const PRIORITIES = ['P0', 'P1', 'P2', 'P3'] as const;
 export const BREAKER = { volume: 2, openMs: 2000, maxOpenMs: 10_000 };
 

@@ -23,10 +23,8 @@ export function useManualWorld(): void {
   });
 }
 
-export const offer = (...offers: Offer[]): Promise<void> => offerAt(undefined, ...offers);
-
-export async function offerAt(defaults: '0.2' | '0.3' | undefined, ...offers: Offer[]): Promise<void> {
-  running.push(await agent(`agent-${++agents}`, offers, { concurrency: 20, defaults }).start(world.client));
+export async function offer(...offers: Offer[]): Promise<void> {
+  running.push(await agent(`agent-${++agents}`, offers, { concurrency: 20 }).start(world.client));
 }
 
 export async function stopAgents(): Promise<void> {

@@ -5,7 +5,6 @@ import { metricsOf } from '../../../../src/app/telemetry/metrics-endpoint.js';
 import { reportMismatches } from '../../../../src/core/runtime/workflows/report-mismatch.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
-import { withBaseLevel } from '../../../support/level.js';
 import { DAY, offer, result, start, stopAgents, useManualWorld, why, world } from '../agent/manual-workflows.js';
 
 useManualWorld();
@@ -30,44 +29,42 @@ const order = (step: string, options = {}) =>
     options,
   );
 
-withBaseLevel(() => {
-  describe('a mismatch that ran', () => {
-    it('is reported for a day, also after the workflows have completed', async () => {
-      await offer(order('charge'));
-      const ids = [await start('order'), await start('order')];
-      await deploy(order('charge card'));
-      ids.push(await start('order'));
-      for (const id of ids) await pay(id).then(() => result(id));
-      expect(await needs()).toMatchObject([
-        {
-          kind: 'workflow_mismatch',
-          title: '2 workflows of order continued on code that does not fit their histories',
-          detail: `${ids[1]}: step 'charge card' is new, and comes before steps that have already run; the code no longer reaches the recorded step 'charge'`,
-          note: expect.stringMatching(/flow\.patched\(\).*'previous'.*docs\/guides\/changes\.md/),
-          task: ids[1],
-          command: 'muster workflow check FILE',
-        },
-      ]);
-      await stopAgents();
-      await world.advance(DAY);
-      expect(await needs()).toEqual([]);
-    });
+describe('a mismatch that ran', () => {
+  it('is reported for a day, also after the workflows have completed', async () => {
+    await offer(order('charge'));
+    const ids = [await start('order'), await start('order')];
+    await deploy(order('charge card'));
+    ids.push(await start('order'));
+    for (const id of ids) await pay(id).then(() => result(id));
+    expect(await needs()).toMatchObject([
+      {
+        kind: 'workflow_mismatch',
+        title: '2 workflows of order continued on code that does not fit their histories',
+        detail: `${ids[1]}: step 'charge card' is new, and comes before steps that have already run; the code no longer reaches the recorded step 'charge'`,
+        note: expect.stringMatching(/flow\.patched\(\).*'previous'.*docs\/guides\/changes\.md/),
+        task: ids[1],
+        command: 'muster workflow check FILE',
+      },
+    ]);
+    await stopAgents();
+    await world.advance(DAY);
+    expect(await needs()).toEqual([]);
+  });
 
-    it('costs one write for 1,000 steps, and is recorded after an outage of Redis', async () => {
-      await offer(order('charge'));
-      const of = { workflow: await start('order'), workflow_type: 'order' };
-      const { instance } = world.client;
-      const metrics = await world.until(metricsOf(instance));
-      const add = jest.spyOn(instance.ports.mismatches, 'add');
-      add.mockRejectedValueOnce({ code: 'STORE_UNAVAILABLE' });
-      for (let i = 0; i < 1000; i++) reportMismatches(instance, of, [{ kind: 'behind', step: `audit ${i}` }], false);
-      await world.advance(1000);
-      expect(add).toHaveBeenCalledTimes(2);
-      expect(await needs()).toMatchObject([{ count: 1, detail: expect.stringContaining("'audit 0'") }]);
-      expect(await world.until(metrics.metrics())).toContain(
-        'muster_workflow_mismatches_total{workflow_type="order",kind="behind",outcome="continued"} 1000',
-      );
-    });
+  it('costs one write for 1,000 steps, and is recorded after an outage of Redis', async () => {
+    await offer(order('charge'));
+    const of = { workflow: await start('order'), workflow_type: 'order' };
+    const { instance } = world.client;
+    const metrics = await world.until(metricsOf(instance));
+    const add = jest.spyOn(instance.ports.mismatches, 'add');
+    add.mockRejectedValueOnce({ code: 'STORE_UNAVAILABLE' });
+    for (let i = 0; i < 1000; i++) reportMismatches(instance, of, [{ kind: 'behind', step: `audit ${i}` }], false);
+    await world.advance(1000);
+    expect(add).toHaveBeenCalledTimes(2);
+    expect(await needs()).toMatchObject([{ count: 1, detail: expect.stringContaining("'audit 0'") }]);
+    expect(await world.until(metrics.metrics())).toContain(
+      'muster_workflow_mismatches_total{workflow_type="order",kind="behind",outcome="continued"} 1000',
+    );
   });
 });
 

@@ -14,11 +14,7 @@ import { url_env } from './support.js';
 async function slowFleet() {
   const clock = new ManualClock();
   const ports = portsOf(new MemoryWorld({ clock }));
-  const instance = await Instance.open(
-    ports,
-    loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: '0.3' }, '/'),
-    'client',
-  );
+  const instance = await Instance.open(ports, loadConfig({ MUSTER_LOG_LEVEL: 'silent' }, '/'), 'client');
   const client = new Client(instance, () => instance.close().then(() => ports.close()));
   const [watcher, approvals] = [new Watcher(instance), ports.tasks.approvals.bind(ports.tasks)];
   let read = 0;

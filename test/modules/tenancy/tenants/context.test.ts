@@ -91,7 +91,7 @@ it("a tenant's event starts and resumes no work of another tenant", async () => 
   expect((await client.task(waiting.get('bits')!))?.result).toBeUndefined();
 });
 
-describe.each(['0.2', '0.3'] as const)('with defaults %s', (defaults) => {
+describe('a handler or listener that has ended', () => {
   const ENDS: Record<string, (context: Context) => unknown> = {
     returns: () => undefined,
     throws: () => Promise.reject(new Error('It fails')),
@@ -101,8 +101,8 @@ describe.each(['0.2', '0.3'] as const)('with defaults %s', (defaults) => {
   const starts = [...Object.keys(ENDS), 'request', 'late-request', 'listener'];
 
   it.each(starts)('code that is left running never gets the tenant: %s', async (start) => {
-    const own = client.onBehalfOf({ traceparent: '', defaults });
-    const name = `${start}-${defaults.at(-1)}`;
+    const own = client.onBehalfOf({ traceparent: '' });
+    const name = start;
     let later!: <T>(code: () => Promise<T>) => Promise<T>;
     const leave = (context?: Context) => {
       later = AsyncLocalStorage.snapshot();
@@ -110,7 +110,7 @@ describe.each(['0.2', '0.3'] as const)('with defaults %s', (defaults) => {
     };
     const options = { timeoutMs: 1000, retry: { max_attempts: 1 } };
     const offer = capability(name, options).handle(async (_, context) => void (await leave(context)));
-    const worker = await world.until(agent(name, offer, { defaults }).start(client));
+    const worker = await world.until(agent(name, offer).start(client));
     await world.until(own.subscribe(name, () => void leave()));
     const acme = client.onBehalfOf({ traceparent: '', tenant: 'acme' });
     if (start === 'listener') await world.until(acme.publish(name, {}));
@@ -122,13 +122,13 @@ describe.each(['0.2', '0.3'] as const)('with defaults %s', (defaults) => {
         async ({ id }) => (await client.task(id))!.tenant,
         ({ code }) => code,
       );
-    expect([await tenantOf(), await tenantOf('bits')]).toEqual([{ '0.3': 'NOT_SUPPORTED' }[defaults as '0.3'], 'bits']);
+    expect([await tenantOf(), await tenantOf('bits')]).toEqual(['NOT_SUPPORTED', 'bits']);
     await world.until(worker.stop());
   });
 });
 
-it("with defaults 0.3, a tenant's unique key does not find the task of an operator", async () => {
-  const acme = client.onBehalfOf({ traceparent: '', tenant: 'acme', defaults: '0.3' });
+it("a tenant's unique key does not find the task of an operator", async () => {
+  const acme = client.onBehalfOf({ traceparent: '', tenant: 'acme' });
   const submit = async (by: Client) => (await world.until(by.submit('report', {}, { unique: { key: 'monthly' } }))).id;
   const [all, own, again] = [await submit(client), await submit(acme), await submit(acme)];
   expect([own === all, own === again]).toEqual([false, true]);
@@ -168,15 +168,14 @@ it('a trigger with a constant unique key starts one task for all tenants', async
 describe('a client that handlers share', () => {
   const whose = capability('whose').handle((_, { tenant }) => tenant ?? 'nobody');
 
-  it.each(['0.2', '0.3'] as const)("lends the tenant's slot while it waits, with defaults %s", async (defaults) => {
-    const tenant = `single-${defaults}`;
+  it("lends the tenant's slot and the agent's while it waits", async () => {
+    const tenant = 'single';
     await world.until(client.tenants.create({ name: tenant, concurrency: 1 }));
     const waits = capability('waits').handle(async (ways, context) => {
       const clients = (ways as boolean[]).map((isOuter) => (isOuter ? client : context.client));
       return Promise.all(clients.map(async (one) => one.result(await one.submit('whose', {}, { tenant }))));
     });
-    const concurrency = defaults === '0.2' ? 2 : 1;
-    const worker = await world.until(agent('waiter', [waits, whose], { defaults, concurrency }).start(client));
+    const worker = await world.until(agent('waiter', [waits, whose], { concurrency: 1 }).start(client));
     const property = fc.asyncProperty(fc.array(fc.boolean(), { minLength: 1, maxLength: 4 }), async (ways) => {
       const task = await world.until(client.submit('waits', ways, { tenant }));
       expect(await world.until(client.result(task), 60_000)).toEqual(ways.map(() => tenant));
@@ -185,33 +184,13 @@ describe('a client that handlers share', () => {
     await world.until(worker.stop());
   });
 
-  it("with defaults 0.2, keeps the agent's slot, and still waits after a cancellation", async () => {
-    const seen: unknown[] = [];
-    const later = await world.until(client.submit('whose', {}));
-    const waits = capability('waits').handle(async (name) => void seen.push(name, await client.result(later)));
-    const starts = capability('starts').handle(() => void seen.push('started'));
-    const worker = await world.until(
-      agent('waiter', [waits, starts], { concurrency: 1, defaults: '0.2' }).start(client),
-    );
-    const task = await world.until(client.submit('waits', 'waited'));
-    await world.advance(100);
-    await world.until(client.submit('starts', {}));
-    await world.advance(1000);
-    expect(seen).toEqual([]);
-    await world.until(client.cancel(task));
-    const other = await world.until(agent('other', whose).start(client));
-    await world.advance(10_000);
-    expect(seen).toEqual(expect.arrayContaining(['waited', 'nobody']));
-    await world.until(Promise.all([worker.stop(), other.stop()]));
-  });
-
   it("takes a handler's own client or a stated tenant over the context in which a queue runs the job", async () => {
     const contexts = new Map<string, { own: Client; enter: ReturnType<typeof AsyncLocalStorage.snapshot> }>();
     const holds = capability('holds').handle(async (name, { client: own, signal }) => {
       contexts.set(String(name), { own, enter: AsyncLocalStorage.snapshot() });
       await once(signal, 'abort');
     });
-    const worker = await world.until(agent('holder', holds, { defaults: '0.3', concurrency: 8 }).start(client));
+    const worker = await world.until(agent('holder', holds, { concurrency: 8 }).start(client));
     const held = await world.until(
       Promise.all([
         client.submit('holds', 'acme', { tenant: 'acme' }),
@@ -247,16 +226,13 @@ describe('a client that handlers share', () => {
   });
 });
 
-it.each([
-  ['0.2', 'INVALID_INPUT'],
-  ['0.3', 'SESSION_NOT_FOUND'],
-] as const)('with defaults %s, a session that is started for a tenant is only its own', async (defaults, code) => {
-  const { sessions } = client.onBehalfOf({ traceparent: '', defaults });
-  const of = (tenant: string) => client.onBehalfOf({ traceparent: '', defaults, tenant }).sessions;
-  const id = `case-${defaults.at(-1)}`;
+it('a session that is started for a tenant is only its own', async () => {
+  const { sessions } = client.onBehalfOf({ traceparent: '' });
+  const of = (tenant: string) => client.onBehalfOf({ traceparent: '', tenant }).sessions;
+  const id = 'case';
   await world.until(sessions.start(id, { tenant: 'acme', context: { secret: 1 } }));
   expect((await world.until(of('acme').get(id)))?.context).toEqual({ secret: 1 });
-  await expect(world.until(of('bits').join(id))).rejects.toMatchObject({ code });
+  await expect(world.until(of('bits').join(id))).rejects.toMatchObject({ code: 'SESSION_NOT_FOUND' });
   await expect(world.until(of('bits').start('other', { tenant: 'acme' }))).rejects.toThrow("omit 'tenant'");
 });
 

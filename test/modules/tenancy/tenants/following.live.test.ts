@@ -17,7 +17,7 @@ beforeAll(async () => {
     await subtask('pay', 'pay', {});
     await emit('after');
   });
-  await w.join('worker', [pay, lead, capability('whose').handle((_, { tenant }) => tenant)], { defaults: '0.3' });
+  await w.join('worker', [pay, lead, capability('whose').handle((_, { tenant }) => tenant)]);
 });
 afterAll(() => w.close());
 

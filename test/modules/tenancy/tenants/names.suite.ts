@@ -1,4 +1,4 @@
-// Every kind of name, used by two tenants in a random order and at random levels of defaults.
+// Every kind of name, used by two tenants in a random order.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import fc from 'fast-check';
 import { NAME_KINDS, type NameKind } from '../../../../src/core/queue/tasks/tenant-names.js';
@@ -91,16 +91,14 @@ const USES: Record<NameKind, readonly Use[]> = {
   ],
 };
 
-/** These names are the same for the whole installation, so they are refused at every level. */
+/** These names are the same for the whole installation, so they are refused. */
 const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
-const LEVELS = { old: '0.2', new: '0.3' } as const;
 
-const calls = fc.array(
-  fc.record({ tenant: fc.constantFrom('acme', 'bits'), level: fc.constantFrom('old', 'new'), isOuter: fc.boolean() }),
-  { minLength: 3, maxLength: 5 },
-);
-const atOneLevel = (level: 'old' | 'new') =>
-  ['acme', 'bits', 'acme', 'bits'].map((tenant, i) => ({ tenant, level, isOuter: i > 1 }));
+const calls = fc.array(fc.record({ tenant: fc.constantFrom('acme', 'bits'), isOuter: fc.boolean() }), {
+  minLength: 3,
+  maxLength: 5,
+});
+const ALTERNATING = ['acme', 'bits', 'acme', 'bits'].map((tenant, i) => ({ tenant, isOuter: i > 1 }));
 
 export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
   let client: Client;
@@ -109,29 +107,23 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
   let count = 0;
   beforeAll(async () => {
     client = await open();
-    const agents = Object.entries(LEVELS).map(([name, defaults]) => {
-      const offer = capability(name).handle((isOuter, context) =>
-        code(context, isOuter === true).catch(({ message }) => `refused ${message}`),
-      );
-      return agent(name, offer, { defaults, concurrency: 4 }).start(client);
-    });
-    const started = await Promise.all(agents);
-    stop = () => Promise.all(started.map((each) => each.stop()));
+    const offer = capability('use').handle((isOuter, context) =>
+      code(context, isOuter === true).catch(({ message }) => `refused ${message}`),
+    );
+    const running = await agent('user', offer, { concurrency: 4 }).start(client);
+    stop = () => running.stop();
   });
   afterAll(() => stop());
 
-  async function check(kind: NameKind, use: Use, plan: ReturnType<typeof atOneLevel>, isConcurrent = false) {
+  async function check(kind: NameKind, use: Use, plan: typeof ALTERNATING, isConcurrent = false) {
     const name = `name-${++count}`;
     code = (context, isOuter) => use(isOuter ? client : context.client, name, context.tenant!);
     const found = new Map<string, string>();
-    const isMixed = new Set(plan.map(({ level }) => level)).size > 1;
-    const call = async ({ tenant, level, isOuter }: (typeof plan)[number]): Promise<void> => {
-      const result = String(await client.result(await client.submit(level, isOuter, { tenant })));
+    const call = async ({ tenant, isOuter }: (typeof plan)[number]): Promise<void> => {
+      const result = String(await client.result(await client.submit('use', isOuter, { tenant })));
       if (result.startsWith('refused')) {
-        // MusterSaver asks for an explicit option after a change of the level.
-        if (kind === 'graph thread' && isMixed) return expect(result).toContain('perTenant');
         expect(result).toContain('belongs to another tenant');
-        return expect(level === 'old' || IDS.includes(kind)).toBe(true);
+        return expect(IDS).toContain(kind);
       }
       expect(result.split(' ')[0]).toBe(tenant);
       expect(result).toBe(found.get(tenant) ?? result);
@@ -140,18 +132,13 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
     if (isConcurrent) await Promise.all(plan.map(call));
     else for (const each of plan) await call(each);
     expect(found.size).toBeGreaterThan(0);
-    // At level 0.2, tenants share an order key.
-    if (kind !== 'order key' || plan.every(({ level }) => level === 'new'))
-      expect(new Set([...found.values()].map((result) => result.split(' ')[1])).size).toBe(found.size);
+    expect(new Set([...found.values()].map((result) => result.split(' ')[1])).size).toBe(found.size);
   }
 
   it.each(NAME_KINDS)("a %s finds the tenant's own record, or is refused", async (kind) => {
     for (const use of USES[kind]) {
-      for (const level of ['old', 'new'] as const) {
-        await check(kind, use, atOneLevel(level));
-        // LangGraph itself does not support concurrent runs of one thread.
-        if (kind !== 'graph thread' || level === 'new') await check(kind, use, atOneLevel(level).slice(0, 2), true);
-      }
+      await check(kind, use, ALTERNATING);
+      await check(kind, use, ALTERNATING.slice(0, 2), true);
       await fc.assert(
         fc.asyncProperty(calls, (plan) => check(kind, use, plan)),
         { numRuns, endOnFailure: true },

@@ -75,18 +75,12 @@ const failed = (fingerprint: string, count: number) => ({
 });
 const waits = (count: number) => ({ count, since: QUIET.nowMs, first: 'task', startedAt: 0 });
 
-it('counts an AMQP agent without a level only if it can have one', () => {
-  const agents = [agent('eager', ['a'], { kind: 'bus' }), agent('asking', ['a'], { kind: 'bus', asks_to_start: true })];
-  expect(overviewOf({ ...QUIET, agents }).agents_without_level).toBe(1);
-});
-
 it('a quiet fleet needs no attention', () => {
   const seen = overviewOf({ ...QUIET, agents: [agent('ann', ['b', 'a']), agent('bob', ['a'], { status: 'offline' })] });
   expect(seen).toEqual({
     at: AT,
     total: 0,
     needs: [],
-    agents_without_level: 1,
     more: {},
     agents: { online: 1, draining: 0 },
     slots: { total: 2, busy: 1 },

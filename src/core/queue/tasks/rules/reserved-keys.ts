@@ -17,8 +17,11 @@ export const ARTIFACT = '#artifact:';
 
 /** Represents the approval in a task's list of wait targets. */
 export const APPROVAL = '#approval';
-/** The prefix of an approval to continue a history that has lost steps. Only a person who names its key can give it. */
-export const LOST_STEPS_APPROVAL = '#history:';
+/**
+ * The prefix of an approval to continue a history that has lost steps, or that is held. Only a person who names its key
+ * can give it.
+ */
+export const HISTORY_APPROVAL = '#history:';
 /** Represents the earlier tasks of its order key in a blocked task's list of wait targets. */
 export const ORDER = '#order';
 /** The prefix of the effect that records a refused approval. */

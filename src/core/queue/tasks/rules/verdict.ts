@@ -14,8 +14,8 @@ import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../contract.js';
 import type { TargetChanges, Verdict } from '../store-types.js';
 
-/** The error codes with which a task waits for an agent whose code fits it. */
-export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'UPGRADE_HELD', 'WORKFLOW_VERSION_UNAVAILABLE'];
+/** The error codes with which a task waits for an agent whose code fits its history. */
+export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
 /** The error codes that defer a task instead of counting as a failed attempt. */
 export const DEFERRING_CODES: readonly unknown[] = [
   'CIRCUIT_OPEN',

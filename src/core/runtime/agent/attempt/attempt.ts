@@ -7,7 +7,6 @@ import { inBackground, reportFailure } from '../../../../base/async/service.js';
 import type { Calls } from '../../../../base/calls.js';
 import type { StoredLevel } from '../../../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
-import { errorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { type Priority, toPriority } from '../../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../../base/telemetry/handler-log.js';
@@ -23,7 +22,7 @@ import type { StepRun } from '../../../queue/output/segments.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
 import { storeWarning } from '../../../queue/tasks/attempts/warnings.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
-import { LeaseLost, UpgradeHeld } from '../../../queue/tasks/errors.js';
+import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { inTree } from '../../../queue/tasks/events.js';
 import { originBelow } from '../../../queue/tasks/lineage.js';
 import type { Origin } from '../../../queue/tasks/origin.js';
@@ -48,6 +47,7 @@ import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
 import { dependenciesOf } from './dependencies.js';
 import { Effects } from './effects.js';
+import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
 import type { AttemptHolder } from './lock-holder.js';
 import type { OfferedTask } from './offered-task.js';
@@ -164,15 +164,12 @@ export class Attempt implements Context, Host {
     return levelOfTask(this.#task.grant, this.#task.message).defaults;
   }
 
-  /**
-   * The error to throw when a safe rule refuses what the handler does. Work that began at level 0.2 could rely on that,
-   * and its failure would start compensation. So its attempt ends here, and the task waits for corrected code.
-   */
+  /** The error to throw when a safe rule refuses what the handler does. See hold.ts. */
   refusal(error: Error): Error {
     if (!beganAtLevel02(this) || !this.#lifetime.isOpen) return error;
-    const held = UpgradeHeld(error.message);
-    this.#lifetime.stop(held, { kind: 'failed', error: errorRecord(held), retryable: true });
-    return held;
+    if (this.#lifetime.isAborted) return this.#lifetime.abortReason!;
+    const { end, asked } = askToContinue(this, error, this.#resources.steps?.workflow !== undefined);
+    return this.#lifetime.suspend(end, asked);
   }
 
   get signal(): AbortSignal {

@@ -31,12 +31,12 @@ export class Lifetime {
   readonly #id: string;
   readonly #clock: Clock;
   #abort: AbortController | undefined;
-  #end: ((end: Ending) => void) | undefined;
+  #end: ((end: Ending | Promise<Ending>) => void) | undefined;
   #work: RunningWork | undefined;
   #handler: Promise<void> | undefined;
   /** The code of steps that is running. It may outlive the handler. */
   #steps: Set<Promise<unknown>> | undefined;
-  #suspension: EarlyEnd | undefined;
+  #suspension: AttemptEnd | Promise<AttemptEnd> | undefined;
   #timeout: AttemptEnd | undefined;
   #cancelLinger: Cancel | undefined;
   #endListeners: (() => void)[] | undefined;
@@ -120,15 +120,18 @@ export class Lifetime {
     else listener();
   }
 
-  /** The attempt ends only when its handler has returned, so that the next attempt does not overlap with it. */
-  suspend(end: EarlyEnd): Error {
+  /**
+   * The attempt ends only when its handler has returned, so that the next attempt does not overlap with it, and when
+   * `prepared` has resolved.
+   */
+  suspend(end: EarlyEnd, prepared: AttemptEnd | Promise<AttemptEnd> = end): Error {
     if (this.#timeout !== undefined) return this.abortReason!;
     const why = Suspended(this.#id, awaitedBy(end));
-    this.#suspension = end;
+    this.#suspension = prepared;
     this.#abortWith(why);
     const endNow = this.#end;
     // undefined: the handler has returned without awaiting a step.
-    if (endNow !== undefined) this.#cancelLinger = this.#clock.after(LINGER_MS, () => endNow(end));
+    if (endNow !== undefined) this.#cancelLinger = this.#clock.after(LINGER_MS, () => endNow(prepared));
     return why;
   }
 

@@ -7,7 +7,7 @@
 import { inBackground } from '../../../../base/async/service.js';
 import type { HistoryMark } from '../../../ports/recovery/store.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
-import { APPROVAL, LOST_STEPS_APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
+import { APPROVAL, HISTORY_APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
 import { recoveryStoreOf } from '../../workflows/conclusions.js';
 import { type History, lose } from './history.js';
 import type { Host } from './host.js';
@@ -30,7 +30,7 @@ export async function requireWholeHistory(host: Host, history: History): Promise
 }
 
 async function askToContinue(host: Host, view: TaskView, { workflow }: History, lost: HistoryMark): Promise<void> {
-  const key = `${LOST_STEPS_APPROVAL}${lost.length}-${lost.digest}`;
+  const key = `${HISTORY_APPROVAL}${lost.length}-${lost.digest}`;
   const [approval, refusal] = (await view.observe([`${APPROVAL}:${key}`, `${REFUSAL}:${key}`])).values;
   if (approval !== undefined) return;
   if (refusal !== undefined) {

@@ -22,6 +22,7 @@ export function undoCode(attempt: Attempt, codeOf: (history: History) => Workflo
       { id, input, code: { ...code, run }, progress: history.progress, workflow: history.workflow, context: attempt },
       names,
     );
+    attempt.signal.throwIfAborted();
     await attempt.files.prepare(history.progress, id);
     attempt.files.reach();
     return new Map([...steps].map(([name, step]) => [name, undoable(attempt, history, step)]));
