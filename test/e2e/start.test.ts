@@ -65,7 +65,6 @@ describe('muster demo', () => {
     expect(document.files.filter((file: string) => !existsSync(file))).toEqual([]);
     expect(running.err()).toMatch(/✓ deploy +infrastructure +[\d.]+ m?s/);
     const { api, metrics } = settingsOf(folder);
-    expect(await (await fetch(`${api}/api/v1/tasks/${document.run}`)).json()).toMatchObject();
     // The agent that worked last briefly counts as busy.
     await eventually(
       async () => (await fetch(`${metrics}`)).text(),

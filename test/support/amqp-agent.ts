@@ -23,7 +23,6 @@ export interface AmqpAgentOptions {
   readonly prefetch?: number;
   /** It consumes nothing while it runs a task, so that no message waits for its slot. */
   readonly pausesWhileBusy?: boolean;
-  readonly defaults?: string;
   /** Resolves to the fields of the final report, or to their JSON text without braces. */
   work(task: { readonly id: string; readonly attempt: number; readonly parameters: unknown }): Promise<object | string>;
   /** Whether the response to a report of this type is lost. */
@@ -51,7 +50,6 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     capabilities,
     asks_to_start: true,
     tags: options.tags,
-    defaults: options.defaults,
   };
   // The names that the login of a bus-only agent may use.
   const instance = `${id}-${randomUUID().slice(0, 6)}`;

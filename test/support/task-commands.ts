@@ -414,7 +414,6 @@ function randomSettle(chance: Chance, model: TaskModel): CurrentSettle {
       id,
       token: chance.hit(0.9) ? ('current' as const) : 1 + chance.below(9),
       holder: model.tasks.get(id)?.holder ?? chance.one(HOLDERS),
-      ...levelOf(model.tasks.get(id)?.holder),
       verdict: randomVerdict(chance, model, id),
       ...maybe(chance, 'takeNext', chance.some(CAPABILITIES, 2), 0.4),
       ...maybe(chance, 'assigns', true, 0.4),

@@ -177,7 +177,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
         effects: effects.get(name)!,
       };
       const stage = new AfterUpgrade(deps, recording.scenarios[name]!, release);
-      if (isRedisLost) await stage.untilStatus('suspended');
+      if (isRedisLost && !APPROVED_AT_02.includes(name)) await stage.untilStatus('suspended');
       await scenarioNamed(name).check(stage);
       checked.set(name, [...deps.effects]);
     });

@@ -64,7 +64,7 @@ const retry = { base_ms: 1 };
 describe.each([
   ['a handler', (code: Code) => capability('desk', { retry }).handle((_, context) => code(context))],
   ['a step', (code: Code) => workflow('desk', (_, flow) => flow.step('all', () => code(flow.context), { retry }))],
-])('the retry of %s', (host, offerOf) => {
+])('the retry of %s', (_, offerOf) => {
   const cases = [false, true].flatMap((hasKeys) =>
     (['repeats', 'skips', 'states the time'] as const).map((how) => ({ hasKeys, how })),
   );

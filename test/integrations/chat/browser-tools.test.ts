@@ -62,7 +62,7 @@ async function open({ client: given, maxSteps = 9 }: Options = {}) {
       stopWhen: stepCountIs(maxSteps),
     });
   });
-  const desk = agent('desk', travel, { defaults });
+  const desk = agent('desk', travel);
   let running = await desk.start(client);
   if (given === undefined) closers.push(() => running.stop());
   const handler = chatHandler(travel, { client, authorize: () => ({ user: 'ann' }) });

@@ -40,7 +40,7 @@ it.each([false, true])('ends the task, and nothing runs until it is approved (su
     },
     mail: () => ({ log: [String(confirm('Mail?'))] }),
   });
-  const submitted = await refusedAfterChange('0.3', isNested ? parallel({ graph }) : graph, refuse);
+  const submitted = await refusedAfterChange(isNested ? parallel({ graph }) : graph, refuse);
   expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
   await stage.replay(submitted);
   await answerNo(submitted, 'Mail?');
@@ -58,7 +58,7 @@ it.each<[string, z.ZodType]>([
   ['anything', z.unknown()],
 ])('a refusal does not resume a node that expects %s', async (_, responseSchema) => {
   const refund = () => void ((!needsApproval || interrupt('Pay?', { responseSchema })) && pay());
-  const submitted = await refusedAfterChange('0.3', parallel({ refund }), refuse);
+  const submitted = await refusedAfterChange(parallel({ refund }), refuse);
   expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
 });
 

@@ -91,15 +91,6 @@ describe('`deploy` and `health` in two places', () => {
     ['only the other file has the environment', deploy, { environments: { staging: health } }],
     ['the environment is another one', {}, { ...deploy, environments: { production: health } }],
   ])('are refused if %s', (_what, operator, repository) => {
-    expect(selected(operator, repository, true)).toBeUndefined();
-  });
-
-  it('change no configuration that is valid without them', () => {
-    const sparse = (name: string) => fc.oneof(fc.constant({}), file(name));
-    const holds = fc.property(sparse('operator'), sparse('repository'), (operator, repository) => {
-      const strict = selected(operator, repository);
-      if (strict !== undefined) expect(selected(operator, repository, true)).toEqual(strict);
-    });
-    fc.assert(holds, { numRuns: 500 });
+    expect(selected(operator, repository)).toBeUndefined();
   });
 });

@@ -180,8 +180,8 @@ function endingsOf({ name, run, result, tokens, drive, remedy }: Past): Scenario
       workflow: waits,
       arrange: untilAsking,
       async check(s) {
-        await s.client.approve(s.id);
-        await completes(s);
+        // After a loss of Redis, it asks again only when its replay has reached the approval.
+        await Promise.all([eventually(() => s.client.approve(s.id), Boolean), completes(s)]);
       },
     },
     {

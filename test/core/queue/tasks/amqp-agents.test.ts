@@ -114,9 +114,9 @@ describe('an agent that asks', () => {
     await fc.assert(check, { numRuns: caseCount(36) });
   });
 
-  it('excludes the next task until it reports the end of a cancelled one, with defaults 0.3', async () => {
+  it('excludes the next task until it reports the end of a cancelled one', async () => {
     const { fleet, client, runs, pass, submit, join, finish } = await open();
-    for (const name of ['ann', 'bob']) await join(name, { ms: 10_000, defaults: '0.3' });
+    for (const name of ['ann', 'bob']) await join(name, { ms: 10_000 });
     const first = await submit({ locks: ['file:a'] });
     await submit({ locks: ['file:a'] });
     await pass(1000, 250);
