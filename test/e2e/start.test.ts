@@ -64,7 +64,7 @@ describe('muster demo', () => {
     expect([...new Set(names)]).toEqual(['code-review', 'deploy-site', 'run-tests']);
     expect(document.files.filter((file: string) => !existsSync(file))).toEqual([]);
     expect(running.err()).toMatch(/✓ deploy +infrastructure +[\d.]+ m?s/);
-    const { api, metrics } = settingsOf(folder);
+    const { metrics } = settingsOf(folder);
     // The agent that worked last briefly counts as busy.
     await eventually(
       async () => (await fetch(`${metrics}`)).text(),

@@ -182,10 +182,8 @@ export class ExactMatcher {
     const steps = this.#steps;
     const { signal, client } = steps.context;
     let unreached = this.#unreached(call);
-    // Compensation ends a replay that has stalled for CLAIM_MS, and could then not say why.
-    const limitMs = steps.isCompensating() ? CLAIM_MS / 2 : CLAIM_MS;
     const poll = async (): Promise<void> => {
-      for (let stalledMs = 0; unreached.length > 0 && stalledMs < limitMs; stalledMs += POLL_MS) {
+      for (let stalledMs = 0; unreached.length > 0 && stalledMs < CLAIM_MS; stalledMs += POLL_MS) {
         const reached = steps.reached();
         await new Promise<void>((resolve) => servicesOf(client).clock.after(POLL_MS, resolve));
         signal.throwIfAborted();

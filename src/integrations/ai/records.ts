@@ -1,6 +1,7 @@
 // The conversations that the history has, and what the code of one attempt has claimed of them.
 
-import { type Steps, taskOf } from '../../core/runtime/adapter/index.js';
+import { refusal } from '../../core/context/running-work.js';
+import type { Steps } from '../../core/runtime/adapter/index.js';
 import { parseAiStep } from './history/model-steps.js';
 import { recordKey } from './identity.js';
 import { PromptChanged } from './models/errors.js';
@@ -101,7 +102,7 @@ export class Records {
   stop(step: string, error = this.#doubt(step)): Promise<never> {
     const steps = this.#steps;
     // Compensation would otherwise fail for lack of the `undo` functions after this step.
-    this.stopped ??= steps.abort(steps.isCompensating() ? taskOf(steps.context).refusal(error) : error);
+    this.stopped ??= steps.abort(steps.isCompensating() ? refusal(error) : error);
     return this.stopped;
   }
 

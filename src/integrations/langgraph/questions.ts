@@ -3,6 +3,7 @@
 import { markHandled } from '../../base/async/mark-handled.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
+import { refusal } from '../../core/context/running-work.js';
 import type { StepEntry } from '../../core/runtime/adapter/history.js';
 import { type Context, GRAPH_STEP, type GraphSteps, MAX_CHANGES, taskOf } from '../../core/runtime/adapter/index.js';
 import { answerOf, dataSchemaOf, declines, expectsRefusal, keyOf, textOf } from './answers.js';
@@ -84,7 +85,7 @@ export class Questions {
       if (decided.length >= MAX_CHANGES) {
         // A replay then asks again.
         await history.repeat(decided.map(({ name }) => name));
-        throw taskOf(this.#context).refusal(
+        throw refusal(
           new NonRetryableError(
             `The question '${keyOf(question)}' has changed after each of ${decided.length} answers. Next: ${ADVICE}. Then replay the task if it has failed.`,
             { code: 'GRAPH_CHANGED' },
@@ -143,7 +144,7 @@ export class Questions {
 
   /** Code that expects no refusal could ignore or misread it. A replay asks again. */
   async #requireNoRefusal(given: readonly Answered[]): Promise<void> {
-    const refused = given.filter(({ refusal }) => refusal !== undefined);
+    const refused = given.filter((answer) => answer.refusal !== undefined);
     const [first] = refused;
     if (first === undefined) return;
     for (const { question } of refused) await this.#saver.note(REFUSED + question.id, true);

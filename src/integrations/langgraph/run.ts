@@ -10,6 +10,7 @@ import { markHandled } from '../../base/async/mark-handled.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { refusal } from '../../core/context/running-work.js';
 import { type Context, GraphSteps, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
@@ -114,7 +115,7 @@ export class GraphRun {
       // Another agent continues after the last step.
       if (isGraphDrained(error)) taskOf(context).handBack(error);
       await this.#suspects.onFailure(error, this.#refusals?.questionsOfFailedNodes() ?? []);
-      if (this.#isRefused) throw taskOf(context).refusal(concurrentQuestions());
+      if (this.#isRefused) throw refusal(concurrentQuestions());
       throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
     } finally {
       off();

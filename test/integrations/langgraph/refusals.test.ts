@@ -20,7 +20,10 @@ const refuse = async (submitted: { id: string }, question: string) =>
 
 const answerNo = (submitted: { id: string }, question: string) => stage.answer(submitted as never, question, 'false');
 
-async function refusedAfterChange(graph: Graph, decide = answerNo) {
+async function refusedAfterChange(
+  graph: Graph,
+  decide: (...given: Parameters<typeof answerNo>) => Promise<unknown> = answerNo,
+) {
   payments = 0;
   needsApproval = true;
   stage = await Stage.open();

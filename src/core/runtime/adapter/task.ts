@@ -44,11 +44,6 @@ export class RunningTask {
     return beganAtLevel02(this.#attempt);
   }
 
-  /** See Attempt.refusal. */
-  refusal(error: Error): Error {
-    return this.#attempt.refusal(error);
-  }
-
   get root(): string {
     return this.#attempt.root;
   }
