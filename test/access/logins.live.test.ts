@@ -209,13 +209,6 @@ describe('with outdated rules', () => {
   );
   beforeAll(() => w.join('outdated', [report]));
 
-  it('a login of release 0.4.0 forks a workflow', async () => {
-    await change('-hscan', '-sscan');
-    const task = await client.submit('report', {});
-    await client.result(task);
-    expect(await client.result(await (await w.connect('agent.outdated')).workflows.fork(task, 'read'))).toBe(true);
-  });
-
   it('a step waits visibly until the roster is applied', async () => {
     const [line] = w.logins.redisLines().filter((each) => each.includes('.agent.outdated '));
     const threads = `~${w.admin.keyPrefix}:thread`;

@@ -129,12 +129,12 @@ it('Redis keys and channels keep their names and types', () => {
 
 it('exchanges, queues and bindings keep their declarations, since RabbitMQ rejects different arguments', () => {
   const { baseTopology, ladderTopology, feedTopology, capabilityTopology, capabilityReturns } = topology;
-  const { inboxTopology, inboxReturns, instanceTopology, broadcastTopology } = topology;
+  const { inboxTopology, inboxReturns, instanceTopology } = topology;
   const parts = [
     ...[baseTopology, ladderTopology, feedTopology].map((part) => part('muster')),
     ...[capabilityTopology, capabilityReturns].map((part) => part('muster', 'build')),
     ...[inboxTopology, inboxReturns].map((part) => part('muster', 'ann')),
-    ...[instanceTopology, broadcastTopology].map((part) => part('muster', 'ann-k3j9x2')),
+    instanceTopology('muster', 'ann-k3j9x2'),
   ];
   // Even an added argument makes a queue incompatible.
   const whole = (of: object = {}): string =>

@@ -1,5 +1,5 @@
-// The Redis users that an earlier release created keep working with limits, although they predate the keys of side
-// lines. It needs that commit, and is skipped in a shallow clone.
+// The Redis users that the previous release created keep working. It needs that commit, and is skipped in a shallow
+// clone.
 // As an administrator: the test creates those users itself.
 import { execFileSync } from 'node:child_process';
 import { capability } from '../../src/core/runtime/agent/capability.js';
@@ -7,17 +7,17 @@ import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 import { limitResidue } from './limit-residue.js';
-import { sourcesOf } from './releases.js';
+import { LATEST, sourcesOf } from './releases.js';
 
-const from = sourcesOf('566a41e1', { inEveryRun: true });
+const from = sourcesOf(LATEST);
 
-(from === undefined ? describe.skip : describe)('the Redis users of release 566a41e1', () => {
+(from === undefined ? describe.skip : describe)(`the Redis users of release ${LATEST}`, () => {
   let w: World;
   let users: { name: string; rules: string[] }[];
   beforeEach(async () => {
     w = await world();
     const roster = { agents: [{ id: 'ann', kind: 'full' }], users: [{ name: 'shop', role: 'publisher' }] };
-    const program = `console.log(JSON.stringify(require('./src/features/access/redis-users.ts')
+    const program = `console.log(JSON.stringify(require('./src/modules/tenancy/server-users/redis-users.ts')
       .redisUsers('${w.prefix}', ${JSON.stringify(roster)})))`;
     const printed = execFileSync(process.execPath, ['-r', './test/support/register.cjs', '-e', program], { cwd: from });
     users = JSON.parse(printed.toString());

@@ -25,8 +25,8 @@ export const readFixture = <T>(release: string, fixture: Fixture): T =>
   JSON.parse(readFileSync(fileOf(release, fixture), 'utf8')) as T;
 
 /** The folder with the sources of a release. Undefined if this run does not test the release, or the clone lacks it. */
-export function sourcesOf(release: string, { inEveryRun = false } = {}): string | undefined {
-  if (!inEveryRun && !isTested(release)) return undefined;
+export function sourcesOf(release: string): string | undefined {
+  if (!isTested(release)) return undefined;
   const commit = commitOf(release);
   if (commit !== undefined) return sharedCheckOut(commit);
   process.stdout.write(`skipped: commit ${release} is not in this clone: no two versions side by side\n`);

@@ -6,7 +6,7 @@ import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
-import { RELEASES, sourcesOf } from './releases.js';
+import { LATEST, sourcesOf } from './releases.js';
 
 jest.setTimeout(400_000);
 
@@ -72,11 +72,10 @@ async function replaced(w: World, from: Version, to: Version): Promise<string[]>
   return runs;
 }
 
-describe.each(RELEASES)('[describe] alongside release %s', (release) => {
-  const earlier = sourcesOf(release);
+describe(`alongside release ${LATEST}`, () => {
+  const earlier = sourcesOf(LATEST);
 
-  // Agents of 1345a688 dead-letter a message whose priority is only in its routing key, once its task is stored.
-  (earlier === undefined || release === '1345a688' ? it.skip : it)(
+  (earlier === undefined ? it.skip : it)(
     'an earlier agent runs the published tasks that this manager stored',
     async () => {
       await w.manager();

@@ -46,7 +46,7 @@ class Ingest implements Service {
   }
 
   async start(): Promise<void> {
-    // A topology that an earlier version applied lacks the queue. The loop reports that, and the manager runs without it.
+    // A topology that was applied for another retention period lacks the queue. The loop reports that, and the manager runs without it.
     await this.#open().catch(() => this.#opening.start());
   }
 

@@ -7,7 +7,6 @@ import type { Redis } from 'ioredis';
 import { reportFailure } from '../../base/async/service.js';
 import { within } from '../../base/bus/within.js';
 import { type Command, writeAll } from '../../base/redis/commands.js';
-import { isDenied } from '../../base/redis/store-errors.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import { tenantOf } from '../../core/queue/breakers/contract.js';
@@ -50,10 +49,7 @@ export class RedisUnscrapedStore implements UnscrapedStore {
   async add(counts: ReadonlyMap<string, number>): Promise<void> {
     const { prefix, unscraped } = this.#keys;
     const increments = [...counts].map(([entry, times]): Command => ['HINCRBY', unscraped, entry, times]);
-    await writeAll(this.#redis, prefix, [...increments, ['PEXPIRE', unscraped, KEEP_MS, 'NX']]).catch((error) => {
-      // ACL users created by an earlier release lack access to the key.
-      if (!isDenied(error)) throw error;
-    });
+    await writeAll(this.#redis, prefix, [...increments, ['PEXPIRE', unscraped, KEEP_MS, 'NX']]);
   }
 
   async take(): Promise<Tally[]> {

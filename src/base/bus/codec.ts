@@ -81,7 +81,6 @@ export function toOptions(
     appId: message.appId,
     userId: sender.userId,
     timestamp: message.timestamp,
-    BCC: message.secondKey,
   };
   return options as Options.Publish;
 }

@@ -86,25 +86,21 @@ export const agentKey = (agentId: string): string => `agent.${agentId}`;
  */
 export const instanceKey = (instance: string): string => instance;
 /**
- * The routing key of broadcasts. Not the empty key, which processes of earlier versions bind: until the feature flag
+ * The routing key of broadcasts. Not the empty key, which other programs use: until the feature flag
  * topic_binding_projection_v5 is on, RabbitMQ 4.3.0 delivers messages with an empty key to queues that have an empty
  * binding on any other topic exchange.
  */
 export const BROADCAST_KEY = 'everyone';
-/** The address of a broadcast. Processes of earlier versions receive it by the empty key. */
+/** The address of a broadcast. */
 export const broadcastAddress = (prefix: string) => ({
   exchange: exchangeName(prefix, 'broadcast'),
   routingKey: BROADCAST_KEY,
-  secondKey: '',
 });
 /** The routing key that programs without the SDK use for requests (docs/integrations/protocol.md). */
 export const requestKey = (instance: string): string => `request.${instance}`;
-/**
- * The keys to try for an instance, in this order: processes of earlier versions do not bind the first. A bare key must
- * be a plain name, since the broker's permissions allow no other.
- */
-export const requestKeys = (instance: string): readonly string[] =>
-  /[:/]/.test(instance) ? [requestKey(instance)] : [instanceKey(instance), requestKey(instance)];
+/** The routing key of the SDK's requests. A bare key must be a plain name, since the broker's permissions allow no other. */
+export const requestKeyFor = (instance: string): string =>
+  /[:/]/.test(instance) ? requestKey(instance) : instanceKey(instance);
 /** The routing key of a request that an API process posts to an HTTP agent. */
 export const pushKey = (instance: string): string => `request.push.${instance}`;
 export const instanceOfPushKey = (key: string): string | undefined =>

@@ -10,8 +10,6 @@ export type HeaderValue = string | number | boolean;
 export interface OutgoingMessage {
   readonly exchange: string;
   readonly routingKey: string;
-  /** A second routing key. A queue that is bound by either key, or by both, gets the message once. */
-  readonly secondKey?: string;
   readonly body: Bytes;
   readonly messageId?: string;
   readonly correlationId?: string;

@@ -69,7 +69,7 @@ export {
   pushKey,
   pushQueue,
   requestKey,
-  requestKeys,
+  requestKeyFor,
   requestQueue,
   rescueQueue,
   resultQueue,
@@ -521,23 +521,10 @@ export function instanceTopology(prefix: string, instance: string): Topology {
       { exchange: exchangeName(prefix, 'request'), queue, routingKey: instanceKey(instance) },
       { exchange: exchangeName(prefix, 'request'), queue, routingKey: requestKey(instance) },
       { exchange: exchangeName(prefix, 'reply'), queue, routingKey: instanceKey(instance) },
-      // Broadcasts of processes of earlier versions, which have an empty key.
+      { exchange: exchangeName(prefix, 'request'), queue, routingKey: BROADCAST_KEY },
+      // The broadcasts of programs without the SDK.
       { exchange: exchangeName(prefix, 'request'), queue, routingKey: '' },
     ],
-  };
-}
-
-/**
- * The binding for broadcasts. Separate from instanceTopology(): a user with the permissions of an earlier version may
- * not bind this key, and receives broadcasts by the empty one.
- */
-export function broadcastTopology(prefix: string, instance: string): Topology {
-  const { exchanges, queues } = instanceTopology(prefix, instance);
-  const queue = instanceQueue(prefix, instance);
-  return {
-    exchanges,
-    queues,
-    bindings: [{ exchange: exchangeName(prefix, 'request'), queue, routingKey: BROADCAST_KEY }],
   };
 }
 

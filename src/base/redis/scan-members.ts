@@ -1,6 +1,6 @@
 // Reads all members of a sorted set or hash in pages, so that a large one does not block Redis.
 import type { Redis } from 'ioredis';
-import { isDenied, withStoreErrors } from './store-errors.js';
+import { withStoreErrors } from './store-errors.js';
 
 const PAGE = 200;
 
@@ -17,15 +17,7 @@ export async function* scanMembers(redis: Redis, key: string): AsyncGenerator<st
 }
 
 /** Includes every field that stays in the hash during the call. */
-export function scanHash(redis: Redis, key: string): Promise<Map<string, string>> {
-  return scanFields(redis, key).catch(async (error) => {
-    // Until release 0.4.0, the Redis users of agents and publishers were created without HSCAN.
-    if (!isDenied(error)) throw error;
-    return new Map(Object.entries(await withStoreErrors(() => redis.hgetall(key), 'scan')));
-  });
-}
-
-async function scanFields(redis: Redis, key: string): Promise<Map<string, string>> {
+export async function scanHash(redis: Redis, key: string): Promise<Map<string, string>> {
   const fields = new Map<string, string>();
   let cursor = '0';
   do {

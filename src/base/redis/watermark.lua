@@ -15,10 +15,9 @@ local function above_watermark(percent)
     local max = bytes('maxmemory')
     memory = { 'full', max > 0 and bytes('used_memory') - bytes('mem_not_counted_for_evict') or 0, max }
     if max == 0 then
-      -- Redis hides the figures from scripts, or has no limit: use those that a manager has recorded, if any. The Redis
-      -- users of an earlier release may not read them.
-      local recorded = redis.pcall('GET', KEY.memory)
-      local used, limit = string.match(type(recorded) == 'string' and recorded or '', '^(%d+) (%d+)$')
+      -- Redis hides the figures from scripts, or has no limit: use those that a manager has recorded, if any.
+      local recorded = redis.call('GET', KEY.memory)
+      local used, limit = string.match(recorded or '', '^(%d+) (%d+)$')
       if used then memory = { 'full', tonumber(used), tonumber(limit) } end
     end
   end

@@ -20,7 +20,7 @@ const queue = gives(
     counts_are_approximate: z
       .literal(true)
       .optional()
-      .meta({ description: 'Set beside processes of earlier versions.' }),
+      .meta({ description: 'Set until a manager has indexed the waiting tasks.' }),
     classes: z.array(
       z.strictObject({
         priority: z.enum(['P0', 'P1', 'P2', 'P3']),

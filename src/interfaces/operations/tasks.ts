@@ -303,7 +303,7 @@ export const cancelTask = operation({
   async run({ client }, { task_id: id }) {
     if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; cancel it as a run`);
     const answer = await client.cancel(id);
-    // The count needs every partition, and a key that Redis users of an earlier version cannot read.
+    // The count needs every partition.
     const continuing = await countContinuing(client.instance.ports.tasks, id).catch((error) => {
       reportFailure(client.instance.emitter, 'count descendants', error);
       return 0;

@@ -7,8 +7,6 @@ import { inBackground } from '../../base/async/service.js';
 import { ingestQueue, STORED_HEADER, submitQueue, unroutedQueue } from '../../base/bus/names.js';
 import type { Bus, QueueState } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology } from '../../base/bus/topology.js';
-import { BrokerRefused } from '../../base/errors/errors.js';
-import { errorRecord } from '../../base/errors/record.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { ControlCommand } from '../../core/queue/requests/mailbox.js';
@@ -106,13 +104,7 @@ async function waitForQueue(
 
 async function inspectFirst(bus: Bus, [name, ...others]: string[]): Promise<QueueState | undefined> {
   if (name === undefined || bus.state !== 'ready') return undefined;
-  try {
-    return (await bus.inspect(name)) ?? (await inspectFirst(bus, others));
-  } catch (error) {
-    // Since RabbitMQ 4.2.6, the logins of earlier versions of Muster may not see this queue.
-    if (errorRecord(error).code === BrokerRefused.code) return undefined;
-    throw error;
-  }
+  return (await bus.inspect(name)) ?? (await inspectFirst(bus, others));
 }
 
 /** Those that a cap has refused, and that could not be waitlisted. */

@@ -178,19 +178,6 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         expect(await drain(queues[0]!)).toEqual(['1']);
       });
 
-      it('delivers one copy to a queue bound by either of two keys, also behind a fanout', async () => {
-        const { exchange, queues } = await bound('topic', ['one', '', 'other']);
-        const fanout = await bound('fanout', []);
-        await bus.declare({
-          exchanges: [],
-          queues: [],
-          bindings: [{ exchange, queue: queues[0]!, routingKey: '' }],
-          links: [{ exchange: fanout.exchange, to: exchange, routingKey: '' }],
-        });
-        await bus.publish({ ...aMessage(fanout.exchange, 'one', '1'), secondKey: '' });
-        expect(await Promise.all(queues.map(drain))).toEqual([['1'], ['1'], []]);
-      });
-
       it('routes unmatched messages to the alternate exchange', async () => {
         const parking = await bound('fanout', ['']);
         const { exchange, queues } = await bound('topic', ['a'], parking.exchange);

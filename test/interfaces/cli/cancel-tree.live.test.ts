@@ -1,6 +1,5 @@
 // `muster task cancel` with and without --tree, and `muster workflow cancel`.
 
-import { openRedis } from '../../../src/base/redis/client.js';
 import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
 import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
@@ -38,22 +37,6 @@ it('says how many descendants continue, and cancels them with --tree', async () 
     code: 0,
     out: `3 descendants of ${id} cancelled; the task is already cancelled\n`,
   });
-});
-
-it('cancels one task for a Redis user that cannot read the index of its tree', async () => {
-  const [env, id] = [environmentOf(w), await started()];
-  const url = new URL(env.REDIS_URL!);
-  const redis = await openRedis({ url: url.href, name: 'acl' });
-  const keys = ['[^t]*', 't[^r]*', 'tr[^e]*'].map((pattern) => `~${w.prefix}:${pattern}`);
-  await redis.call('ACL', 'SETUSER', w.prefix, 'on', '>secret', '+@all', '&*', `~${w.prefix}/*`, ...keys);
-  try {
-    Object.assign(url, { username: w.prefix, password: 'secret' });
-    const { document } = await json(['task', 'cancel', id], { ...env, REDIS_URL: url.href });
-    expect(document).toEqual({ id, cancelled: true, state: 'cancelled' });
-  } finally {
-    await redis.call('ACL', 'DELUSER', w.prefix);
-    redis.disconnect();
-  }
 });
 
 it('counts the tasks of a run and their descendants separately', async () => {

@@ -202,11 +202,8 @@ export class MemoryBroker {
     }
   }
 
-  route(message: Stored['message'], secondKey?: string): Routed {
-    const { exchange, headers } = message;
-    const second =
-      secondKey === undefined ? [] : this.#targets(exchange, { routingKey: secondKey, headers }, new Set());
-    const queues = [...new Set([...this.#targets(exchange, message, new Set()), ...second])];
+  route(message: Stored['message']): Routed {
+    const queues = [...new Set(this.#targets(message.exchange, message, new Set()))];
     if (queues.length === 0) return 'unroutable';
     queues.push(...queues.flatMap((queue) => this.#tapped(queue, message)));
     let refused = false;

@@ -260,13 +260,13 @@ export class MemoryBus implements Bus {
   }
 
   #route(message: OutgoingMessage): Routed {
-    const { persistent, headers, secondKey, ...properties } = message;
+    const { persistent, headers, ...properties } = message;
     const stored = {
       ...properties,
       contentType: message.contentType ?? 'application/json',
       headers: ownHeaders(headers) ?? {},
     };
-    return this.#broker.route(stored, secondKey);
+    return this.#broker.route(stored);
   }
 
   #attach(consumption: Consumption, queue: MemoryQueue): void {

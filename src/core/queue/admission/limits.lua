@@ -1,8 +1,8 @@
 -- Limits: which tasks may become ready, in what order, and which may start (docs/internals/adr/0009). The last file of
 -- the module lazy.limits.
 --
--- Only a running task holds a slot of each of its limits, and has spent tokens. The exception is a ready task that an
--- agent may start without asking: see `invite`. Ready tasks of earlier versions hold slots too.
+-- Only a running task holds a slot of each of its limits, and has spent tokens. So does a ready task that a release up
+-- to 0.6 admitted for an agent that did not ask.
 -- Slots are set members that never expire, so that the audit can find those that no task accounts for. Tasks also take
 -- slots under undefined keys, so that a limit defined later counts them.
 -- `task`: the result of read_task, or the same fields.

@@ -6,7 +6,7 @@
 -- round-robin.
 --
 -- A suspended task that resumes needs a slot but no token. While it waits it is also listed in `resumed`, so that it can
--- overtake tasks that wait for a token. That key is accessed with redis.pcall: see common.lua.
+-- overtake tasks that wait for a token.
 
 -- @include core/queue/tasks/redis/lua/common
 -- @include hash-writes
@@ -22,7 +22,7 @@ local TIE = 1 / 4096
 -- By limit: whether `resumed` may list a task. Read once per call.
 local lists_resumed = {}
 local function may_have_resumed(key)
-  if lists_resumed[key] == nil then lists_resumed[key] = redis.pcall('EXISTS', KEY.resumed(key)) == 1 end
+  if lists_resumed[key] == nil then lists_resumed[key] = redis.call('EXISTS', KEY.resumed(key)) == 1 end
   return lists_resumed[key]
 end
 
@@ -137,7 +137,7 @@ local function join_line(id, key, line, task, is_new)
   redis.call('ZADD', waiting, 'NX', since, id)
   if weight == 0 then
     lists_resumed[key] = true
-    redis.pcall('ZADD', KEY.resumed(key), digits(class * CLASS_MS + math.floor(since)), id)
+    redis.call('ZADD', KEY.resumed(key), digits(class * CLASS_MS + math.floor(since)), id)
   end
   if line ~= key and not side_routes_of(key)[route_of(task)] then
     side_routes_of(key)[route_of(task)] = true
@@ -169,7 +169,7 @@ local function remove_from_line(id, key, line, class, tenant)
 end
 
 local function leave_line(id, key, line, class, tenant)
-  if may_have_resumed(key) then redis.pcall('ZREM', KEY.resumed(key), id) end
+  if may_have_resumed(key) then redis.call('ZREM', KEY.resumed(key), id) end
   remove_from_line(id, key, line, class, tenant)
 end
 
@@ -247,7 +247,7 @@ local function use_turn(key, waiter, weight)
 end
 
 local function is_resumed(key, id)
-  return may_have_resumed(key) and type(redis.pcall('ZSCORE', KEY.resumed(key), id)) == 'string'
+  return may_have_resumed(key) and redis.call('ZSCORE', KEY.resumed(key), id) ~= false
 end
 
-local function first_resumed(key) return may_have_resumed(key) and redis.pcall('ZRANGE', KEY.resumed(key), 0, 0)[1] end
+local function first_resumed(key) return may_have_resumed(key) and redis.call('ZRANGE', KEY.resumed(key), 0, 0)[1] end

@@ -26,17 +26,13 @@ export interface BacklogStore extends WaitlistStore {
 }
 
 export interface CountedBacklog extends Backlog {
-  /** The counts can err in both directions, because of an earlier version. */
+  /** The counts can err in both directions, because the index lacks tasks that releases before 0.5 stored. */
   readonly isApproximate: boolean;
 }
 
-export const APPROXIMATE_COUNTS =
-  'The counts of waiting tasks are approximate until all processes run this version of Muster, and one is a manager.';
+export const APPROXIMATE_COUNTS = 'The counts of waiting tasks are approximate until a manager has indexed them.';
 
-export async function readBacklog(stores: {
-  tasks: BacklogStore;
-  formats: { hasUncountingProcess(): Promise<boolean> };
-}): Promise<CountedBacklog> {
-  const [backlog, hasOlder] = await Promise.all([stores.tasks.backlog(), stores.formats.hasUncountingProcess()]);
-  return { ...backlog, isApproximate: backlog.isOutdated || hasOlder };
+export async function readBacklog({ tasks }: { tasks: BacklogStore }): Promise<CountedBacklog> {
+  const backlog = await tasks.backlog();
+  return { ...backlog, isApproximate: backlog.isOutdated };
 }

@@ -53,8 +53,8 @@ export class Blobs {
       return true;
     } catch (error) {
       const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
-      // The Redis user may predate blobs, and the directory may belong to another user.
-      const isForbidden = isDenied(error) || cause?.code === 'EACCES';
+      // The directory may belong to another user.
+      const isForbidden = cause?.code === 'EACCES';
       if (code === NoBlobStore.code || code === BlobStoreMismatch.code || isForbidden) return false;
       throw error;
     }

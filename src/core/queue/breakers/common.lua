@@ -59,7 +59,7 @@ local function write(name, before, state)
   redis.call('HSET', KEY.breakers, name, json)
   redis.call(is_open(state) and 'SADD' or 'SREM', KEY.openBreakers, name)
   -- Tasks may be withheld for this breaker (core/queue/admission/gates.lua).
-  redis.pcall('ZADD', KEY.gates, 'XX', digits(now), name)
+  redis.call('ZADD', KEY.gates, 'XX', digits(now), name)
   redis.call('DEL', KEY.breakerWindow(name), KEY.breakerReporters(name))
   redis.call(
     'PUBLISH',

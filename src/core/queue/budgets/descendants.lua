@@ -7,9 +7,7 @@ local IDLE_MS = 30 * 24 * 3600 * 1000
 -- -> true | false if the limit would be exceeded, in which case no task is counted
 local function count_descendants(root, tasks, limit)
   local key = KEY.budget(root)
-  local before = redis.pcall('HGET', key, 'tasks')
-  -- Redis users created by an earlier version have no access to this key. Their tasks are not counted.
-  if type(before) == 'table' then return true end
+  local before = redis.call('HGET', key, 'tasks')
   if (tonumber(before or '') or 0) + tasks > tonumber(limit) then return false end
   redis.call('HINCRBY', key, 'tasks', tasks)
   redis.call('PEXPIRE', key, digits(IDLE_MS))

@@ -92,19 +92,13 @@ export class RedisCostStore implements CostStore {
   /** The fields of a hash. A field may be returned twice. */
   async #scan(key: string): Promise<[string, string][]> {
     const fields: [string, string][] = [];
-    try {
-      let cursor = '0';
-      do {
-        const [next, flat] = await this.#redis.hscan(key, cursor, 'COUNT', PAGE_SIZE);
-        for (let i = 0; i < flat.length; i += 2) fields.push([flat[i]!, flat[i + 1]!]);
-        cursor = next;
-      } while (cursor !== '0');
-      return fields;
-    } catch (error) {
-      // Until release 0.4.0, the Redis users of agents and publishers were created without HSCAN.
-      if (!(error as Error).message.startsWith('NOPERM')) throw error;
-      return Object.entries(await this.#redis.hgetall(key));
-    }
+    let cursor = '0';
+    do {
+      const [next, flat] = await this.#redis.hscan(key, cursor, 'COUNT', PAGE_SIZE);
+      for (let i = 0; i < flat.length; i += 2) fields.push([flat[i]!, flat[i + 1]!]);
+      cursor = next;
+    } while (cursor !== '0');
+    return fields;
   }
 
   #splits(day: string): Splits {
@@ -135,13 +129,7 @@ export class RedisCostStore implements CostStore {
 
   /** The rows of each task that has any. */
   async #rows(root: string, tasks: readonly string[]): Promise<TaskCostRow[][]> {
-    const stored = await withStoreErrors(() =>
-      this.#redis.hmget(this.#keys.taskCosts(root), ...tasks).catch((error: Error) => {
-        // ACL users created by an earlier release may lack access to the key, and must still be able to read tasks.
-        if (!error.message.startsWith('NOPERM')) throw error;
-        return [];
-      }),
-    );
+    const stored = await withStoreErrors(() => this.#redis.hmget(this.#keys.taskCosts(root), ...tasks));
     return stored.flatMap((json, i) => (json === null ? [] : [rowsOfTask(tasks[i]!, json)]));
   }
 }

@@ -33,8 +33,8 @@ end
 -- Tenants are stored apart from the JSON, since earlier versions reject an export with unknown fields.
 -- -> the time of death for which a tenant is recorded, and that tenant | ''; nil if nothing is recorded
 local function recorded_tenant(id)
-  local entry = redis.pcall('HGET', KEY.letterTenants, id)
-  if type(entry) == 'string' then return string.match(entry, '^(%d+) (.*)$') end
+  local entry = redis.call('HGET', KEY.letterTenants, id)
+  if entry then return string.match(entry, '^(%d+) (.*)$') end
 end
 
 local function forget_tenant(id)
@@ -47,8 +47,7 @@ end
 local function record_tenant(id, died_at, tenant)
   if recorded_tenant(id) == died_at then return end
   forget_tenant(id)
-  -- Redis users of the first release have no access to these keys.
-  if type(redis.pcall('HSET', KEY.letterTenants, id, died_at .. ' ' .. tenant)) == 'table' then return end
+  redis.call('HSET', KEY.letterTenants, id, died_at .. ' ' .. tenant)
   if tenant ~= '' then redis.call('ZADD', KEY.tenantLetters(tenant), died_at, id) end
 end
 

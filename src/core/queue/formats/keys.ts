@@ -9,6 +9,6 @@ export const formatKeys = {
   ),
   countingChannel: key(
     (instance: string) => `instance:#counts:${instance}`,
-    'channel per instance; no messages. The subscription registers that the process maintains the backlog index',
+    'channel per instance; no messages. Without the subscription, release 0.6 assumes that the process does not maintain the backlog index',
   ),
 };

@@ -5,7 +5,4 @@ export const memoryFormats = (): FormatStore => ({
   register: async () => () => undefined,
   readers: async () => [],
   behind: async () => [],
-  hasUnregisteredAgent: async () => false,
-  hasUncountingProcess: async () => false,
-  copyEvent: async () => undefined,
 });

@@ -3,7 +3,6 @@
 import type { Redis } from 'ioredis';
 import { keepsStoreConnection } from '../../../base/instances.js';
 import { Channels } from '../../../base/redis/channels.js';
-import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -13,8 +12,6 @@ import type { FormatStore, Reader } from './store.js';
 export const RECONNECT_MS = 5000;
 /** What behind() reports in place of the processes that it cannot list. */
 export const UNLISTED = 'processes that this Redis user may not list';
-
-const copyEvent = loadScript('core/queue/formats', 'copy-event');
 
 export class RedisFormatStore implements FormatStore {
   readonly #redis: Redis;
@@ -56,13 +53,6 @@ export class RedisFormatStore implements FormatStore {
     return channels?.map((channel) => channel.slice(family.length));
   }
 
-  async hasUncountingProcess(): Promise<boolean> {
-    const names = new Set(await this.#channelNames());
-    return [...names].some(
-      (name) => !name.startsWith('#') && keepsStoreConnection(name) && !names.has(`#counts:${name}`),
-    );
-  }
-
   async readers(): Promise<readonly Reader[] | undefined> {
     const names = await this.#channelNames();
     if (names === undefined) return undefined;
@@ -95,16 +85,5 @@ export class RedisFormatStore implements FormatStore {
       const instances = await this.#redis.zrangebyscore(this.#keys.instances, Number(seconds) * 1000, '+inf');
       return new Set(instances.filter(keepsStoreConnection));
     }, 'leases');
-  }
-
-  async hasUnregisteredAgent(capability: string): Promise<boolean> {
-    const offers = await withStoreErrors(() => this.#redis.hgetall(this.#keys.offers(capability)), 'offers');
-    // join.lua of this version ends the capacity with '.0'.
-    return Object.values(offers).some((offer) => !offer.includes('.0 '));
-  }
-
-  async copyEvent(task: string, key: string, data: string): Promise<void> {
-    const keys = this.#keys;
-    await runScript(this.#redis, copyEvent, [keys.prefix, keys.task(task), keys.once(task), key, data]);
   }
 }

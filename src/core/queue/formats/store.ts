@@ -26,13 +26,4 @@ export interface FormatStore {
    * format may be written only if there are none.
    */
   behind(format: number): Promise<readonly string[]>;
-  /**
-   * Whether an agent that registers no format offers the capability. Unlike behind(), it works with the Redis users of
-   * agents and clients.
-   */
-  hasUnregisteredAgent(capability: string): Promise<boolean>;
-  /** Whether a connected process predates the backlog index. False if this Redis user may not list processes. */
-  hasUncountingProcess(): Promise<boolean>;
-  /** Stores an event among the effects of an unfinished task, where agents of format 1 read it. `data` is JSON. */
-  copyEvent(task: string, key: string, data: string): Promise<void>;
 }

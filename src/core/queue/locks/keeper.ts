@@ -157,7 +157,6 @@ export class LockKeeper {
   #renewedAt = Number.NEGATIVE_INFINITY;
   #cancelValidity: Cancel = () => undefined;
   /** Upper bound on how far the store's clock is ahead of the monotonic clock, in ms. */
-  #forcedNotices = 0;
   #aheadMs = 0;
   #disconnected = false;
   #closed = false;
@@ -243,11 +242,6 @@ export class LockKeeper {
   /** Like follow(), for every ticket that was followed before, and for the life of the process. */
   followAll(onChange: (ticket: string) => void): void {
     this.#followersOfAll.push(onChange);
-  }
-
-  /** How many notices of force-released locks this process has received. */
-  get forcedNotices(): number {
-    return this.#forcedNotices;
   }
 
   /** Whether the holder holds a lock of this process, or waits for one. */
@@ -467,7 +461,6 @@ export class LockKeeper {
       this.#loop.runNow();
       return;
     }
-    if (notice.kind === 'forced') this.#forcedNotices += 1;
     for (const onChange of this.#followersOfAll) onChange(notice.ticket);
     this.#followers.get(notice.ticket)?.();
     const claim = this.#claims.get(notice.ticket);

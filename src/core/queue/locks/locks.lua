@@ -35,8 +35,7 @@ local RESERVATION_MS, MAX_RESERVATION_GROWTH = 1000, 8
 local CLASS_US = 1e15
 -- The first waiter of class n moves to the front after n times this many grants to more urgent classes.
 local MAX_OVERTAKEN = 16
--- How often managers check the locks in KEY.lockChecks for deadlocks. Equals CHECK_MS in store.ts. That key is accessed
--- with redis.pcall, because Redis users created by an earlier version lack permission for it.
+-- How often managers check the locks in KEY.lockChecks for deadlocks. Equals CHECK_MS in store.ts.
 local CHECK_MS = 1000
 -- The window of writes that a crash or failover may lose.
 local LOST_MS = 3000
@@ -124,7 +123,7 @@ local function read_recovery(lease_ms)
   if recovery then return recovery end
   recovery = { number = 0, ends_at = 0, lease = math.huge }
   local info = redis.pcall('INFO', 'replication')
-  local stored = redis.pcall(
+  local stored = redis.call(
     'HMGET',
     KEY.lockRecovery,
     RECOVERY.history,
@@ -133,8 +132,6 @@ local function read_recovery(lease_ms)
     RECOVERY.lease,
     RECOVERY.seen_at
   )
-  -- Redis users created by an earlier version lack permission for this key.
-  if stored.err then return recovery end
   recovery.number, recovery.ends_at = tonumber(stored[2] or '') or 0, tonumber(stored[3] or '') or 0
   recovery.lease = tonumber(stored[4] or '') or 0
   local seen_at = tonumber(stored[5] or '') or 0
@@ -187,7 +184,7 @@ local function notify_instance(instance, notice) redis.call('PUBLISH', KEY.lockC
 -- when it suspends. So a ticket also leaves the targets of a running task, as in target_ended (suspended.lua).
 local function log_ticket(task, ticket, at)
   local log, target = KEY.endLog(task), encode_target('lock', ticket)
-  if redis.pcall('EXISTS', log) ~= 1 then return end
+  if redis.call('EXISTS', log) ~= 1 then return end
   redis.call('RPUSH', log, encode_end(at, target))
   if redis.call('HGET', KEY.task(task), TASK.state) == 'running' then redis.call('SREM', KEY.open(task), target) end
 end
@@ -202,13 +199,13 @@ local function notify_owner(t, notice, at)
 end
 
 -- Changes the revision that tasks with many locks poll (revision.lua).
-local function count_revocation() redis.pcall('HINCRBY', KEY.lockRecovery, RECOVERY.revoked, 1) end
+local function count_revocation() redis.call('HINCRBY', KEY.lockRecovery, RECOVERY.revoked, 1) end
 
-local function schedule_check(lock) redis.pcall('ZADD', KEY.lockChecks, 'NX', digits(now + CHECK_MS), lock) end
+local function schedule_check(lock) redis.call('ZADD', KEY.lockChecks, 'NX', digits(now + CHECK_MS), lock) end
 
 local function leave_wait_queue(ticket, t)
   redis.call('ZREM', KEY.lockLine(t.lock), ticket)
-  if redis.call('EXISTS', KEY.lockLine(t.lock)) == 0 then redis.pcall('ZREM', KEY.lockChecks, t.lock) end
+  if redis.call('EXISTS', KEY.lockLine(t.lock)) == 0 then redis.call('ZREM', KEY.lockChecks, t.lock) end
   if t.wait_ends_at then redis.call('ZREM', KEY.lockEnds, ticket) end
   for outer in string.gmatch(t.within or '', '%S+') do
     redis.call('SREM', KEY.lockInner(outer), ticket)

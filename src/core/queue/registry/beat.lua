@@ -18,8 +18,8 @@ end
 -- Managers and clients run no tasks that could have been rescued, so their leases are always renewed.
 redis.call('ZADD', KEY.instances, now + lease_ms, instance)
 if agent then
-  local changes = stalled_ms and redis.pcall('HSETNX', KEY.stalled, instance, digits(now - stalled_ms))
-    or redis.pcall('HDEL', KEY.stalled, instance)
+  local changes = stalled_ms and redis.call('HSETNX', KEY.stalled, instance, digits(now - stalled_ms))
+    or redis.call('HDEL', KEY.stalled, instance)
   if changes == 1 then announce_changed(agent, redis.call('HGET', KEY.agents, agent)) end
 end
 return 'renewed'

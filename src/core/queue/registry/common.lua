@@ -53,9 +53,6 @@ local function is_in_use(name)
   return json and redis.call('HEXISTS', KEY.owners, cjson.decode(json).instance) == 1
 end
 
--- Redis users created by an earlier version lack permission for newer keys. Where such a key is optional, this and
--- other scripts access it with redis.pcall.
-
 -- An agent's JSON fragment ',"open_breakers":["deploy"]', or ''. Reads all names, because few breakers are open at a
 -- time.
 local function open_breakers(agent)
@@ -74,7 +71,7 @@ local function full_record(agent, instance, capacity, stored)
   local status = in_flight >= capacity and 'busy' or 'active'
   if not is_online(agent, instance) then status = 'offline' end
   local beat = tonumber(redis.call('GET', KEY.beat(agent)) or '')
-  local stalled = status ~= 'offline' and redis.pcall('HGET', KEY.stalled, instance)
+  local stalled = status ~= 'offline' and redis.call('HGET', KEY.stalled, instance)
   return '{"status":"'
     .. status
     .. '","health_status":"'
@@ -84,7 +81,7 @@ local function full_record(agent, instance, capacity, stored)
     .. ',"in_flight":'
     .. in_flight
     .. open_breakers(agent)
-    .. (type(stalled) == 'string' and ',"stalled_since":"' .. iso(tonumber(stalled)) .. '"' or '')
+    .. (stalled and ',"stalled_since":"' .. iso(tonumber(stalled)) .. '"' or '')
     .. ',"last_heartbeat":"'
     .. (beat and iso(beat) or string.match(stored, '"updated_at":"([^"]*)"'))
     .. '",'

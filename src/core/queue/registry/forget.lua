@@ -12,7 +12,7 @@ local instance = ARGV[3]
 if lease_of(instance) > now then return 0 end
 if redis.call('EXISTS', KEY.held(instance)) == 1 then return 0 end
 redis.call('HDEL', KEY.owners, instance)
-redis.pcall('HDEL', KEY.lent, instance)
-redis.pcall('HDEL', KEY.stalled, instance)
+redis.call('HDEL', KEY.lent, instance)
+redis.call('HDEL', KEY.stalled, instance)
 forget_traits(instance)
 return redis.call('ZREM', KEY.instances, instance)

@@ -41,7 +41,7 @@ if former_record and former_record.instance == instance then
   redis.call('HDEL', KEY.agents, former)
   redis.call('HDEL', KEY.health, former)
   redis.call('DEL', KEY.reserved(former), KEY.beat(former))
-  redis.pcall('ZADD', KEY.queues, 'GT', now, encode_inbox(former))
+  redis.call('ZADD', KEY.queues, 'GT', now, encode_inbox(former))
   stays_draining = redis.call('SREM', KEY.draining, former) == 1
   announce_left(former, '', 'stopped')
 end
@@ -61,7 +61,7 @@ for i = 11, #ARGV do
 end
 for _, capability in ipairs(old and old.capabilities or {}) do
   -- The agent advertises its openings again once it takes tasks.
-  redis.pcall('HDEL', KEY.openings(capability.name), agent)
+  redis.call('HDEL', KEY.openings(capability.name), agent)
   if not offered[capability.name] then
     redis.call('HDEL', KEY.offers(capability.name), agent)
     declare_limits(capability.name, agent, '')

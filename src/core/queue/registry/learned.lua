@@ -9,9 +9,8 @@ local learned_of = {}
 
 -- The second line of the key, if it has one, is JSON: a label, and for each of its values a string like the first line.
 local function read_learned(capability)
-  -- Redis users created by an earlier version lack permission for this key and those below.
-  local read = redis.pcall('GET', KEY.learned(capability))
-  local own, by_label = string.match(type(read) == 'table' and 'off' or read or '0', '^([^\n]*)\n?(.*)$')
+  local read = redis.call('GET', KEY.learned(capability))
+  local own, by_label = string.match(read or '0', '^([^\n]*)\n?(.*)$')
   return { own = own, by_label = by_label ~= '' and cjson.decode(by_label) }
 end
 

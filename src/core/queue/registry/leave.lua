@@ -27,31 +27,31 @@ local was_online = redis.call('HDEL', KEY.owners, instance) == 1
 for _, capability in ipairs(record.capabilities) do
   redis.call('HDEL', KEY.offers(capability.name), agent)
   declare_limits(capability.name, agent, '')
-  redis.pcall('HDEL', KEY.openings(capability.name), agent)
-  if was_online then redis.pcall('ZADD', KEY.queues, 'GT', needed_until, capability.name) end
+  redis.call('HDEL', KEY.openings(capability.name), agent)
+  if was_online then redis.call('ZADD', KEY.queues, 'GT', needed_until, capability.name) end
 end
 withdraw_kinds(record)
 if was_online and reason == 'stopped' then
   local exposed = KEY.leftExposed
   for _, capability in ipairs(record.capabilities) do
-    redis.pcall('HDEL', exposed, capability.name)
+    redis.call('HDEL', exposed, capability.name)
     local guards, guard = KEY.leftGuards(capability.name), capability.untrusted
-    redis.pcall('ZREM', guards, 'ask ' .. agent, 'refuse ' .. agent)
+    redis.call('ZREM', guards, 'ask ' .. agent, 'refuse ' .. agent)
     if guard == 'ask' or guard == 'refuse' then
-      redis.pcall('ZREMRANGEBYSCORE', guards, '-inf', digits(now - tonumber(keep_ms)))
-      redis.pcall('ZADD', guards, digits(now), guard .. ' ' .. agent)
-      redis.pcall('PEXPIRE', guards, keep_ms)
+      redis.call('ZREMRANGEBYSCORE', guards, '-inf', digits(now - tonumber(keep_ms)))
+      redis.call('ZADD', guards, digits(now), guard .. ' ' .. agent)
+      redis.call('PEXPIRE', guards, keep_ms)
     end
   end
   for i = 7, #ARGV, 2 do
     local name, described = unpack(ARGV, i, i + 1)
-    redis.pcall('HSET', exposed, name, digits(now) .. ' ' .. described)
+    redis.call('HSET', exposed, name, digits(now) .. ' ' .. described)
   end
-  if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, keep_ms) end
+  if #ARGV > 6 then redis.call('PEXPIRE', exposed, keep_ms) end
 end
-if was_online then redis.pcall('ZADD', KEY.queues, 'GT', needed_until, encode_inbox(agent)) end
-redis.pcall('HDEL', KEY.lent, instance)
-redis.pcall('HDEL', KEY.stalled, instance)
+if was_online then redis.call('ZADD', KEY.queues, 'GT', needed_until, encode_inbox(agent)) end
+redis.call('HDEL', KEY.lent, instance)
+redis.call('HDEL', KEY.stalled, instance)
 -- When the agent returns, tasks waiting in its inbox must not fill its slots.
 redis.call('DEL', KEY.reserved(agent))
 redis.call('SREM', KEY.draining, agent)

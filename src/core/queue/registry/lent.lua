@@ -7,7 +7,7 @@
 
 local instance, count = unpack(ARGV, 3, 4)
 if tonumber(count) ~= 0 and redis.call('HEXISTS', KEY.owners, instance) == 1 then
-  redis.pcall('HSET', KEY.lent, instance, count)
+  redis.call('HSET', KEY.lent, instance, count)
 else
-  redis.pcall('HDEL', KEY.lent, instance)
+  redis.call('HDEL', KEY.lent, instance)
 end

@@ -10,9 +10,7 @@ local max = tonumber(ARGV[3])
 local refused = {}
 for i = 4, #ARGV do
   local capability = ARGV[i]
-  local needed_at = redis.pcall('ZSCORE', KEY.queues, capability)
-  -- Redis users created by an earlier version lack permission for this key.
-  if type(needed_at) == 'table' and needed_at.err then return {} end
+  local needed_at = redis.call('ZSCORE', KEY.queues, capability)
   if needed_at and -tonumber(needed_at) > now then
     refused[#refused + 1] = capability
     refused[#refused + 1] = 'removing'

@@ -23,7 +23,7 @@ local any_lent
 -- The number of its tasks that wait for other tasks and have lent out their slots. If negative, the number of its slots
 -- that are occupied without a task.
 local function lent_by(instance)
-  if any_lent == nil then any_lent = redis.pcall('EXISTS', KEY.lent) == 1 end
+  if any_lent == nil then any_lent = redis.call('EXISTS', KEY.lent) == 1 end
   return any_lent and tonumber(redis.call('HGET', KEY.lent, instance) or '') or 0
 end
 

@@ -139,12 +139,7 @@ export class RedisAgentStore implements AgentStore {
 
   async leftGuards(capability: string): Promise<readonly LeftGuard[]> {
     const since = (this.#now?.() ?? this.#clock.now()) - KEEP_LEFT_MS;
-    const read = () =>
-      this.#redis.zrangebyscore(this.#keys.leftGuards(capability), `(${since}`, '+inf').catch((error: Error) => {
-        // A user that an earlier version created lacks the key.
-        if (!error.message.startsWith('NOPERM')) throw error;
-        return [];
-      });
+    const read = () => this.#redis.zrangebyscore(this.#keys.leftGuards(capability), `(${since}`, '+inf');
     return (await withStoreErrors(read, 'guards')).map((member) => {
       const [guard, agent] = member.split(' ');
       return { agent, guard } as LeftGuard;

@@ -96,7 +96,8 @@ export interface AgentStore {
   setLent(instance: string, count: number): Promise<void>;
   /**
    * Atomically reserves a slot for a task at the best agent that may take it (agent-rules.ts), in place of an
-   * earlier reservation. `isLost`: the earlier agent is not to blame for a missing claim. A task with a route that gets no slot is 'listed': it waits in the route's
+   * earlier reservation. With `isLost`, the earlier agent is not blamed for the missing claim.
+   * A task with a route that gets no slot is 'listed': it waits in the route's
    * pick list, and needs no further call.
    */
   reserve(capability: string, taskId: string, isLost?: boolean): Promise<Reservation>;

@@ -23,9 +23,9 @@ local function parse_release(name, text)
   }
 end
 
--- By name. Redis users created by an earlier version may lack the key.
+-- By name.
 local function read_releases()
-  local stored, all = redis.pcall('HGETALL', KEY.releases), {}
+  local stored, all = redis.call('HGETALL', KEY.releases), {}
   for i = 1, #stored, 2 do
     all[stored[i]] = parse_release(stored[i], stored[i + 1])
   end

@@ -6,7 +6,6 @@ import type { Bus, IncomingMessage, Subscription } from '../../../base/bus/port.
 import {
   BROADCAST_KEY,
   baseTopology,
-  broadcastTopology,
   exchangeName,
   instanceQueue,
   instanceTopology,
@@ -116,9 +115,6 @@ export class Mailbox {
       throw isBrokerDenial(cause)
         ? MailboxRefused(agentOf(instance), instanceQueue(prefix, instance), { cause })
         : cause;
-    });
-    await bus.declare(broadcastTopology(prefix, instance)).catch((error) => {
-      if ((error as { code?: unknown }).code !== 'BROKER_REFUSED') throw error;
     });
     this.#subscription = await bus.consume(instanceQueue(prefix, instance), { prefetch: 0, noAck: true }, (delivery) =>
       this.#receive(delivery.message),

@@ -6,7 +6,7 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Packer } from '../../../base/bus/packer.js';
 import type { Bus, HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
-import { broadcastAddress, exchangeName, instanceKey, pushKey, requestKeys } from '../../../base/bus/topology.js';
+import { broadcastAddress, exchangeName, instanceKey, pushKey, requestKeyFor } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
@@ -323,9 +323,9 @@ export class Requests {
       const headers = addTerms(headersOf(options), { deadline: agentNow + timeoutMs, ...terms });
       // A header costs time, and a single request has nothing to share a pack with.
       if (this.inFlight(candidate.agentId) > 1) headers[ACCEPTS_PACKS] = true;
-      const messageTo = (routingKey: string) => ({
+      const message = {
         exchange: exchangeName(prefix, 'request'),
-        routingKey,
+        routingKey: (candidate.isPushed ? pushKey : requestKeyFor)(candidate.instance),
         body,
         persistent: false,
         mandatory: true,
@@ -333,21 +333,22 @@ export class Requests {
         messageId: id,
         replyTo: instanceKey(instance),
         headers,
-      });
-      const keys = candidate.isPushed ? [pushKey(candidate.instance)] : requestKeys(candidate.instance);
-      let tried = 0;
+      };
       const send = (): void => {
-        const routingKey = keys[tried++];
         try {
-          if (routingKey === undefined) done('returned');
-          else if (tried === 1 && this.#packReaders.get(candidate.agentId) === candidate.instance)
-            this.#packer.publish(messageTo(routingKey)).catch(done);
-          else bus.send(messageTo(routingKey), (refused) => refused && done(refused as MusterError));
+          if (this.#packReaders.get(candidate.agentId) === candidate.instance)
+            this.#packer.publish(message).catch(done);
+          else bus.send(message, (refused) => refused && done(refused as MusterError));
         } catch (error) {
           done(error as MusterError);
         }
       };
-      this.#pending.set(id, { agent: candidate.agentId, instance: candidate.instance, done, returned: send });
+      this.#pending.set(id, {
+        agent: candidate.agentId,
+        instance: candidate.instance,
+        done,
+        returned: () => done('returned'),
+      });
       timer = clock.after(timeoutMs, () => done('timeout'));
       off = onAbort(signal, () => done('aborted'));
       if (signal?.aborted !== true) send();

@@ -1,6 +1,4 @@
 -- Records what an agent has that a task may need: see routes.lua. Included by the registry scripts.
---
--- Redis users created by an earlier version may lack these keys, so agents without traits access them with redis.pcall.
 
 -- @include core/queue/registry/common
 -- @include core/queue/releases/services
@@ -17,13 +15,13 @@ end
 
 -- `record`: the agent's stored record. Its traits stay until the instance is forgotten, for the rescue of its tasks.
 local function withdraw_kinds(record)
-  local traits = redis.pcall('HGET', KEY.traits, record.instance)
+  local traits = redis.call('HGET', KEY.traits, record.instance)
   for _, capability in ipairs(record.capabilities) do
-    redis.pcall('ZREM', kind_entry(type(traits) == 'string' and traits or NO_TRAITS, capability.name, record.instance))
+    redis.call('ZREM', kind_entry(traits or NO_TRAITS, capability.name, record.instance))
   end
 end
 
-local function forget_traits(instance) redis.pcall('HDEL', KEY.traits, instance) end
+local function forget_traits(instance) redis.call('HDEL', KEY.traits, instance) end
 
 -- `capabilities`: a set of names.
 local function record_traits(instance, traits, capabilities)
@@ -43,7 +41,7 @@ local function record_traits(instance, traits, capabilities)
   for _, capability in ipairs(names) do
     if not release or service_in(all[release], capability).percent > 0 then relieve(all, capability) end
     local key, entry = kind_entry(traits, capability, instance)
-    redis.pcall('ZADD', key, 0, entry)
+    redis.call('ZADD', key, 0, entry)
     if release then
       local offers = { capability }
       for tag in string.gmatch(decoded.tags, '[^,]+') do

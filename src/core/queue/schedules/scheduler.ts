@@ -39,7 +39,7 @@ interface SchedulerDeps {
 /** Submits and dispatches the tasks of due schedules. */
 export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, config }: CoreInstance): Service {
   const { schedules, tasks, clock, random } = ports;
-  const trees = new ScheduledTrees({ tasks, stores: ports, taskCommands, emitter });
+  const trees = new ScheduledTrees({ tasks, stores: ports, taskCommands });
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
   const work = new Scheduler({ schedules, trees, backup, dispatcher, clock, random, emitter, limits });
   const iteration = whenPending(ports.pendingWork, 'schedules', (signal) => work.turn(signal));

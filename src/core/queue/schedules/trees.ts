@@ -1,9 +1,3 @@
-// The trees of a schedule's earlier tasks, to which its overlap policy applies. Detached subtrees do not count, because
-// a cancellation does not reach them either.
-
-import { reportFailure } from '../../../base/async/service.js';
-import { errorRecord } from '../../../base/errors/record.js';
-import type { Emitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
 import { isArchived } from '../tasks/archived.js';
 import { membersOf } from '../tasks/cancellation/members.js';
@@ -19,7 +13,6 @@ export interface ScheduledTreesDeps {
   readonly tasks: TaskStore;
   readonly stores: Pick<CoreStores, 'archives' | 'partitions'>;
   readonly taskCommands: TaskCommands;
-  readonly emitter: Emitter;
 }
 
 /** A root that is itself detached still owns its descendants. */
@@ -65,7 +58,7 @@ export class ScheduledTrees {
 
   /** Cancels a task with `note`, and its descendants. */
   async cancel(root: string, note: string): Promise<void> {
-    const { tasks, taskCommands, emitter } = this.#deps;
+    const { tasks, taskCommands } = this.#deps;
     // Retention may delete a root before its descendants finish.
     const isDeleted = (await tasks.missing([root])).length > 0;
     const tops = isDeleted
@@ -75,11 +68,7 @@ export class ScheduledTrees {
       : [{ id: root }];
     for (const { id } of tops) {
       await taskCommands.cancel(id, 'cancelled_by_request', note);
-      await taskCommands.trees.cancelTask(id).catch((error) => {
-        // A Redis user of an earlier version cannot cancel descendants, which must not stop the schedule.
-        if (errorRecord(error).code !== 'NOT_SUPPORTED') throw error;
-        reportFailure(emitter, 'cancel descendants', error);
-      });
+      await taskCommands.trees.cancelTask(id);
     }
   }
 }

@@ -55,13 +55,6 @@ export interface NewTask {
   readonly locks?: readonly string[];
   /** Tenants waiting at a limit are served round-robin. */
   readonly tenant?: string;
-  /**
-   * The routing key of a published message supplied the priority. Earlier versions ignore the key, and would take that
-   * message for a different task with the same id.
-   */
-  readonly hasPriorityOfKey?: boolean;
-  /** Likewise for an address or the keys of a tenant, which versions before 0.5 do not derive from a message. */
-  readonly hasDerivedFields?: boolean;
   /** Identifies the published message from which the task is stored. */
   readonly fingerprint?: string | undefined;
   /** The request for a reply in that message: see replies/store.ts. */

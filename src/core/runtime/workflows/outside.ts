@@ -16,7 +16,6 @@ import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { requireStoreOf } from './needs-database.js';
 import { adopt, writeOwn } from './ownership.js';
-import { copyForFormat1 } from './release-0.1/copy-event.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
@@ -94,8 +93,6 @@ export async function sendMessage(
   if (outcome === 'completed') throw WorkflowEnded(id, 'completed');
   if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
   if (outcome === 'stale') throw WorkflowNotFound(id);
-  if (to === 'event' && (await ports.formats.hasUnregisteredAgent(task.capability)))
-    await copyForFormat1(instance, id, topic);
   // Wake the task for a duplicate too, since the first call may have failed before this point.
   taskCommands.release(await ports.tasks.wake(id, target));
   return outcome === 'written';

@@ -12,7 +12,7 @@ local id = ARGV[3]
 
 -- Redis itself expires these keys, so the period must be right when it is set. `own`: the caller's setting.
 local function retention_or(own)
-  return tonumber(redis.pcall('HGET', KEY.epoch, EPOCH.retention_ms) or '') or tonumber(own)
+  return tonumber(redis.call('HGET', KEY.epoch, EPOCH.retention_ms) or '') or tonumber(own)
 end
 
 local function read_round(number)

@@ -14,7 +14,7 @@
 local id, who = ARGV[4], ARGV[5]
 local given_retention = ARGV[3]
 -- Redis itself expires a session, so the period must be right when it is set.
-local retention_ms = tonumber(redis.pcall('HGET', KEY.epoch, EPOCH.retention_ms) or '') or tonumber(given_retention)
+local retention_ms = tonumber(redis.call('HGET', KEY.epoch, EPOCH.retention_ms) or '') or tonumber(given_retention)
 
 local SESSION_KEY, MEMBERS = KEY.session(id), KEY.sessionMembers(id)
 local FINDINGS, ACTIONS = KEY.sessionFindings(id), KEY.sessionActions(id)

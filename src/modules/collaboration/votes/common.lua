@@ -28,7 +28,7 @@ local function finish(id, decision)
   -- A task with many waits reads only the votes in its log of ends (follow.lua).
   for reader in string.gmatch(vote.readers or '', '%S+') do
     local log = KEY.endLog(reader)
-    if redis.pcall('EXISTS', log) == 1 then
+    if redis.call('EXISTS', log) == 1 then
       redis.call('RPUSH', log, encode_end(digits(now), encode_target('vote', id)))
     end
   end

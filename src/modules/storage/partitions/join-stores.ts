@@ -53,9 +53,6 @@ function joinFormatStores(stores: readonly FormatStore[]): FormatStore {
     register: (...args) => first.register(...args),
     readers: () => first.readers(),
     behind: (format) => first.behind(format),
-    hasUncountingProcess: () => router.first.hasUncountingProcess(),
-    hasUnregisteredAgent: (capability) => first.hasUnregisteredAgent(capability),
-    copyEvent: async (task, ...args) => router.of(task).copyEvent(task, ...args),
   };
 }
 

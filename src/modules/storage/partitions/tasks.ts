@@ -313,9 +313,6 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       };
     },
 
-    async suspendTenantIndexes() {
-      await router.all((store) => store.suspendTenantIndexes());
-    },
     async completeIndexes(...args) {
       return sum(await router.all((store) => store.completeIndexes(...args)));
     },

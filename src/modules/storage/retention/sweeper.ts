@@ -51,7 +51,7 @@ function reviewer(instance: RetentionHost): Service {
       review = { policy, at, left: stages(instance, policy, signal) };
     const { left } = review;
     if (left.length === 0) return;
-    // A manager of an earlier version proposes nothing, and may have been configured to keep work for longer.
+    // A manager whose proposal is missing may have been configured to keep work for longer.
     const [managers, proposals] = await Promise.all([ports.agents.managers(), ports.retention.proposals()]);
     if (managers.some((manager) => proposals[manager] === undefined)) return;
     for (; left.length > 0; left.shift())

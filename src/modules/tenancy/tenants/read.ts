@@ -1,6 +1,5 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
 
-import { isDenied } from '../../../base/redis/store-errors.js';
 import { type Tenant, type TenantRecord, tenantLimitKey } from '../../../core/ports/tenants/contract.js';
 import { viewOf } from '../../../core/queue/access/api-keys.js';
 import type { KeyRecord } from '../../../core/queue/access/store.js';
@@ -49,8 +48,7 @@ async function describe(
     exact(Math.max(0, sum - amountOf(reserved, unit))),
   ]);
   const status = isSpent(usage) ? 'spent' : usage.tenant!.hasStopped ? 'short' : 'available';
-  // Until release 0.4.0, the Redis users of agents and publishers were created without access to erasures.
-  const isErasing = await isErased(stores, name).catch((error) => (isDenied(error) ? false : Promise.reject(error)));
+  const isErasing = await isErased(stores, name);
   return {
     name,
     status: isErasing ? 'erasing' : status,

@@ -80,7 +80,7 @@ export const backlogStartable = gauge(
 );
 export const backlogApproximate = gauge(
   'muster_backlog_approximate',
-  '1 if the counts of waiting tasks may be wrong, because of an earlier version or too many groups.',
+  '1 if the counts of waiting tasks may be wrong, because they are not indexed yet or have too many groups.',
   {},
   read('backlog', ({ isApproximate }) => [[{}, isApproximate ? 1 : 0]]),
 );

@@ -125,8 +125,7 @@ export const overview = z.strictObject({
     description: 'Tasks completed in the last full minute. Counted only while an API server is running.',
   }),
   counts_are_approximate: z.literal(true).optional().meta({
-    description:
-      'Set if the counts of waiting tasks may be wrong, because a process of an earlier version is or was connected.',
+    description: 'Set if the counts of waiting tasks may be wrong, because no manager has indexed them yet.',
   }),
   capabilities: z.array(capabilityState).meta({
     description: 'Up to 200 capabilities with activity or a problem. Those with a problem come first, then by name.',

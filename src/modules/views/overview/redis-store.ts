@@ -55,7 +55,7 @@ export class RedisOverviewStore implements OverviewStore {
       const info = await readInfo(this.#redis);
       if (info.cluster_enabled !== '1') return { info };
       const clusterNodes = await this.#redis.cluster('NODES').catch((error: Error) => {
-        // Managed services and ACL users of an earlier release may lack the command. `muster doctor` reports that.
+        // Managed services may lack the command. `muster doctor` reports that.
         if (error.name !== 'ReplyError') throw error;
       });
       return { info, clusterNodes: clusterNodes as string | undefined };
@@ -66,10 +66,7 @@ export class RedisOverviewStore implements OverviewStore {
     const reported = await this.#reportedMemory();
     if (reported.max > 0) return reported;
     return withStoreErrors(async () => {
-      const recorded = await this.#redis.get(this.#keys.memory).catch((error: Error) => {
-        // ACL users created by an earlier release lack access to the key.
-        if (!error.message.startsWith('NOPERM')) throw error;
-      });
+      const recorded = await this.#redis.get(this.#keys.memory);
       return { used: reported.used, max: Number(recorded?.split(' ')[1] ?? 0) };
     }, 'memory');
   }
@@ -131,11 +128,7 @@ export class RedisOverviewStore implements OverviewStore {
 
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
     return withStoreErrors(async () => {
-      const openings = await this.#redis.hgetall(this.#keys.openings(capability)).catch((error: Error) => {
-        // ACL users created by an earlier release may lack access to the key.
-        if (!error.message.startsWith('NOPERM')) throw error;
-        return {};
-      });
+      const openings = await this.#redis.hgetall(this.#keys.openings(capability));
       const reserved = new Map<string, number>();
       for (const [agent, opening] of Object.entries<string>(openings)) {
         const [slots, urgent] = opening.split(' ', 2).map(Number) as [number, number];

@@ -79,7 +79,7 @@ describe('the store of an installation', () => {
   it.each([
     ['a client', { agents: [], users: [{ name: 'shop', role: 'publisher' }] }],
     ['an agent', { agents: [{ id: 'ann', kind: 'full' }], users: [] }],
-  ])('is used, but not chosen, by the Redis user of %s, and is absent if that predates blobs', async (_, roster) => {
+  ])('is used, but not chosen, by the Redis user of %s', async (_, roster) => {
     const [user] = redisUsers(fleet.prefix, roster as unknown as Roster) as [RedisUser];
     const grant = (rules: readonly string[]) =>
       fleet.redis.call('ACL', 'SETUSER', user.name, ...aclRules({ ...user, rules }, 'password'));
@@ -93,8 +93,6 @@ describe('the store of an installation', () => {
       await withManager();
       const blobs = new Blobs(stores, config);
       await blobs.discard(await blobs.put('root', 'a'));
-      await grant(user.rules.filter((rule) => !rule.includes(':blob')));
-      expect(await blobs.available()).toBe(false);
     } finally {
       redis.disconnect();
       await fleet.redis.call('ACL', 'DELUSER', user.name);

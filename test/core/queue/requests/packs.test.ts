@@ -1,6 +1,6 @@
 // Requests and responses that share a message behave as if each had its own.
 import fc from 'fast-check';
-import { instanceKey, instanceQueue, instanceTopology, requestKeys } from '../../../../src/base/bus/topology.js';
+import { instanceKey, instanceQueue, instanceTopology, requestKeyFor } from '../../../../src/base/bus/topology.js';
 import { agent, capability } from '../../../../src/index.js';
 import { caseCount } from '../../../support/seeds.js';
 import { VirtualFleet } from '../../../support/virtual-fleet.js';
@@ -79,7 +79,7 @@ it.each([
     };
     bus.send({
       exchange: 'muster.request',
-      routingKey: requestKeys(ann!.instance)[0]!,
+      routingKey: requestKeyFor(ann!.instance),
       replyTo: instanceKey('program'),
       headers,
       body: Buffer.from(JSON.stringify(request)),

@@ -80,7 +80,7 @@ describe('a request', () => {
     });
   });
 
-  it('interoperates with the routing key of earlier versions, through a forwarding consumer', async () => {
+  it('interoperates with the routing key of programs without the SDK, through a forwarding consumer', async () => {
     await w.join(
       'callee',
       capability('call').handle((_, context) => context.agent),
@@ -90,12 +90,12 @@ describe('a request', () => {
     const channel = await (await w.amqp()).createChannel();
     const exchange = exchangeName(w.prefix, 'request');
     const { queue } = await channel.assertQueue('', { exclusive: true });
-    await channel.bindQueue(queue, exchange, 'request.earlier-aaaaaa');
+    await channel.bindQueue(queue, exchange, 'request.bus:other');
     const handOn = (message: ConsumeMessage | null) =>
       message && channel.publish(exchange, `request.${agent.instance}`, message.content, message.properties);
     await channel.consume(queue, handOn, { noAck: true });
-    const earlier = { agentId: 'earlier', instance: 'earlier-aaaaaa' };
-    const answer = w.client.instance.requests.ask('earlier', 'call', {}, [earlier], { timeoutMs: 30_000 });
+    const other = { agentId: 'other', instance: 'bus:other' };
+    const answer = w.client.instance.requests.ask('other', 'call', {}, [other], { timeoutMs: 30_000 });
     expect(await answer).toMatchObject({ status: 'success', result: 'callee' });
   });
 
@@ -282,7 +282,7 @@ describe('fan-out', () => {
       parameters: about,
       created_at: new Date().toISOString(),
     });
-    // Uses the empty routing key, as an earlier version does.
+    // Uses the empty routing key, as a program without the SDK does.
     for (const [exchange, about] of [
       [other, 'theirs'],
       [`${w.prefix}.broadcast`, 'ours'],

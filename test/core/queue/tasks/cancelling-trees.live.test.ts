@@ -1,15 +1,8 @@
-// Cancelled trees on Redis: the scripts agree with the model, and Redis users of an earlier version keep working.
-import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { createEmitter } from '../../../../src/core/emitter.js';
-import { TreeCanceller } from '../../../../src/core/queue/tasks/cancellation/sweep.js';
 import type { TaskModel } from '../../../../src/core/queue/tasks/memory/model.js';
 import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
-import { type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { play } from '../../../support/both-stores.js';
-import { liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance, RUNS, randomStep, SINGLES, type Step } from '../../../support/task-commands.js';
-import { aContext, aRunOf, CANCEL } from '../../../support/task-stage.js';
 
 const ROOTS = [...RUNS, ...SINGLES, 'elsewhere'];
 
@@ -50,35 +43,4 @@ it.each(testSeeds(6))('the scripts and the model agree on sequence %i with cance
     return steps.next().value;
   });
   expect(disagreement).toBeUndefined();
-});
-
-it('a Redis user without access to marks still claims tasks and cancels runs, but not trees', async () => {
-  const live = await liveTasks();
-  const { redis, keys } = live;
-  const [{ name, rules }] = redisUsers(keys.prefix, {
-    agents: [{ id: 'ann', pool: false, kind: 'full', capabilities: [] }],
-    users: [],
-  }) as [RedisUser];
-  const before = rules.filter((rule) => !/:(cancelled:\*|sweeps)$/.test(rule));
-  expect(before).toHaveLength(rules.length - 2);
-  await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...before);
-  const own = redis.duplicate({ username: name, password: 'secret' });
-  try {
-    const tasks = await live.over(own);
-    const cancel = async (id: string) => {
-      const { outcome, state } = await tasks.cancel(id, CANCEL);
-      return { cancelled: outcome === 'cancelled', state };
-    };
-    const trees = new TreeCanceller({ tasks, emitter: createEmitter('test', new ManualClock()), cancel });
-    const run = { run: 'r', tasks: aRunOf('r', ['a', 'b after a']), labels: {}, digest: 'd', append: false };
-    await tasks.submitRun(run, aContext());
-    const claim = { id: 'r.a', holder: 'ann-abcdef', redelivered: false };
-    expect(await tasks.claim(claim)).toMatchObject({ outcome: 'granted' });
-    await expect(trees.cancelTask('r.a')).rejects.toThrow('muster access apply');
-    expect(await trees.cancelRun('r')).toEqual({ cancelled: 2, descendants: 0 });
-  } finally {
-    own.disconnect();
-    await redis.call('ACL', 'DELUSER', name);
-    await live.close();
-  }
 });

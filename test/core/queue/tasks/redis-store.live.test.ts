@@ -115,36 +115,6 @@ describe('the task store on a real Redis', () => {
     expect((await store.approvals(10)).tasks.map(({ id }) => id)).toContain('r.b');
   });
 
-  it('ends runs for a Redis user whose ACL predates the run count keys', async () => {
-    const { redis, keys } = live;
-    const [{ name, rules }] = redisUsers(keys.prefix, {
-      agents: [{ id: 'ann', pool: false, kind: 'full', capabilities: [] }],
-      users: [],
-    }) as [RedisUser];
-    const later = [keys.underway, keys.endings, keys.approvals].map((key) => `~${key}`);
-    const before = rules.filter((rule) => !later.includes(rule));
-    expect(before).toHaveLength(rules.length - 3);
-    await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...before);
-    const own = redis.duplicate({ username: name, password: 'secret' });
-    try {
-      const store = await live.over(own);
-      const old = new Stage({ ...stage.world, store });
-      await old.submitTasks('r', [...aRunOf('r', ['a']), ...aRunOf('r', ['b after a'], { requiresApproval: true })]);
-      const holder = 'ann-k3j9x2';
-      for (const id of ['r.a', 'r.b']) {
-        const claim = await store.claim({ id, holder, redelivered: false });
-        if (claim.outcome !== 'granted') throw new Error(`${id} is ${claim.outcome}`);
-        await store.settle({ id, token: claim.token, holder, verdict: COMPLETE });
-        if (id === 'r.a') await store.approve('r.b');
-      }
-      expect(await live.store.findRun('r')).toMatchObject({ status: 'completed', done: 2 });
-      expect(await live.store.popFinishedRuns(9)).toEqual([]);
-    } finally {
-      own.disconnect();
-      await redis.call('ACL', 'DELUSER', name);
-    }
-  });
-
   it('lets the Redis user of an agent retire a dead task and record a success', async () => {
     const { redis, keys } = live;
     const [{ name, rules }] = redisUsers(keys.prefix, {

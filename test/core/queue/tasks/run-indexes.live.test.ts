@@ -5,7 +5,6 @@ import { newRunId } from '../../../../src/base/time/clock.js';
 import { labelDigest } from '../../../../src/core/queue/tasks/redis/run-indexes.js';
 import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
 import { joinTaskStores } from '../../../../src/modules/storage/partitions/tasks.js';
-import { type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
@@ -54,26 +53,6 @@ it('lists trees whose members are in several partitions', async () => {
   } finally {
     await other.close();
   }
-});
-
-it('accepts tasks from a Redis user whose ACL predates the indexes, and a manager indexes them', async () => {
-  const { redis, keys, store } = live;
-  const agents = [{ id: 'ann', pool: false, kind: 'full' as const, capabilities: [] }];
-  const [{ name, rules }] = redisUsers(keys.prefix, { agents, users: [] }) as [RedisUser];
-  const before = rules.filter((rule) => !/:(tree:\*|label:\*|indexed)$/.test(rule));
-  expect(new Set(before).size).toBe(new Set(rules).size - 3);
-  await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...before);
-  const own = redis.duplicate({ username: name, password: 'secret' });
-  try {
-    await submitChildren(await live.over(own));
-  } finally {
-    own.disconnect();
-    await redis.call('ACL', 'DELUSER', name);
-  }
-  expect(await lists()).toEqual([[], []]);
-  expect(await store.completeIndexes(signal)).toBe(2);
-  expect(await lists()).toEqual([BOTH, BOTH]);
-  expect(await store.completeIndexes(signal)).toBe(0);
 });
 
 it('indexes the descendants that an earlier version stored, and drops those that it deleted', async () => {

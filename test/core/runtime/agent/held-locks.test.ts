@@ -23,11 +23,6 @@ const LOSSES: Record<string, (lock: string) => Promise<unknown>> = {
     locks().listeners.clear();
     return force(lock);
   },
-  'a forced release by an earlier version': async (lock) => {
-    const { revoked } = locks();
-    await force(lock);
-    locks().revoked = revoked;
-  },
 };
 
 const TICK_MS = 10_000;

@@ -1,10 +1,8 @@
 // With `tenant`, every list has exactly the work of that tenant, wherever the work is stored.
 
-import { keysFor } from '../../../../src/app/catalog.js';
 import type { Client } from '../../../../src/app/client/client.js';
 import { connect } from '../../../../src/app/client/connect.js';
-import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { taskIndexer } from '../../../../src/core/queue/tasks/recovery/indexer.js';
+import { EPOCH } from '../../../../src/core/queue/tasks/keys.js';
 import { agent, capability, workflow } from '../../../../src/index.js';
 import { Chance } from '../../../../src/interfaces/testing/index.js';
 import { environmentOf, json } from '../../../interfaces/cli/terminal.js';
@@ -159,9 +157,7 @@ async function checkChanges(client: Client, api: Caller, work: readonly Work[]):
       .sort(),
   );
   expect(await post('replay', { select: { tenant: replaying, ids }, limit: 1 })).toMatchObject({ redriven: 1 });
-  const { id: replay } = await post('replay', { select: { tenant: replaying }, limit: 2, background: true });
-  // An earlier version ignores the tenant, so the request names the dead letters.
-  expect((await client.instance.ports.replays.find(replay))!.request).toHaveProperty('filter.ids.length', 2);
+  await post('replay', { select: { tenant: replaying }, limit: 2, background: true });
   await eventually(
     () => client.tasks({ tenant: replaying, capability: 'broken' }),
     (tasks) => tasks.length === 3 && tasks.every(({ deaths }) => deaths === 2),
@@ -215,7 +211,7 @@ it('lists only the work of the tenant in Redis, also work that an earlier versio
       expect(indexes).not.toEqual([]);
       for (const key of indexes) await redis.del(key);
       for (const key of await redis.keys(`*${prefix}*:run:*`)) await redis.hdel(key, 'sm');
-      await client.instance.ports.tasks.suspendTenantIndexes();
+      for (const key of await redis.keys(`*${prefix}*:epoch`)) await redis.hdel(key, EPOCH.has_tenant_indexes.stored);
     },
     () => client.instance.ports.tasks.completeIndexes(new AbortController().signal),
     async () => {
@@ -227,39 +223,6 @@ it('lists only the work of the tenant in Redis, also work that an earlier versio
       }
     },
   ]));
-
-it('finds the work of an earlier version while it is connected, and indexes it once it has left', async () => {
-  const w = await world();
-  const { instance } = w.client;
-  const keys = keysFor(w.keyPrefix);
-  const clock = new ManualClock();
-  const indexer = taskIndexer(Object.create(instance, { ports: { value: { ...instance.ports, clock } } }));
-  const older = w.redis.duplicate();
-  try {
-    await older.subscribe(keys.instanceChannel('older'));
-    await indexer.start();
-    w.note('nobody', ['leaf']);
-    const { id } = await w.client.submit('leaf', {}, { tenant: 'acme' });
-    const afterTurns = (read: () => Promise<unknown>) =>
-      eventually(() => {
-        clock.advance(10_000);
-        return read();
-      }, Boolean);
-    await instance.ports.tasks.completeIndexes(new AbortController().signal);
-    await afterTurns(async () => {
-      await Promise.all([w.redis.del(keys.tenantRuns('acme')), w.redis.hdel(keys.indexed, id)]);
-      return (
-        (await w.client.tasks({ tenant: 'acme' })).length === 1 && !(await w.redis.exists(keys.tenantRuns('acme')))
-      );
-    });
-    await older.unsubscribe();
-    await afterTurns(() => w.redis.zscore(keys.tenantRuns('acme'), id));
-  } finally {
-    older.disconnect();
-    await indexer.stop();
-    await w.close();
-  }
-});
 
 describeWithPostgres('the archive', () => {
   it('lists only the work of the tenant, also trees that an earlier version archived', async () =>

@@ -2,9 +2,7 @@
 // from storing their tasks. Otherwise a repair would make room for the very tasks that it has yet to reach.
 
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
-import type { Delivery, PulledDelivery } from '../../../../base/bus/port.js';
-import { BrokerRefused } from '../../../../base/errors/errors.js';
-import { errorRecord } from '../../../../base/errors/record.js';
+import type { Delivery } from '../../../../base/bus/port.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
@@ -152,14 +150,7 @@ export class HeldWaitlists {
     const { ports, config } = this.#instance;
     const queue = queueOf(config.MUSTER_PREFIX, name);
     for (let tries = 0; tries < RETRIES && ports.bus.state !== 'connecting'; tries++) {
-      let delivery: PulledDelivery | undefined;
-      try {
-        delivery = await ports.bus.get(queue);
-      } catch (error) {
-        // The logins of earlier versions may not read waitlists. The report counts these tasks as missed.
-        if (errorRecord(error).code === BrokerRefused.code) return false;
-        throw error;
-      }
+      const delivery = await ports.bus.get(queue);
       if (delivery !== undefined) {
         // The tickets count a task once, but an interrupted manager may have waitlisted it twice.
         if (held.length === 0) list.size = Math.max(list.size, delivery.behind + 1);

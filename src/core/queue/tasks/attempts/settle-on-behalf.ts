@@ -155,7 +155,7 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
 
 async function judge(instance: CoreInstance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;
-  const { id, capability, startedAt, tenant, token } = attempt;
+  const { id, capability, tenant, token } = attempt;
   const of = { capability, tenant, ...breakerOwner(await instance.agents(), holder) };
   const limits = limitsOf((await instance.agents()).offered(of.agent, capability));
   const ignore = limits === false ? [] : limits.ignore;
@@ -163,12 +163,9 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
   const [result, error] = judgement;
   if (limits !== false) breakers.latest.record(of, result, true);
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
-  const beganAt = Date.parse(startedAt ?? history.at(-1)?.started_at ?? '');
   // A compensation is no probe, and its success does not show that the workflow itself works.
   if (
-    attempt.isCompensation
-      ? result !== 'failed'
-      : await wasProbe(instance, extended(of, { holder, token, beganAt }), judgement)
+    attempt.isCompensation ? result !== 'failed' : await wasProbe(instance, extended(of, { holder, token }), judgement)
   )
     return;
   if (result === 'released' || limits === false) return;
@@ -182,17 +179,14 @@ export const proberOf = (holder: string, token: number): string => `${holder}#${
 /** Counts the attempt as a probe if it has reserved one. */
 async function wasProbe(
   { breakers }: CoreInstance,
-  of: AgentCapability & { readonly holder: string; readonly token: number; readonly beganAt: number },
+  of: AgentCapability & { readonly holder: string; readonly token: number },
   [result, error]: CountedResult,
 ): Promise<boolean> {
   const { known } = breakers;
   let was = false;
   for (const name of namesOf(of)) {
-    const { state, since, probe } = known.state(name) ?? {};
-    // An earlier version reserves the probe before the claim, and so without the token. The start of an attempt is
-    // stored in whole ms, whereas a manual clock has fractions.
-    const prefix = of.beganAt >= Math.floor(since ?? 0) ? `${of.holder}#` : `${proberOf(of.holder, of.token)}#`;
-    if (state === 'half_open' && probe?.holder.startsWith(prefix) === true) {
+    const { state, probe } = known.state(name) ?? {};
+    if (state === 'half_open' && probe?.holder.startsWith(`${proberOf(of.holder, of.token)}#`) === true) {
       was = true;
       await breakers.probed(name, probe.holder, result, error);
     }

@@ -34,10 +34,9 @@ export interface MarkRequest {
   readonly by: string;
 }
 
-/** 'denied': the caller's Redis user was created by an earlier version, and has no access to the marks. */
 export type MarkAnswer =
   | { readonly outcome: 'marked'; readonly root: string; readonly mark: CancelMark }
-  | { readonly outcome: 'unknown' | 'denied' };
+  | { readonly outcome: 'unknown' };
 
 export interface CoveredTask {
   readonly id: string;

@@ -1,9 +1,7 @@
 // Cancels trees: stores a mark (store.ts), and then sweeps the tasks that it covers. Every step is idempotent, and a
 // manager repeats each sweep, so the caller may die at any point after the mark is stored.
 
-import { reportFailure } from '../../../../base/async/service.js';
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
-import { NotSupported } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { Emitter } from '../../../emitter.js';
@@ -45,12 +43,6 @@ export interface TreeCancellerDeps {
 /** The number of tasks that are cancelled concurrently. */
 const BATCH = 100;
 
-const NoAccess = () =>
-  NotSupported(
-    'This Redis user was created by an earlier version, and cannot cancel descendants',
-    "Update the users with 'muster access apply'",
-  );
-
 export class TreeCanceller {
   readonly #deps: TreeCancellerDeps;
 
@@ -64,28 +56,20 @@ export class TreeCanceller {
     const request = { id, isRun: false, by: by ?? '' };
     let marked = await this.#mark(request);
     if (marked.outcome === 'unknown' && (await backup?.recover(id))) marked = await this.#mark(request);
-    if (marked.outcome !== 'marked') throw marked.outcome === 'denied' ? NoAccess() : TaskNotFound(id);
+    if (marked.outcome !== 'marked') throw TaskNotFound(id);
     const own = await cancel(id, 'cancelled_by_request', undefined, by);
     return { ...own, descendants: (await this.#sweep(marked.root, marked.mark)).length };
   }
 
   /** Cancels the tasks of a run and their descendants. */
   async cancelRun(run: string, by?: string): Promise<CancelledRun> {
-    const { tasks, backup, emitter, cancel } = this.#deps;
+    const { tasks, backup } = this.#deps;
     if (backup !== undefined && (await tasks.runTasks(run)).length === 0) await backup.recoverUnfinished(run);
     const marked = await this.#mark({ id: run, isRun: true, by: by ?? '' });
-    if (marked.outcome === 'marked') {
-      const ended = await this.#sweep(marked.root, marked.mark);
-      const cancelled = ended.filter((id) => id === run || splitTaskId(id).run === run).length;
-      return { cancelled, descendants: ended.length - cancelled };
-    }
-    if (marked.outcome === 'unknown') throw TaskNotFound(run);
-    reportFailure(emitter, 'cancel descendants', NoAccess());
-    // In reverse order: cancelling a task may release its dependents, and most of them were submitted later.
-    let count = 0;
-    for (const id of [...(await tasks.runTasks(run))].reverse())
-      if ((await cancel(id, 'cancelled_by_request', undefined, by)).cancelled) count += 1;
-    return { cancelled: count, descendants: 0 };
+    if (marked.outcome !== 'marked') throw TaskNotFound(run);
+    const ended = await this.#sweep(marked.root, marked.mark);
+    const cancelled = ended.filter((id) => id === run || splitTaskId(id).run === run).length;
+    return { cancelled, descendants: ended.length - cancelled };
   }
 
   /** Carries out a sweep that a manager has reserved. The marks are kept as long as a task that they cover. */

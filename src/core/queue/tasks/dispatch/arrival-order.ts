@@ -10,7 +10,7 @@ import type { TaskStore } from '../store.js';
 
 const POLL_MS = 20;
 const MAX_WAIT_MS = 2000;
-/** After a wait in vain, this process does not wait for this long: the managers may be of an earlier version. */
+/** After a wait in vain, this process does not wait for this long: no manager may be storing tasks. */
 const IMPATIENT_MS = 60_000;
 
 interface Ports {

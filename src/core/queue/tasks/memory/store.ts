@@ -423,8 +423,6 @@ class MemoryTaskStore implements TaskStore {
 
   async repairBacklog(): Promise<void> {}
 
-  async suspendTenantIndexes(): Promise<void> {}
-
   async dispatched(...[tasks, recheckMs]: Parameters<TaskStore['dispatched']>): Promise<void> {
     this.#world.carryOut({ do: 'dispatched', tasks, recheckMs });
   }

@@ -70,8 +70,6 @@ export interface TaskRepair {
    * unfinished tasks, if budgets can expire in this store.
    */
   completeIndexes(signal: AbortSignal, onBudgets?: (roots: readonly string[]) => Promise<unknown>): Promise<number>;
-  /** Makes lists by tenant scan all runs, until completeIndexes() has finished again. */
-  suspendTenantIndexes(): Promise<void>;
   /** Rereads a task and makes its index entries consistent with its state. */
   repair(request: RepairRequest): Promise<RepairAnswer>;
   recount(request: RecountRequest): Promise<RecountAnswer>;

@@ -100,22 +100,12 @@ export function taskFields(task: NewTask): (string | number)[] {
     order_key: task.orderKey,
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
-    merged: mergedMark(task),
   });
   const { lineage } = task;
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
   const untrusted = lineage.untrusted && markJson(lineage.untrusted);
   return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels, untrusted }));
-}
-
-/**
- * Keeps earlier versions from comparing a task with its published message, which they would dead-letter as a conflict.
- * The oldest skip the comparison if the field `merged` is set, and the others if it is not 0.
- */
-function mergedMark({ hasDerivedFields, hasPriorityOfKey }: NewTask): number | undefined {
-  if (hasDerivedFields === true) return -1;
-  return hasPriorityOfKey === true ? 0 : undefined;
 }
 
 /** The hash fields shared by all tasks of one call. `own` is their run. */

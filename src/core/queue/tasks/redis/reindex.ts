@@ -31,7 +31,7 @@ export async function completeIndexes(
     await onBudgets?.([...new Set(roots)]);
     added += approvals + (await reindex(connection, unindexed));
   }
-  await setTenantsIndexed(connection, true);
+  await markTenantsIndexed(connection);
   let cursor = '0';
   do {
     const [next, entries] = await withStoreErrors(() => redis.hscan(keys.indexed, cursor, 'COUNT', BATCH));
@@ -42,9 +42,9 @@ export async function completeIndexes(
   return added;
 }
 
-export async function setTenantsIndexed({ redis, keys }: TaskConnection, isIndexed: boolean): Promise<void> {
+async function markTenantsIndexed({ redis, keys }: TaskConnection): Promise<void> {
   const field = EPOCH.has_tenant_indexes.stored;
-  await writeAll(redis, keys.prefix, [isIndexed ? ['HSET', keys.epoch, field, '1'] : ['HDEL', keys.epoch, field]]);
+  await writeAll(redis, keys.prefix, [['HSET', keys.epoch, field, '1']]);
 }
 
 /** Adds tasks to the indexes of their root, labels and tenant. Resolves to the number of tasks that were missing. */

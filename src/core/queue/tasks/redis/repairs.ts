@@ -14,7 +14,7 @@ import type {
 import type { TaskStore } from '../store.js';
 import type { TaskCount } from '../store-types.js';
 import type { TaskConnection } from './connection.js';
-import { completeIndexes, reindex, setTenantsIndexed } from './reindex.js';
+import { completeIndexes, reindex } from './reindex.js';
 import { readyTasks } from './replies.js';
 import { taskScript } from './scripts.js';
 
@@ -40,10 +40,6 @@ export function taskRepairs(connection: TaskConnection) {
   return {
     completeIndexes(...args: Parameters<TaskStore['completeIndexes']>): Promise<number> {
       return completeIndexes(connection, ...args);
-    },
-
-    suspendTenantIndexes(): Promise<void> {
-      return setTenantsIndexed(connection, false);
     },
 
     async countTasks(run: string): Promise<readonly TaskCount[]> {

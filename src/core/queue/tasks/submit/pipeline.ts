@@ -5,7 +5,6 @@
 import { BrokerUnavailable, InvalidInput, Throttled } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { checkColocated, isSpread } from '../../../../base/partitions.js';
-import { isDenied } from '../../../../base/redis/store-errors.js';
 import { backlogFull } from '../../backlog/caps.js';
 import type { BudgetTerms } from '../../budgets/contract.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../../budgets/open.js';
@@ -159,8 +158,5 @@ async function openRootBudget(
     if ((await isKnown(id)) || (owner !== id && (await isKnown(owner)))) return true;
     // A recovery restores the budget before it stores the task.
     return isUsed && (await backup?.recover(owner)) === true;
-  }).catch((error) => {
-    // The Redis users of releases without budgets may not read them, and must still be able to submit.
-    if (terms.budget !== undefined || !isDenied(error)) throw error;
   });
 }

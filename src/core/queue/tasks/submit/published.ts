@@ -3,10 +3,9 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
-import { toClass } from '../../../../base/priority.js';
 import { storeFull } from '../../../../base/redis/memory.js';
 import { backlogFull } from '../../backlog/caps.js';
-import type { PublishedTask, SingleTaskSpec, Task } from '../contract.js';
+import type { PublishedTask, Task } from '../contract.js';
 import { OrderKeyFull } from '../errors.js';
 import type { Origin } from '../origin.js';
 import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from '../prepare.js';
@@ -70,7 +69,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
 
   async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
     const { tasks, limits, storeTime } = this.#writer.deps;
-    const { kind, stated, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
+    const { kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
     let spec = placed!;
     if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const record = prepareTask(id, spec, origin.traceparent, limits);
@@ -82,19 +81,12 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       reply,
       waitlisted,
       startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
-      hasPriorityOfKey: stated.priority === undefined && record.priority !== toClass(undefined),
-      hasDerivedFields: this.#hasDerivedFields(spec),
     };
     Object.assign(record, arrival);
     if (kind === 'new') return [record];
     // A task that is running must not wait, because it would then run again.
     if (kind === 'begun') return [withoutDebounce({ ...record, notBefore: undefined, orderKey: undefined })];
     return [withoutDebounce(record)];
-  }
-
-  #hasDerivedFields({ assigned_to, order_key, unique }: SingleTaskSpec): boolean {
-    const { task, stated } = this.#published;
-    return assigned_to !== stated.assigned_to || order_key !== task.order_key || unique?.key !== task.unique?.key;
   }
 
   store({ origin }: Placed, [record]: readonly NewTask[], { watermark }: Entrance): Promise<SubmitAnswer> {

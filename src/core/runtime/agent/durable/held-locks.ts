@@ -147,11 +147,10 @@ export class HeldLocks {
   }
 
   async #readRevision(): Promise<{ readonly now: number; readonly revision: string } | undefined> {
-    const { ports, locks, emitter } = this.#instance;
+    const { ports, emitter } = this.#instance;
     try {
       const { now, revision } = await ports.locks.revision(this.#host.id, this.#host.token);
-      // Processes before release 0.4 only send a notice when they force-release a lock.
-      return revision === undefined ? undefined : { now, revision: `${revision} ${locks.forcedNotices}` };
+      return revision === undefined ? undefined : { now, revision };
     } catch (error) {
       reportFailure(emitter, 'check a lock', error);
       return undefined;

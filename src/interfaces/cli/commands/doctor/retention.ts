@@ -24,15 +24,6 @@ export async function retentionFindings(stores: Stores): Promise<Finding[]> {
       effect: 'the longest periods apply, and shorter ones would as soon as their managers are the only ones running',
       next: 'give all managers the same MUSTER_RETENTION_MS, MUSTER_STREAM_RETENTION_MS and MUSTER_DEAD_LETTER_RETENTION_MS',
     });
-  const earlier = managers.filter((manager) => proposals[manager] === undefined);
-  if (earlier.length > 0)
-    findings.push({
-      check,
-      level: 'note',
-      cause: `managers of an earlier version are running: ${earlier.join(', ')}`,
-      effect: 'a change of the policy does not reach all stored work',
-      next: 'upgrade them',
-    });
   const old = policy.lettersMs > 0 ? 0 : await countLetters(stores, (await stores.schedules.now()) - policy.tasksMs);
   if (old > 0)
     findings.push({

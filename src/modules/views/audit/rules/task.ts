@@ -235,7 +235,7 @@ function checkLimit(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
   const { state } = record;
   const findings: Finding[] = [];
   const holds = state === 'ready' || state === 'running' ? readUses(record.limit).map(({ key }) => key) : [];
-  // A ready task holds its slots only if a bus-only agent may take it, or an earlier version admitted it.
+  // A ready task holds its slots only if a release up to 0.6 admitted it.
   for (const key of state === 'running' ? holds : []) {
     if (!seen.slots.includes(key))
       findings.push(found(seen, 'slot', `it is ${state}, but holds no slot of its limit '${key}'`));

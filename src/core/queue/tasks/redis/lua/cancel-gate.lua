@@ -7,8 +7,7 @@ local has_marks = {}
 
 -- The module, if the root has marks | nil. Costs one command per root and call.
 local function marks_of(root)
-  -- Redis users created by an earlier version have no access to this key.
-  if has_marks[root] == nil then has_marks[root] = redis.pcall('EXISTS', KEY.cancelled(root)) == 1 end
+  if has_marks[root] == nil then has_marks[root] = redis.call('EXISTS', KEY.cancelled(root)) == 1 end
   return has_marks[root] and lazy.cancel_marks or nil
 end
 

@@ -184,7 +184,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   end
   if is_bus_only(holder) then
     redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
-    redis.pcall('SET', KEY.queued(task.capability), now + QUEUED_MS, 'PX', QUEUED_MS)
+    redis.call('SET', KEY.queued(task.capability), now + QUEUED_MS, 'PX', QUEUED_MS)
   end
   if not leased[holder] then
     leased[holder] = true

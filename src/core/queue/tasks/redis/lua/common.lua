@@ -243,7 +243,7 @@ local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_a
 -- only tasks that need an approval have.
 local function stop_asking(id, approval)
   if not approval or tonumber(approval) == 0 then return end
-  redis.pcall('ZREM', KEY.approvals, encode_approval(id, approval))
+  redis.call('ZREM', KEY.approvals, encode_approval(id, approval))
   redis.call('HSET', KEY.task(id), TASK.approval, 0)
 end
 
@@ -251,7 +251,7 @@ local function ask_for_approval(id, since)
   local key = KEY.task(id)
   stop_asking(id, redis.call('HGET', key, TASK.approval))
   redis.call('HSET', key, TASK.approval, string.format('%.0f', since))
-  redis.pcall('ZADD', KEY.approvals, 0, encode_approval(id, since))
+  redis.call('ZADD', KEY.approvals, 0, encode_approval(id, since))
 end
 
 -- Requests a blocked task's approval if that is its only remaining wait.
@@ -418,16 +418,13 @@ local function workflow_type(labels)
   return labels and cjson.decode((string.gsub(labels, '\\ud[89a-f]%x%x', '\\ufffd'))).workflow_type or ''
 end
 
--- Redis users created by an earlier version lack access to some newer keys. Where such a key is not essential, the
--- scripts access it with redis.pcall.
-
 -- Marks a new or reopened run as running.
 local function mark_run_running(run)
   local key = KEY.run(run)
   redis.call('HSET', key, RUN.state, 'running')
   redis.call('HDEL', key, RUN.finished_at)
   redis.call('ZREM', KEY.retention, run)
-  redis.pcall('HSET', KEY.underway, run, workflow_type(redis.call('HGET', key, RUN.labels)))
+  redis.call('HSET', KEY.underway, run, workflow_type(redis.call('HGET', key, RUN.labels)))
 end
 
 -- Whether a manager archives finished trees, and so wants each run that ends in KEY.archiveDue (archive/lua/watch-ends.lua).
@@ -445,14 +442,14 @@ local function finish_run(id)
   if has_releases() then lazy.pins.run_ended(id) end
   redis.call('ZADD', KEY.retention, now + RETENTION, id)
   if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
-  redis.pcall('HDEL', KEY.underway, id)
+  redis.call('HDEL', KEY.underway, id)
   if run.awaited then awaited_ends[#awaited_ends + 1] = encode_target('run', id) end
   local ms = now - (tonumber(run.submitted_at) or now)
   -- For logs and metrics. The caller may be a CLI command that has neither, so a manager consumes this list. If no
   -- manager is running, the oldest entries are dropped.
   local ending = { run = id, status = state, ms = ms, type = workflow_type(run.labels) }
-  redis.pcall('RPUSH', KEY.endings, cjson.encode(ending))
-  redis.pcall('LTRIM', KEY.endings, -10000, -1)
+  redis.call('RPUSH', KEY.endings, cjson.encode(ending))
+  redis.call('LTRIM', KEY.endings, -10000, -1)
   notify_watchers(
     id,
     run.owner,

@@ -58,7 +58,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if task.state == 'ready' then
     redis.call('ZREM', KEY.ready(task.priority), id)
     -- Count the message left in the queue, so that a manager can purge the queue if no agent consumes it.
-    if not task.withheld_by then redis.pcall('HINCRBY', KEY.leftovers, task.capability, 1) end
+    if not task.withheld_by then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
   elseif task.state == 'scheduled' or task.state == 'retrying' then
     redis.call('ZREM', KEY.timers, id)
   elseif task.state == 'running' then

@@ -24,8 +24,8 @@ local KEPT_MS = 60000
 -- consume only queues and need not be registered.
 local function read_queued_until(capability)
   if not queued_until[capability] then
-    local noted = redis.pcall('GET', KEY.queued(capability))
-    queued_until[capability] = type(noted) == 'string' and tonumber(noted) or 0
+    local noted = redis.call('GET', KEY.queued(capability))
+    queued_until[capability] = tonumber(noted or '') or 0
   end
   return queued_until[capability]
 end
@@ -34,7 +34,7 @@ end
 local function use_queues(capability)
   if read_queued_until(capability) >= now + CROWDED_MS / 2 then return end
   queued_until[capability] = now + CROWDED_MS
-  redis.pcall('SET', KEY.queued(capability), now + CROWDED_MS, 'PX', KEPT_MS)
+  redis.call('SET', KEY.queued(capability), now + CROWDED_MS, 'PX', KEPT_MS)
 end
 
 local function count_running(instance)
@@ -45,9 +45,9 @@ end
 -- The agents that accept assigned tasks of a capability, or none if assignment would starve other agents.
 local function read_openings(capability)
   local key = KEY.openings(capability)
-  local entries = redis.pcall('HRANDFIELD', key, MAX_COMPARED, 'WITHVALUES')
-  if entries.err or #entries == 0 then return {} end
-  -- HTTP agents and agents of earlier versions consume only queues.
+  local entries = redis.call('HRANDFIELD', key, MAX_COMPARED, 'WITHVALUES')
+  if #entries == 0 then return {} end
+  -- HTTP and bus-only agents consume only queues.
   if redis.call('HLEN', KEY.offers(capability)) > redis.call('HLEN', key) then return {} end
   local list = {}
   -- An agent with no slots may have an open breaker, and needs a queued task for its probe.

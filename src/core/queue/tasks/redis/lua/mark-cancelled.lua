@@ -2,7 +2,7 @@
 -- Marks a task or run as cancelled with its descendants.
 --
 -- ARGV[4..]: id; 1 if it names a run | 0; the requester
--- Reply: {"marked", root, mark} | {"unknown"} | {"denied"}: the caller's Redis user has no access to the marks
+-- Reply: {"marked", root, mark} | {"unknown"}
 
 -- @include prelude
 -- @include cancel-gate
@@ -19,7 +19,6 @@ local task = HMGET(KEY.task(first), TASK.state, TASK.root)
 if not task.state or is_open(first) then return { 'unknown' } end
 local root = task.root or split(first)
 local marks = lazy.cancel_marks
-if type(redis.pcall('EXISTS', KEY.cancelled(root))) ~= 'number' then return { 'denied' } end
 marks.request_sweep(root)
 -- Later than the previous mark even within one ms, so that no exemption from that one applies.
 local previous = redis.call('HGET', KEY.cancelled(root), top)

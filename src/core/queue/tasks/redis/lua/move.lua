@@ -25,7 +25,7 @@ local function move(given)
   if can_expire(task) then return { 'expiring' } end
   if state == 'ready' or task.queued_for then
     mark_spare(id, task)
-    redis.pcall('HINCRBY', KEY.leftovers, task.capability, 1)
+    redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
   end
 
   -- Its positions at limits and locks are named after its capability, which may also declare limits.

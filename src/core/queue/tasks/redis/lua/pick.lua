@@ -95,7 +95,7 @@ end
 local function record_spare(id, task)
   mark_spare(id, task)
   -- So that a manager can purge the queue if no agent consumes it.
-  if not task.assigned_to then redis.pcall('HINCRBY', KEY.leftovers, task.capability, 1) end
+  if not task.assigned_to then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
 end
 
 local function start_listed(request, id, task, list)

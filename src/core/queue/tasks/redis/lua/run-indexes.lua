@@ -5,9 +5,7 @@
 -- `names`: keys without the prefix, separated by spaces (run-indexes.ts). `at`: the run's score in the index of all
 -- runs. -> true if the run was missing from an index
 local function index_run(run, at, names, is_new)
-  -- Redis users created by an earlier version have no access to these keys. A manager adds the missing entries.
-  local known = is_new and redis.pcall('HSET', KEY.indexed, run, names) or redis.pcall('HGET', KEY.indexed, run)
-  if type(known) == 'table' then return false end
+  local known = is_new and redis.call('HSET', KEY.indexed, run, names) or redis.call('HGET', KEY.indexed, run)
   local all, is_changed = is_new and names or known or '', false
   for name in string.gmatch(names, '%S+') do
     if redis.call('ZADD', PREFIX .. ':' .. name, at, run) == 1 then is_changed = true end
@@ -21,7 +19,7 @@ end
 
 local has_indexes
 local function unindex_run(run)
-  if has_indexes == nil then has_indexes = redis.pcall('EXISTS', KEY.indexed) == 1 end
+  if has_indexes == nil then has_indexes = redis.call('EXISTS', KEY.indexed) == 1 end
   local names = has_indexes and redis.call('HGET', KEY.indexed, run)
   if not names then return end
   for name in string.gmatch(names, '%S+') do

@@ -27,8 +27,6 @@ local function store_class()
   if task.locks then lazy.task_locks.change_class(id, task) end
   task.submitted_priority = task.submitted_priority or previous
   redis.call('HSET', key, TASK.submitted_priority, task.submitted_priority)
-  -- Earlier versions then do not compare the task with the message in which another program published it.
-  redis.call('HSETNX', key, TASK.merged, 0)
   local body = redis.call('GET', KEY.body(id))
   if body then
     redis.call('SET', KEY.body(id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1)))
@@ -42,7 +40,7 @@ if state == 'ready' and task.withheld_by then
   lazy.gates.withhold(id, task, task.withheld_by)
 elseif state == 'ready' then
   redis.call('ZREM', KEY.ready(previous), id)
-  redis.pcall('HINCRBY', KEY.leftovers, task.capability, 1)
+  redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
   release_reservation(id, task)
   store_class()
   -- A task that becomes less urgent must let the tasks that wait at its limits go first.

@@ -24,7 +24,7 @@ return each_call(function(given)
       local kept = KEY.kept(is_alone(id, task.digest) and id or split(id))
       if task.state then
         redis.call('ZADD', kept, 'NX', NOW, reader)
-        redis.pcall('PERSIST', kept)
+        redis.call('PERSIST', kept)
       elseif split(id) == id then
         redis.call('ZADD', kept, 'NX', NOW, reader)
         redis.call('PEXPIRE', kept, digits(RESERVED_MS))
