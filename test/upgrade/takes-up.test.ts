@@ -132,14 +132,7 @@ describe.each(RELEASES)('the data of release %s', (release) => {
 
   it('keeps agents, limits and breakers as they were left', async () => {
     const agents = await w.client.agents({ include_offline: true });
-    expect(agents.map(({ agent }) => agent.agent_id).sort()).toEqual([
-      'ann',
-      'bob',
-      'cat',
-      'dan',
-      'eve',
-      'fay',
-    ]);
+    expect(agents.map(({ agent }) => agent.agent_id).sort()).toEqual(['ann', 'bob', 'cat', 'dan', 'eve', 'fay']);
     const eve = {
       kind: 'http',
       draining: true,

@@ -246,8 +246,6 @@ local function use_turn(key, waiter, weight)
   set_class_order(key, waiter.class_order)
 end
 
-local function is_resumed(key, id)
-  return may_have_resumed(key) and redis.call('ZSCORE', KEY.resumed(key), id) ~= false
-end
+local function is_resumed(key, id) return may_have_resumed(key) and redis.call('ZSCORE', KEY.resumed(key), id) ~= false end
 
 local function first_resumed(key) return may_have_resumed(key) and redis.call('ZRANGE', KEY.resumed(key), 0, 0)[1] end
