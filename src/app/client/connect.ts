@@ -44,9 +44,7 @@ import { waitToStart } from './wait-to-start.js';
 
 export interface ConnectOptions {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
-  readonly settings?: Partial<
-    Record<keyof Config | 'MUSTER_AMQP_URL' | 'MUSTER_REDIS_URL' | 'MUSTER_PACK', string | number>
-  >;
+  readonly settings?: Partial<Record<keyof Config | 'MUSTER_AMQP_URL' | 'MUSTER_REDIS_URL', string | number>>;
   /** The application's middleware, logger and metrics registry. */
   readonly hooks?: Hooks;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
