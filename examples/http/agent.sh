@@ -11,7 +11,7 @@ field() { # NAME JSON: the first value with that name
   printf '%s' "$2" | grep -o "\"$1\":\"\{0,1\}[^\",}]*" | head -n 1 | sed 's/^[^:]*:"\{0,1\}//'
 }
 register() {
-  joined=$(call POST /register "{\"agent_id\":\"$1\",\"agent_name\":\"$1\",\"defaults\":\"0.3\",\"capabilities\":[{\"name\":\"$2\"}]}") || return 1
+  joined=$(call POST /register "{\"agent_id\":\"$1\",\"agent_name\":\"$1\",\"capabilities\":[{\"name\":\"$2\"}]}") || return 1
   instance=$(field instance "$joined")
 }
 

@@ -15,7 +15,7 @@ import pika
 
 prefix = os.environ.get("MUSTER_PREFIX", "muster")
 agent, capability = sys.argv[1], sys.argv[2]
-card = {"agent_id": agent, "agent_name": agent, "asks_to_start": True, "defaults": "0.3"}
+card = {"agent_id": agent, "agent_name": agent, "asks_to_start": True}
 card["capabilities"] = [{"name": capability, "description": "Shouts.", "parameters": {"text": "str"}}]
 parameters = pika.URLParameters(os.environ["AMQP_URL"])
 user = parameters.credentials.username  # RabbitMQ refuses any other user_id, so Muster knows the sender

@@ -111,7 +111,7 @@ func (a *agent) serve() {
 // register returns the interval of heartbeats.
 func (a *agent) register() time.Duration {
 	offer := object{"name": a.capability, "parameters": object{"text": "str"}}
-	card := object{"agent_id": a.id, "agent_name": a.id, "asks_to_start": true, "defaults": "0.3", "capabilities": []object{offer}}
+	card := object{"agent_id": a.id, "agent_name": a.id, "asks_to_start": true, "capabilities": []object{offer}}
 	seconds := a.report("agent.register", object{"agent": card}).HeartbeatSeconds
 	if seconds == 0 {
 		log.Fatal("the card was refused, or the manager is older than 0.3")

@@ -101,7 +101,7 @@ public class Main {
 
     JsonNode register() {
       var offer = Map.of("name", capability, "parameters", Map.of("text", "str"));
-      var card = Map.of("agent_id", id, "agent_name", id, "asks_to_start", true, "defaults", "0.3", "capabilities", List.of(offer));
+      var card = Map.of("agent_id", id, "agent_name", id, "asks_to_start", true, "capabilities", List.of(offer));
       return report("agent.register", Map.of("agent", card));
     }
 

@@ -103,7 +103,7 @@ describe('work that began at level 0.2', () => {
       await flow.step('reserve', () => null, { undo: () => ran.push('undo') });
       await flow.approval('ship');
       const ship = async () => void (await client.submit('idle', { tries: ran.push('try') }));
-      await flow.step('ship', ship).catch(() => flow.step('apologize', () => ran.push('apologize')));
+      await flow.step('submit', ship).catch(() => flow.step('apologize', () => ran.push('apologize')));
     });
     const { id } = await suspendedAtLevel02(sale, { budget: { usd: 1 } });
     await client.approve(id);
