@@ -10,9 +10,9 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
 import { type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
-import { ANSWER_KEY } from './answer-key.js';
 import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests, recordKey } from './identity.js';
+import { twinsAmong, withImpliedKey } from './level-0.2.js';
 import { digestsIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { CLAIM_MS, type Identity, type Records } from './records.js';
@@ -38,6 +38,7 @@ export class ExactMatcher {
   readonly #records: Records;
   /** By series and key, or else request: the conversation that has used it last. */
   readonly #latest = new Map<string, string>();
+  readonly #twins = new WeakMap<Series, ReadonlySet<string>>();
 
   constructor(steps: Steps, records: Records) {
     this.#steps = steps;
@@ -91,13 +92,10 @@ export class ExactMatcher {
   /** Level 0.2 allowed equal requests with tools. Only workflow code is certain to make them again in their order. */
   #hasUnmarkedTwin(conversation: string): boolean {
     if (!this.#steps.beganAtLevel02 || this.#records.isDeterministic) return false;
-    const usesTools = ({ name, digests, callsTools }: PastConversation): boolean =>
-      callsTools && digests!.keyed === undefined && !this.#hasFailed(name);
-    return this.#records.inScope().some(({ recorded }) => {
-      const own = recorded.find(({ name }) => name === conversation);
-      if (own?.digests === undefined || own.digests.keyed !== undefined || this.#hasFailed(conversation)) return false;
-      const twins = recorded.filter(({ digests }) => digests && isSameRequest(digests, own.digests!));
-      return twins.length > 1 && twins.some(usesTools);
+    return this.#records.inScope().some((series) => {
+      if (!this.#twins.has(series))
+        this.#twins.set(series, twinsAmong(series.recorded.filter(({ name }) => !this.#hasFailed(name))));
+      return this.#twins.get(series)!.has(conversation);
     });
   }
 
@@ -157,13 +155,8 @@ export class ExactMatcher {
     return isReplaced ? inPlace : undefined;
   }
 
-  /** At level 0.2, the answer of a chat had no key, and the calls of the planner had theirs only as their names. */
   #withImpliedKey({ series, prompt, key }: Call): PastConversation | undefined {
-    if (!this.#steps.beganAtLevel02 || key === undefined || (key !== ANSWER_KEY && key !== prompt.name))
-      return undefined;
-    const [only, ...others] = series.recorded.filter(({ isAside }) => !isAside);
-    const isFree = only !== undefined && series.unclaimed.has(only.number) && only.digests?.keyed === undefined;
-    return isFree && others.length === 0 ? only : undefined;
+    return this.#steps.beganAtLevel02 ? withImpliedKey(series, { key, name: prompt.name }) : undefined;
   }
 
   #ambiguousIn({ unclaimed }: Series): string[] {

@@ -18,7 +18,7 @@ export class Series {
   pass: object | undefined;
   /** The recorded conversations that the code has not begun again, by number. */
   readonly unclaimed = new Map<number, PastConversation>();
-  /** The same, with those that it has. */
+  /** The recorded conversations, including those that the code has begun again. */
   readonly recorded: readonly PastConversation[];
   readonly loops = new Map<string, Loop>();
   #ordinal = 0;

@@ -113,12 +113,10 @@ export class SlotLender {
     this.#ids.splice(this.#ids.indexOf(id), 1);
     if (this.#ids.length > 0 || this.#isOver) return undefined;
     this.#slotTimer?.();
-    if (this.#ids.length === 0) {
-      this.#timer?.();
-      this.#renewal?.();
-      if (this.#isRecorded) this.#deps.recordWait(undefined);
-      this.#isRecorded = false;
-    }
+    this.#timer?.();
+    this.#renewal?.();
+    if (this.#isRecorded) this.#deps.recordWait(undefined);
+    this.#isRecorded = false;
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
     if (signal.aborted) return undefined;
     const back = slot.back(toClass(priority));
