@@ -97,7 +97,6 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     configurationBases: 'schedule',
     configurationChange: 'x7k2p9',
     reserved: 'reviewer',
-    unplaced: [2, 'deploy'],
     beat: 'reviewer',
     breakerWindow: 'capability:deploy',
     breakerReporters: 'capability:deploy',

@@ -137,7 +137,7 @@ export function addressOf({ exchange, routingKey }: { exchange: string; routingK
   if (exchange.endsWith(exchangeName('', 'agent'))) return routingKey;
   const key = plainKey(routingKey);
   if (key !== routingKey) return key.startsWith(agentKey('')) ? key.slice(agentKey('').length) : undefined;
-  // Managers before 0.5 empty an inbox with the empty key.
+  // A message that a release before 0.5 has rescued has the empty key.
   return exchange.endsWith(exchangeName('', 'rescue')) && key !== '' ? key : undefined;
 }
 

@@ -1,21 +1,7 @@
-// Redis keys for the agent registry.
-import type { PriorityClass } from '../../../base/priority.js';
 import { key } from '../../../base/redis/keys.js';
 
 /** The name under which the task store withholds the tasks of a paused capability. */
 export const pauseGate = (capability: string): string => `paused:${capability}`;
-
-/** Only processes of release 0.4 and earlier write these keys, and their logins must still allow them. */
-const mixedFleetKeys = {
-  unplaced: key(
-    (priority: PriorityClass, capability: string) => `unplaced:p${priority}:${capability}`,
-    'zset per priority and capability, only up to release 0.4; least-connections tasks for which no agent has a free slot; TTL 1 min',
-  ),
-  unplacedOrder: key(
-    (capabilities: string) => `unplaced:order:${capabilities}`,
-    "string per list of an agent's capabilities, only up to release 0.4; which class of those tasks is owed a turn; TTL 1 h",
-  ),
-};
 
 export const registryKeys = {
   held: key((instance: string) => `held:${instance}`, 'set per instance; ids of its running tasks'),
@@ -24,7 +10,6 @@ export const registryKeys = {
     'hash; instance -> number of its tasks that occupy no slot because they are waiting for one, or for other tasks; if negative, its stuck slots',
   ),
   reserved: key((agent: string) => `reserved:${agent}`, 'set per agent; tasks sent to its inbox and not yet claimed'),
-  ...mixedFleetKeys,
   learned: key(
     (capability: string) => `learned:${capability}`,
     'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; a second line has the same for each value of a label; TTL 1 min',

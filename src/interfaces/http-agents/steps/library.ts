@@ -17,7 +17,7 @@ export function declareLibrarySteps(request: TurnRequest, roles: Roles, trial: T
   }
 }
 
-/** The Python package of release 0.2 sends no roles. All its bookkeeping steps begin with 'check'. */
+/** For a turn without `roles`. Only the steps that begin with 'check' count as bookkeeping. */
 function impliedRoles({ steps, trace = [] }: TurnRequest): [string, StepRole][] {
   return [...steps.map(({ name }) => name), ...trace.flatMap((event) => ('began' in event ? event.began : []))]
     .map((name): [string, StepRole] => [name, impliedRole(name)])

@@ -56,7 +56,6 @@ export class Configuration implements ConfigurationStore {
   }
 
   async adopt(): Promise<number> {
-    // Agents of release 0.2.0 connect to PostgreSQL themselves unless Redis shows a recent comparison.
     await this.restore();
     let items = 0;
     for (const kind of ALL_KINDS) {

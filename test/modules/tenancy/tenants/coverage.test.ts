@@ -23,7 +23,7 @@ const REDIS = {
   ),
   emptiedByCancelling: words(
     'orderQueue withheld suspended approvals ready timers deadlines releasing using turns waiting resumed lane lanes',
-    'sideLines invitations held reserved unplaced locks lock lockLine lockTicket lockInner locksOf locksOfTask',
+    'sideLines invitations held reserved locks lock lockLine lockTicket lockInner locksOf locksOfTask',
     'lockChecks lockEnds lockTasks unlocked expiring backlogGroups backlogGroup backlogStarts',
   ),
   onlyIdsDigestsAndCounts: words(
@@ -36,7 +36,7 @@ const REDIS = {
   ),
   expiringWithinAMinute: words('outageWait alarm'),
   ofTheInstallation: words(
-    'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
+    'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',

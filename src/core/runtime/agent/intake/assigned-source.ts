@@ -73,9 +73,7 @@ export class AssignedSource {
         this.updateOpenings();
       } catch (error) {
         const { code } = error as { code?: unknown };
-        // The users or exchanges of this installation are from an earlier version: the agent takes tasks from queues
-        // only.
-        if (instance.closed || code === 'BROKER_REFUSED' || code === 'TOPOLOGY_MISSING') return;
+        if (instance.closed) return;
         reportFailure(emitter, 'assigned tasks', error);
         if (code !== 'BROKER_UNAVAILABLE') return;
         await sleep(ports.clock, RETRY_DELAY_MS);

@@ -100,7 +100,7 @@ export function brokerFindings({ where, product, version }: BrokerInfo): Finding
   if (major === 4 && minor === 2 && patch === 6)
     warn(
       'RabbitMQ 4.2.6 lets only users with the configure permission look up a queue or an exchange',
-      "the logins of 'muster access apply' cannot inspect queues, and cannot publish with Muster 0.4.0 or older",
+      "the logins of 'muster access apply' cannot inspect queues",
       'install RabbitMQ 4.2.7, or 4.3.3 or newer',
     );
   if (major === 4 && minor === 3 && patch === 0)
