@@ -1,6 +1,6 @@
 from muster import Agent, Client
 
-agent = Agent("greeter", defaults="0.3")
+agent = Agent("greeter")
 
 
 @agent.capability

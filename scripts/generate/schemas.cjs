@@ -1,4 +1,4 @@
-// Generates schemas/*.json, docs/asyncapi.json, docs/openapi.json and Python's table of defaults from dist/.
+// Generates schemas/*.json, docs/asyncapi.json and docs/openapi.json from dist/.
 // A test compares them with documents() of the sources, so it fails if `npm run generate` was forgotten.
 const { mkdirSync, readdirSync, rmSync, writeFileSync } = require('node:fs');
 const { dirname, join } = require('node:path');
@@ -6,34 +6,14 @@ const { dirname, join } = require('node:path');
 const BINDING = '0.3.0';
 
 /** Path -> content of every generated file. Each argument but `version` is the module of that name. */
-function documents({ contracts, topology, events, api, defaults, version }) {
+function documents({ contracts, topology, events, api, version }) {
   const files = {};
   for (const name of Object.keys(contracts.CONTRACTS)) {
     files[`schemas/${name}.json`] = print(contracts.schemaOf(name, 'draft-2020-12'));
   }
   files['docs/asyncapi.json'] = print(asyncapi({ contracts, topology, events, version }));
   files['docs/openapi.json'] = print(api.apiDocument(version));
-  files['clients/python/src/muster/_levels.py'] = pythonLevels(defaults);
   return files;
-}
-
-function pythonLevels({ LEVELS, BASE_LEVEL, SINCE, PYTHON_SINCE }) {
-  const snakeCase = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-  const rows = Object.entries({ ...SINCE, ...PYTHON_SINCE }).map(
-    ([name, since]) => `    "${snakeCase(name)}": "${since}",`,
-  );
-  return `"""The levels of defaults. \`npm run generate\` writes this file from src/base/defaults.ts: do not edit it."""
-
-from typing import Literal
-
-Level = Literal[${LEVELS.map((level) => `"${level}"`).join(', ')}]
-BASE_LEVEL = "${BASE_LEVEL}"
-
-SINCE = {
-${rows.sort().join('\n')}
-}
-"""The level from which each behaviour is the default."""
-`;
 }
 
 /**
@@ -208,7 +188,6 @@ function main() {
     topology: require('../../dist/base/bus/topology.js'),
     events: require('../../dist/app/catalog.js'),
     api: require('../../dist/interfaces/api/api.js'),
-    defaults: require('../../dist/base/defaults.js'),
     version: require('../../package.json').version,
   });
   mkdirSync(join(root, 'schemas'), { recursive: true });
@@ -219,7 +198,7 @@ function main() {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), content);
   }
-  process.stderr.write(`Generated: ${Object.keys(files).length} files in schemas/, docs/ and clients/python/\n`);
+  process.stderr.write(`Generated: ${Object.keys(files).length} files in schemas/ and docs/\n`);
 }
 
 module.exports = { documents };

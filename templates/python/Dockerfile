@@ -8,7 +8,6 @@ WORKDIR /app
 COPY requirements.txt ./
 COPY vendor/muster-python ./vendor/muster-python
 RUN pip install --no-cache-dir -r requirements.txt
-# Includes package.json, which sets the level of defaults.
 COPY . .
 # Numeric, because Kubernetes cannot verify that a named user is not root.
 USER 10001:10001

@@ -6,7 +6,6 @@ import addFormats from 'ajv-formats';
 import * as events from '../../src/app/catalog.js';
 import * as contracts from '../../src/app/contracts.js';
 import * as topology from '../../src/base/bus/topology.js';
-import * as defaults from '../../src/base/defaults.js';
 import * as api from '../../src/interfaces/api/api.js';
 
 const root = path.resolve(__dirname, '../..');
@@ -14,7 +13,7 @@ const { documents } = require('../../scripts/generate/schemas.cjs') as {
   documents(parts: object): Record<string, string>;
 };
 const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as { version: string };
-const files = documents({ contracts, topology, events, api, defaults, version });
+const files = documents({ contracts, topology, events, api, version });
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
 
 it.each(Object.keys(files))('%s is up to date (otherwise run npm run generate)', (file) => {

@@ -106,12 +106,6 @@ it("sends the role of a library's step only a few times, and records it with the
   expect(await countRoles(id)).toBe(count);
 });
 
-it('sends all roles to an API that does not know listed_roles', async () => {
-  const { id } = await w.client.submit('library_python', { count: 20, is_api_earlier: true });
-  await w.client.result(id);
-  expect(await countRoles(id)).toBe(20);
-});
-
 type Totals = Awaited<ReturnType<typeof totals>>;
 
 async function costOf(work: () => Promise<unknown>, count = 1): Promise<Totals> {

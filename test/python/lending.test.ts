@@ -15,16 +15,16 @@ let manual: HttpAgent;
 const loans = new EventEmitter();
 /** Emits the status of each `extend` request, under the id of its task. */
 const extensions = new EventEmitter();
-let lacksRoute = false;
+let refusesLoans = false;
 
-const NO_ROUTE = JSON.stringify({ code: 'ROUTE_NOT_FOUND', detail: 'No route matches.', retryable: false });
+const REFUSAL = JSON.stringify({ code: 'INVALID_INPUT', detail: 'The body is invalid.', retryable: false });
 
 function openProxy(): Server {
   return createServer((incoming, outgoing) => {
     const isLoan = incoming.url!.endsWith('/lend');
-    if (isLoan && lacksRoute) {
-      outgoing.writeHead(404).end(NO_ROUTE);
-      loans.emit(NO_ROUTE);
+    if (isLoan && refusesLoans) {
+      outgoing.writeHead(422).end(REFUSAL);
+      loans.emit(REFUSAL);
       return;
     }
     const { method, headers } = incoming;
@@ -56,7 +56,7 @@ beforeAll(async () => {
   await manual.register(['manual', 'unlimited']);
 });
 afterEach(() => {
-  lacksRoute = false;
+  refusesLoans = false;
 });
 afterAll(async () => {
   await killPythons();
@@ -116,9 +116,9 @@ test.each([
   expect((await manual.say('complete', borrower)).status).toBe(204);
 });
 
-test('a wait completes if the API server lacks the route', async () => {
-  lacksRoute = true;
-  const refused = once(loans, NO_ROUTE);
+test('a wait completes if the API refuses to lend its slots', async () => {
+  refusesLoans = true;
+  const refused = once(loans, REFUSAL);
   const id = await submit('awaits', { task: await submit('unlimited') });
   await refused;
   await manual.say('complete', await manual.one(), { output: 7 });
@@ -158,7 +158,7 @@ test('a subtask whose failure only another caller has read is not superseded', a
   expect([body.task, body.superseded]).toEqual([unawaited.id, undefined]);
 });
 
-test('with defaults 0.3, a handler that is cancelled or times out keeps its lock until it returns', async () => {
+test('a handler that is cancelled or times out keeps its lock until it returns', async () => {
   fleet.note('stubborn', ['persists', 'locks']);
   const python = await startAgent('stubborn.py', { api: http.api.url });
   const persist = (seconds: number) => fleet.client.submit('persists', { seconds }, { locks: ['db:orders'] });

@@ -62,6 +62,10 @@ const RECOVERED = [
   'a fork that waits for approval',
   'a workflow with a small and a large file in its workspace',
   'a coding agent whose second turn waits for approval',
+  'two equal Pydantic AI runs with tools in python_earlier_flow',
+  'a Pydantic AI run with durable operations in python_earlier_flow',
+  'a Pydantic AI tool whose changes to deps were not stored',
+  'a Python workflow that has continued past a Pydantic AI run that it does not reach',
 ];
 
 /** One recording of each stored format, which every run reads. Every run also finishes the archive, which is small. */
@@ -155,7 +159,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);
-      if (usesPython(suite) && !isRedisLost)
+      if (usesPython(suite))
         killPython = await spawnPythonAgent('current', http.api.url, levelOf(suite), onEffect);
     });
     afterAll(async () => {
@@ -250,6 +254,11 @@ for (const release of releasesFor('defaults-0.2'))
 for (const release of releasesFor('python-defaults-0.2'))
   describeWithPostgres(`release ${release}, in Python at defaults 0.2`, () =>
     testRecording(release, 'python-defaults-0.2'),
+  );
+
+for (const release of releasesFor('python-defaults-0.2'))
+  describeWithPostgres(`release ${release}, in Python at defaults 0.2, after the loss of Redis`, () =>
+    testRecording(release, 'python-defaults-0.2', { isRedisLost: true }),
   );
 
 for (const release of releasesFor('defaults-0.3'))

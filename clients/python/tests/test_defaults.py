@@ -1,4 +1,4 @@
-"""A workflow keeps the level of defaults of the agent that began it, judged by whether a renamed step runs."""
+"""Workflows are strict unless they opt out, and the setting `defaults` cannot select other behaviour."""
 
 from typing import Any
 
@@ -9,8 +9,8 @@ from muster.errors import InvalidConfig
 from muster.testing import World
 
 
-def shop(level: Any, step: str, ran: list[str], **options: Any) -> Agent:
-    agent = Agent("shop", defaults=level)
+def shop(step: str, ran: list[str], defaults: Any = None, **options: Any) -> Agent:
+    agent = Agent("shop", defaults=defaults)
 
     @agent.workflow(**options)
     async def order(flow: Flow) -> None:
@@ -21,40 +21,32 @@ def shop(level: Any, step: str, ran: list[str], **options: Any) -> Agent:
 
 
 @pytest.mark.parametrize(
-    ("variable", "first", "later", "options", "is_held"),
+    ("variable", "options", "is_held"),
     [
-        ("", None, "0.3", {}, False),
-        ("", "0.3", "0.2", {}, True),
-        ("0.3", None, None, {}, True),
-        ('"0.3"\r', None, None, {}, True),
-        ("0.3", "0.2", None, {}, False),
-        ("", "0.3", "0.3", {"strict": False}, False),
-        ("", "0.2", "0.2", {"strict": True}, True),
+        ("", {}, True),
+        ("", {"defaults": "0.3"}, True),
+        ('"0.3"\r', {}, True),
+        ("", {"strict": False}, False),
     ],
 )
-def test_the_first_agent_decides(
-    muster_world: World,
-    monkeypatch: pytest.MonkeyPatch,
-    variable: str,
-    first: str | None,
-    later: str | None,
-    options: dict[str, bool],
-    is_held: bool,
+def test_a_renamed_step_holds_its_workflow(
+    muster_world: World, monkeypatch: pytest.MonkeyPatch, variable: str, options: dict[str, Any], is_held: bool
 ) -> None:
     monkeypatch.setenv("MUSTER_DEFAULTS", variable)
     ran: list[str] = []
-    with shop(first, "debit", ran, **options):
+    with shop("debit", ran, **options):
         task = muster_world.client.submit("order")
         muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
-    with shop(later, "charge", ran, **options):
+    with shop("charge", ran, **options):
         muster_world.advance(3630)
     assert ran == (["debit"] if is_held else ["debit", "charge"])
     assert ("WORKFLOW_HELD" in str(muster_world.client.task(task))) == is_held
 
 
-def test_other_levels_are_refused(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(InvalidConfig, match="defaults must be the string"):
-        shop(0.3, "debit", [])
-    monkeypatch.setenv("MUSTER_DEFAULTS", "0.4")
-    with pytest.raises(InvalidConfig, match="MUSTER_DEFAULTS must be"):
+@pytest.mark.parametrize("value", ["0.2", "0.4"])
+def test_other_defaults_are_refused(muster_world: World, monkeypatch: pytest.MonkeyPatch, value: str) -> None:
+    with pytest.raises(InvalidConfig, match=r"`defaults` is .* remove the setting.*Upgrading"):
+        shop("debit", [], value)
+    monkeypatch.setenv("MUSTER_DEFAULTS", value)
+    with pytest.raises(InvalidConfig, match=r"`MUSTER_DEFAULTS` is .* remove the setting"):
         muster_world.start(Agent("shop"))

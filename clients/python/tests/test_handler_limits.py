@@ -94,11 +94,10 @@ def test_a_retry_has_a_new_limit_unless_the_handler_has_acted_on_it(muster_world
     assert effects == ["refunded" if reacts else "shipped"]
 
 
-@pytest.mark.parametrize("level", ["0.2", "0.3"])
 @pytest.mark.parametrize("form", ["wait_for", "anyio", "race"])
 @pytest.mark.parametrize("then", ["waits", "raises", "refunds and raises"])
-def test_a_limit_around_once_takes_one_branch(muster_world: World, level: Any, form: str, then: str) -> None:
-    agent = Agent("shop", defaults=level)
+def test_a_limit_around_once_takes_one_branch(muster_world: World, form: str, then: str) -> None:
+    agent = Agent("shop")
     effects: list[str] = []
     expiries: list[int] = []
 
@@ -125,14 +124,13 @@ def test_a_limit_around_once_takes_one_branch(muster_world: World, level: Any, f
 
     muster_world.start(agent)
     muster_world.result(muster_world.client.submit("order"))
-    is_retried = then == "raises" or (then, level) == ("refunds and raises", "0.2")
+    is_retried = then == "raises"
     assert effects == ["refunded"] * (then != "raises") + ["shipped"] * is_retried
 
 
-@pytest.mark.parametrize("level", ["0.2", "0.3"])
-def test_generated_limits_that_begin_during_once(muster_world: World, level: Any) -> None:
+def test_generated_limits_that_begin_during_once(muster_world: World) -> None:
     """The handler starts a shipment, and waits for it `polls` times. The carrier responds after `delay` of these."""
-    agent = Agent("shop", defaults=level, concurrency=20)
+    agent = Agent("shop", concurrency=20)
     branches: defaultdict[str, list[str]] = defaultdict(list)
     calls: list[str] = []
 
@@ -182,7 +180,7 @@ def test_generated_limits_that_begin_during_once(muster_world: World, level: Any
 
 
 def test_a_replay_without_the_expired_limit_continues(muster_world: World) -> None:
-    agent = Agent("shop", defaults="0.3")
+    agent = Agent("shop")
     responds = asyncio.Event()
 
     @agent.capability

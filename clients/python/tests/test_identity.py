@@ -14,7 +14,7 @@ import pydantic_ai
 import pytest
 from pydantic_ai.models.test import TestModel
 
-from muster import Agent, Flow, NonRetryable
+from muster import Agent, Flow
 from muster.pydantic_ai import MusterDurability
 from muster.pydantic_ai._deps import deps_digest
 from muster.testing import Server, World, check_workflows
@@ -60,11 +60,9 @@ def held(world: World, task: str) -> str:
     return str(world.until(lambda: "PROMPT_CHANGED" in (text := str(world.client.task(task))) and text))
 
 
-@pytest.mark.parametrize(
-    ("level", "key", "fails_at"), list(itertools.product(["0.2", "0.3"], [None, name_of], ["ann", "bob"]))
-)
-def test_a_retry_that_skips_customers(muster_world: World, level: Any, key: Any, fails_at: str) -> None:
-    agent = Agent("desk", defaults=level)
+@pytest.mark.parametrize(("key", "fails_at"), list(itertools.product([None, name_of], ["ann", "bob"])))
+def test_a_retry_that_skips_customers(muster_world: World, key: Any, fails_at: str) -> None:
+    agent = Agent("desk")
     paid: list[str] = []
 
     @agent.capability
@@ -80,17 +78,13 @@ def test_a_retry_that_skips_customers(muster_world: World, level: Any, key: Any,
     if key or fails_at == "bob":
         muster_world.result(task)
         assert paid == ["ann", "bob"]
-    elif level == "0.2":
-        # The documented limit of this level: to the only recorded run, Bob looks like a new request id.
-        muster_world.result(task)
-        assert paid == ["ann", 'bob was told {"pay":"ann"}']
     else:
         held(muster_world, task)
         assert paid == ["ann"]
 
 
 def release(paid: list[str], instructions: str, step: str = "check run 7/9", **options: Any) -> Agent:
-    agent = Agent("desk", defaults="0.3")
+    agent = Agent("desk")
 
     @agent.workflow
     async def refund(flow: Flow) -> None:
@@ -111,7 +105,7 @@ def begin(world: World, agent: Agent) -> str:
 def test_a_held_task_shows_the_difference_and_its_remedy(muster_world: World) -> None:
     paid: list[str] = []
     task = begin(muster_world, release(paid, "Be brief."))
-    with release(paid, "Be kind.", key="refund", changed_prompt="reuse"):
+    with release(paid, "Be kind.", key="refund"):
         error = held(muster_world, task)
     assert 'instructions were "Be brief." and are now "Be kind."' in error
     with release(paid, "Be kind.", key=keys_in(error)[0]):
@@ -134,27 +128,18 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
     assert paid == ["ann", "fee"]
 
 
-@pytest.mark.parametrize(
-    ("level", "options", "after"),
-    [
-        *(("0.2", {}, after) for after in (["bob", "ann"], ["bob"])),
-        *(("0.3", {}, after) for after in (["cy", "bob"], ["ann", "cy"])),
-        ("0.3", {"changed_prompt": "reuse"}, ["cy", "dee"]),
-    ],
-)
-def test_a_deployment_gives_no_customer_the_record_of_another(
-    muster_world: World, level: Any, options: Any, after: list[str]
-) -> None:
+@pytest.mark.parametrize("after", [["cy", "bob"], ["ann", "cy"], ["cy", "dee"]])
+def test_a_deployment_gives_no_customer_the_record_of_another(muster_world: World, after: list[str]) -> None:
     paid: list[str] = []
 
-    def version(names: list[str], **given: Any) -> Agent:
-        agent = Agent("desk", defaults=level)
+    def version(names: list[str]) -> Agent:
+        agent = Agent("desk")
 
         @agent.workflow
         async def refund(flow: Flow) -> None:
             answers: list[str] = []
             for name in names:
-                await serve(name, answers, **given)
+                await serve(name, answers)
             await flow.step("report", paid.extend, answers)
             await flow.sleep("close", 3600)
             paid.extend(answers)
@@ -162,43 +147,13 @@ def test_a_deployment_gives_no_customer_the_record_of_another(
         return agent
 
     task = begin(muster_world, version(["ann", "bob"]))
-    with version(after, **options):
-        if set(after) <= {"ann", "bob"}:
-            muster_world.result(task)
-        else:
-            held(muster_world, task)
+    with version(after):
+        held(muster_world, task)
     assert paid == ["ann", "bob"]
 
 
-@pytest.mark.parametrize(("names", "fails"), [(["ann"], False), (["ann", "bob"], False), (["ann", "bob"], True)])
-def test_deps_may_vary_at_level_0_2_except_in_a_retry_of_several_runs(
-    muster_world: World, names: list[str], fails: bool
-) -> None:
-    agent = Agent("desk", defaults="0.2")
-    paid: list[str] = []
-    replays = itertools.count()
-
-    @agent.workflow
-    async def refund(flow: Flow) -> None:
-        replay = next(replays)
-        for name in names:
-            await serve(name, paid, connection=replay)
-        if fails and replay == 0:
-            raise ConnectionError
-        await flow.sleep("close", 3600)
-
-    muster_world.start(agent)
-    task = muster_world.client.submit("refund")
-    if fails:
-        assert "the deps differ" in held(muster_world, task)
-    else:
-        muster_world.result(task)
-    assert paid == names
-    assert next(replays) > 1
-
-
-def test_runs_may_share_deps_that_a_tool_changes_at_level_0_2(muster_world: World) -> None:
-    agent = Agent("desk", defaults="0.2")
+def test_runs_may_share_deps_that_a_tool_changes(muster_world: World) -> None:
+    agent = Agent("desk")
     calls = itertools.count()
 
     def look_up(run: pydantic_ai.RunContext[list[int]]) -> int:
@@ -219,35 +174,28 @@ def test_runs_may_share_deps_that_a_tool_changes_at_level_0_2(muster_world: Worl
     assert next(calls) == 2
 
 
-@pytest.mark.parametrize(
-    ("level", "key", "has_deps"), [("0.3", None, False), ("0.3", "shared", False), ("0.2", None, True)]
-)
-def test_a_replay_that_skips_a_customer_gives_no_record_to_the_next(
-    muster_world: World, level: Any, key: str | None, has_deps: bool
-) -> None:
-    agent = Agent("desk", defaults=level)
+@pytest.mark.parametrize("key", [None, "shared"])
+def test_a_replay_that_skips_a_customer_gives_no_record_to_the_next(muster_world: World, key: str | None) -> None:
+    agent = Agent("desk")
     answers: dict[str, str] = {}
-    # Level 0.2 would lend the record of a single run.
-    names = ("ann", "bob", "cy") if has_deps else ("ann", "bob")
+    names = ("ann", "bob")
 
     async def serve_one(name: str) -> None:
         def pay() -> str:
             return name
 
         clerk = pydantic_ai.Agent[Any, str](TestModel(), tools=[pay], capabilities=[MusterDurability(key=key)])
-        answers[name] = (await clerk.run("Refund.", deps=name if has_deps else None)).output
+        answers[name] = (await clerk.run("Refund.")).output
 
     @agent.capability
     async def refunds() -> None:
         for name in [each for each in names if each not in answers]:
             await serve_one(name)
-            if has_deps and name == "bob":
-                raise NonRetryable("The mail was refused")
 
     muster_world.start(agent)
     task = muster_world.client.submit("refunds")
     muster_world.until(lambda: muster_world.client.task(task)["status"] == "dead")
-    assert has_deps or "have the same" in str(muster_world.client.task(task))
+    assert "have the same" in str(muster_world.client.task(task))
     muster_world.client.retry(task)
     held(muster_world, task)
     assert tuple(answers) == names[:-1]

@@ -118,12 +118,11 @@ def test_a_question_that_always_varies_fails(muster_world: World) -> None:
 
 @SHAPES
 @pytest.mark.parametrize("changed", [{"check": asks()}, {"renamed": asks("Pay?")}])
-@pytest.mark.usefixtures("base_level")
 def test_a_lost_refusal_stops_the_task_and_keeps_its_state(muster_world: World, shape: Shape, changed: Any) -> None:
     original = shape(sequence(check=asks("Pay?"), pay=pay))
     task = waiting(muster_world, original)
     with deployed(shape(sequence(**changed, pay=pay))):
-        muster_world.client.refuse(task, "No")
+        muster_world.client.approve(task, data=False)
         fails(muster_world, task)
     with deployed(original):
         muster_world.client.retry(task)
@@ -139,7 +138,6 @@ def test_an_approval_that_is_no_longer_needed_lets_the_task_continue(muster_worl
 
 
 @SHAPES
-@pytest.mark.usefixtures("base_level")
 def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, shape: Shape) -> None:
     def flaky(state: Any) -> None:
         did.append("flaky")
@@ -149,7 +147,7 @@ def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, sha
     with deployed(shape(sequence(check=asks("Pay?"), flaky=flaky))):
         task = muster_world.client.submit("graph", {"log": []})
         muster_world.approval(task)
-        muster_world.client.refuse(task, "No")
+        muster_world.client.approve(task, data=False)
         assert muster_world.result(task) == {"log": [["Pay?", False]]}
 
 
@@ -180,7 +178,6 @@ def release(threshold: str, limit: int, note: str, calls: Counter[str]) -> Any:
     return sequence(refund=names["refund"])
 
 
-@pytest.mark.usefixtures("base_level")
 def test_a_refusal_reaches_only_code_that_still_asks(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     calls = Counter[str]()
 
@@ -198,7 +195,7 @@ def test_a_refusal_reaches_only_code_that_still_asks(muster_world: World, monkey
             muster_world.approval(task)
     with shop(100, "first"):
         for task in tasks:
-            muster_world.client.refuse(task, "Fraud")
+            muster_world.client.approve(task, data=False)
             fails(muster_world, task)
         muster_world.client.retry(tasks[0])
         fails(muster_world, tasks[0])
@@ -478,12 +475,10 @@ def test_the_next_turn_learns_the_results_of_an_unfinished_step(muster_world: Wo
     assert [(it["name"], it["status"]) for it in messages[2:4]] == [("pays", "success"), ("breaks", "error")]
 
 
-def test_a_checkpointer_is_not_replaced_silently(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_checkpointer_is_not_replaced_silently() -> None:
     graph = sequence(pay=pay).compile(checkpointer=InMemorySaver())
-    graph_capability(Agent("shop", defaults="0.2"), "graph", graph)
-    assert "has its own checkpointer" in caplog.text
     with pytest.raises(MusterError, match="has its own checkpointer"):
-        graph_capability(Agent("shop", defaults="0.3"), "graph", graph)
+        graph_capability(Agent("shop"), "graph", graph)
 
 
 def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> None:
@@ -501,7 +496,6 @@ def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> N
 
 
 @pytest.mark.parametrize("asks_in", ["node", "task", "subgraph"])
-@pytest.mark.usefixtures("base_level")
 def test_branches_that_change_their_order_keep_their_answers(muster_world: World, asks_in: str) -> None:
     def confirm(who: str) -> Any:
         return interrupt(f"Pay {who}?")
@@ -537,7 +531,7 @@ def test_branches_that_change_their_order_keep_their_answers(muster_world: World
             if approval.question == "Pay ann?":
                 muster_world.client.approve(id, key=approval.key)
             else:
-                muster_world.client.refuse(id, "No", key=approval.key)
+                muster_world.client.approve(id, key=approval.key, data=False)
         return bool(muster_world.client.task(id)["status"] == "completed")
 
     with deployed(main):

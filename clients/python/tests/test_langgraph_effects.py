@@ -56,8 +56,8 @@ def pay() -> None:
     did.append("pay")
 
 
-def deployed(graph: Any, defaults: Any = "0.2", **options: Any) -> Agent:
-    agent = Agent("shop", defaults=defaults, concurrency=4)
+def deployed(graph: Any, **options: Any) -> Agent:
+    agent = Agent("shop", concurrency=4)
     agent.capability(pay)
     graph_capability(agent, "graph", graph, **options)
     return agent
@@ -134,8 +134,8 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
 
 
 @pytest.mark.parametrize("approved", ["ann", "bob", None])
-@pytest.mark.parametrize(("level", "refuses"), [("0.2", True), ("0.3", True), ("0.3", False)])
-def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, level: str, refuses: bool) -> None:
+@pytest.mark.parametrize("refuses", [True, False])
+def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, refuses: bool) -> None:
     limits = [50]
 
     def refund(state: Any) -> None:
@@ -144,7 +144,7 @@ def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, 
             sync_task_context().once(who, lambda: did.append(who))
 
     graph = parallel(ann=refund, bob=refund)
-    with deployed(graph, level):
+    with deployed(graph):
         muster_world.approval(task := muster_world.client.submit("graph", {"log": []}))
     limits.append(100)
     for each in muster_world.client.approvals():
@@ -152,8 +152,8 @@ def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, 
             muster_world.client.approve(task, key=each.key, data=each.question == approved)
         else:
             muster_world.client.refuse(task, "Fraud", key=each.key)
-    with deployed(graph, level):
-        assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses and level == "0.3" else "GRAPH_CHANGED")
+    with deployed(graph):
+        assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses else "GRAPH_CHANGED")
     assert set(did) <= {approved}
 
 
@@ -208,8 +208,7 @@ def test_the_fixture_restarts_a_node_after_a_short_wait(muster_world: World) -> 
     assert did == ["before", "pay", "before", "after"]
 
 
-@pytest.mark.parametrize("level", ["0.2", "0.3"])
-def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_world: World, level: str) -> None:
+def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_world: World) -> None:
     def price(item: str, count: int) -> str:
         return f"{count} {item}"
 
@@ -228,7 +227,7 @@ def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_worl
     def reading(read: Callable[[Any], str]) -> Any:
         return parallel(read=lambda state, runtime: {"log": [read(runtime.context)]})
 
-    agent = deployed(parallel(pay=lambda state: None), level)
+    agent = deployed(parallel(pay=lambda state: None))
     for name, (context, read) in graphs.items():
         graph_capability(agent, name, reading(read), context=context)
     with agent:

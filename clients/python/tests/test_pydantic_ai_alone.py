@@ -168,9 +168,9 @@ def approve_all(world: World, tasks: list[str]) -> None:
     world.until(step, timeout=120)
 
 
-@pytest.mark.parametrize(("level", "seeds"), [("0.2", range(6)), ("0.3", range(6, 12))])
-def test_generated_agents(muster_world: World, level: Any, seeds: range) -> None:
-    agent = Agent("shop", defaults=level, concurrency=20)
+def test_generated_agents(muster_world: World) -> None:
+    seeds = range(12)
+    agent = Agent("shop", concurrency=20)
     effects: dict[int, list[str]] = {seed: [] for seed in seeds}
     ids: dict[int, set[str]] = {seed: set() for seed in effects}
 
@@ -199,7 +199,7 @@ def test_generated_agents(muster_world: World, level: Any, seeds: range) -> None
 
 
 def test_an_output_function_may_hand_over_to_an_agent_that_waits(muster_world: World) -> None:
-    agents = [Agent("earlier", defaults="0.2"), Agent("later", defaults="0.3")]
+    agent = Agent("shop")
     seen: dict[str, set[str]] = {}
 
     async def pay() -> None:
@@ -215,21 +215,20 @@ def test_an_output_function_may_hand_over_to_an_agent_that_waits(muster_world: W
         seen.setdefault(flow.id, set()).add((await front.run("Sell.")).output.id)
         await flow.approve("ship")
 
-    for number, agent in enumerate(agents):
-        agent.workflow(f"sell-{number}")(sell)
-    muster_world.start(*agents)
-    tasks = [muster_world.client.submit(f"sell-{number}") for number in range(2)]
-    approve_all(muster_world, tasks)
-    assert [(muster_world.result(task), len(seen[task])) for task in tasks] == [(None, 1)] * 2
+    agent.workflow(sell)
+    muster_world.start(agent)
+    task = muster_world.client.submit("sell")
+    approve_all(muster_world, [task])
+    assert (muster_world.result(task), len(seen[task])) == (None, 1)
 
 
 def clerk_with(rounds: Rounds, *tools: Any, **options: Any) -> Any:
     return pydantic_ai.Agent(following(rounds), tools=tools, capabilities=[MusterDurability(key="clerk")], **options)
 
 
-def outcome_of(world: World, workflow: Any, level: Any = "0.2") -> Any:
+def outcome_of(world: World, workflow: Any) -> Any:
     """The result or the error, after every question is approved."""
-    agent = Agent("desk", defaults=level)
+    agent = Agent("desk")
     agent.workflow("work")(workflow)
     world.start(agent)
     task = world.client.submit("work")
@@ -268,7 +267,7 @@ def test_the_durable_operation_of_a_hook_runs_once(muster_world: World, key: str
         await pydantic_ai.Agent(model, tools=tools, capabilities=[Audit(), MusterDurability(key=key)]).run("Buy.")
         await flow.approve("ship")
 
-    assert (outcome_of(muster_world, work, "0.3"), lines) == (None, ["began", "add", "pay", "ended"])
+    assert (outcome_of(muster_world, work), lines) == (None, ["began", "add", "pay", "ended"])
 
 
 @pytest.mark.parametrize("changes_deps", [False, True])
@@ -292,7 +291,7 @@ def test_a_finished_run_is_entered_again_only_for_unrecorded_changes(muster_worl
         await flow.approve("ship")
         return [cart.prices, cart.wallet.cents, len(result.new_messages())]
 
-    assert outcome_of(muster_world, work, "0.3") == [[42], 2 * changes_deps, 4]
+    assert outcome_of(muster_world, work) == [[42], 2 * changes_deps, 4]
     assert (finished, bool(entered)) == (["Done."] * 2, changes_deps)
 
 
@@ -305,7 +304,7 @@ def test_the_result_of_a_tool_keeps_its_class(muster_world: World) -> None:
         await flow.approve("ship")
         return repr(result.all_messages()[2].parts[0].content)
 
-    assert outcome_of(muster_world, work, "0.3") == "Coupon(percent=5)"
+    assert outcome_of(muster_world, work) == "Coupon(percent=5)"
 
 
 def test_an_output_stays_an_object_of_deps(muster_world: World) -> None:
@@ -387,11 +386,8 @@ SETUPS: dict[str, tuple[Callable[[Any], object], Callable[[Any], object]]] = {
 """Changes that cannot be stored, each with a use that raises without it."""
 
 
-@pytest.mark.parametrize("level", ["0.2", "0.3"])
 @pytest.mark.parametrize("kind", SETUPS)
-def test_a_change_that_cannot_be_stored_stops_the_task_or_is_made_again(
-    muster_world: World, caplog: pytest.LogCaptureFixture, kind: str, level: str
-) -> None:
+def test_a_change_that_cannot_be_stored_stops_the_task(muster_world: World, kind: str) -> None:
     set_up, use = SETUPS[kind]
     calls: list[str | None] = []
 
@@ -408,24 +404,20 @@ def test_a_change_that_cannot_be_stored_stops_the_task_or_is_made_again(
         with httpx.Client(transport=httpx.BaseTransport()) as http:
             return (await clerk.run("Buy.", deps=Cart(notes={"array": array.array("i"), "http": http}))).output
 
-    outcome = outcome_of(muster_world, work, level)
-    assert calls == (["look"] if level == "0.3" else ["look", "look", "pay"])
-    assert f"deps.notes.{kind}" in (outcome if level == "0.3" else caplog.text)
+    assert f"deps.notes.{kind}" in outcome_of(muster_world, work)
+    assert calls == ["look"]
 
 
-def test_a_secret_is_not_stored_and_an_output_function_sets_it_again(muster_world: World) -> None:
-    async def sign_in(run: RunContext[Cart], item: str) -> str:
-        run.deps.notes[item] = Token("hunter2")
-        return item
+def test_a_secret_in_deps_is_not_stored(muster_world: World) -> None:
+    async def sign_in(run: RunContext[Cart]) -> None:
+        run.deps.notes["desk"] = Token("hunter2")
 
-    async def work(flow: Flow) -> Any:
-        cart = Cart()
-        await clerk_with([[("sign_in", {"item": "desk"})]], sign_in, output_type=sign_in).run("Go.", deps=cart)
-        await flow.approve("ship")
-        export = await asyncio.to_thread(httpx.get, f"{muster_world.url}/api/v1/workflow-export", trust_env=False)
-        return [len(cart.notes["lamp"]), "tool sign_in" in export.text, "hunter2" in export.text]
+    async def work() -> None:
+        await clerk_with([[("sign_in", {})]], sign_in).run("Go.", deps=Cart())
 
-    assert outcome_of(muster_world, work) == [7, True, False]
+    assert "deps.notes.desk" in outcome_of(muster_world, work)
+    export = httpx.get(f"{muster_world.url}/api/v1/workflow-export", trust_env=False).text
+    assert ("tool sign_in" in export, "hunter2" in export) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -469,7 +461,7 @@ def test_a_payment_follows_only_what_a_replay_restores(muster_world: World, kind
             clerk = clerk_with([[("add", {})], [("pay", {})]], toolsets=[tools])
             return (await clerk.run("Buy.", deps=cart, capabilities=[pydantic_ai.capabilities.Hooks()])).output
 
-    assert outcome in outcome_of(muster_world, work, "0.3")
+    assert outcome in outcome_of(muster_world, work)
     assert paid == ([42] if outcome == "Done." else [])
 
 
@@ -501,13 +493,12 @@ def test_a_failing_tool_neither_loses_nor_doubles_a_change(muster_world: World, 
         await flow.approve("ship")
         return str(cart.prices)
 
-    assert ("changed deps.prices twice" if changes_first else "[30, 12]") in outcome_of(muster_world, work, "0.3")
+    assert ("changed deps.prices twice" if changes_first else "[30, 12]") in outcome_of(muster_world, work)
     assert sorted(calls) == ["flaky", "flaky", "slow"]
 
 
-@pytest.mark.parametrize(("level", "other"), [("0.2", [500]), ("0.3", [])])
-def test_the_data_of_an_approver_edits_the_call(muster_world: World, level: Any, other: list[int]) -> None:
-    agent = Agent("desk", defaults=level)
+def test_the_data_of_an_approver_edits_the_call(muster_world: World) -> None:
+    agent = Agent("desk")
     given = [{"usd": 50}, {"usd": "half"}, {"ticket": 7}, "yes", None]
     paid: dict[str, list[int]] = {json.dumps(data): [] for data in given}
 
@@ -525,4 +516,4 @@ def test_the_data_of_an_approver_edits_the_call(muster_world: World, level: Any,
         muster_world.approval(task)
         muster_world.client.approve(task, data=data)
         muster_world.result(task)
-    assert list(paid.values()) == [[50], [], other, other, [500]]
+    assert list(paid.values()) == [[50], [], [], [], [500]]

@@ -10,7 +10,6 @@ import pytest
 from langchain_core.embeddings import Embeddings
 from langchain_core.language_models import FakeListChatModel
 from langgraph.cache.memory import InMemoryCache
-from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.graph import START, StateGraph
 from langgraph.types import CachePolicy
 from pydantic_ai import Agent as Assistant
@@ -21,11 +20,11 @@ from pydantic_ai.messages import ModelRequest
 from pydantic_ai.models.test import TestModel as Scripted
 
 from muster import Agent, AsyncClient, Client, Context, MusterError, Retry, TaskFailed
-from muster.langgraph import MeteredEmbeddings, MusterSaver, graph_capability, task_context
+from muster.langgraph import MeteredEmbeddings, graph_capability, task_context
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
 
-agent = Agent("desk", defaults="0.3")
+agent = Agent("desk")
 outer = AsyncClient()
 pool = ThreadPoolExecutor(1)
 plain = Assistant(Scripted(model_name="plain"))
@@ -100,16 +99,16 @@ def test_the_tenant_follows_every_client(client: Client) -> None:
 
 
 @pytest.mark.parametrize("way", ["outer task", "outer request"])
-def test_level_0_3_refuses_work_that_would_escape_the_budget(client: Client, way: str) -> None:
+def test_work_that_would_escape_the_budget_is_refused(client: Client, way: str) -> None:
     with pytest.raises(TaskFailed, match=r"use context\.client"):
         client.result(client.submit("hop", {"path": [way]}, budget={"usd": 1}))
 
 
 @pytest.mark.parametrize("way", ["async", "blocking", "thread", "pool"])
 def test_a_wait_through_any_client_lends_the_tenants_slot(client: Client, way: str) -> None:
-    earlier = Agent("earlier", defaults="0.2")
+    waiter = Agent("waiter")
 
-    @earlier.capability
+    @waiter.capability
     async def wait() -> Any:
         if way == "async":
             return await outer.call("whose")
@@ -120,7 +119,7 @@ def test_a_wait_through_any_client_lends_the_tenants_slot(client: Client, way: s
         return await asyncio.get_running_loop().run_in_executor(pool, client.call, "whose")
 
     client.limits.set("tenant:acme", concurrency=1)
-    with earlier:
+    with waiter:
         assert client.result(client.submit("wait", tenant="acme"), timeout=20) == "acme"
 
 
@@ -145,7 +144,7 @@ def test_every_model_call_is_charged(muster_world: World, client: Client) -> Non
 
 
 def test_a_model_call_leaves_room_for_the_reservation_of_its_task(client: Client) -> None:
-    holder = Agent("holder", defaults="0.3")
+    holder = Agent("holder")
 
     @holder.capability
     async def hold(context: Context) -> None:
@@ -156,54 +155,9 @@ def test_a_model_call_leaves_room_for_the_reservation_of_its_task(client: Client
         client.result(client.submit("hold", budget={"tokens": 21_000}), timeout=20)
 
 
-def test_level_0_2_charges_only_the_durable_runs_of_tasks(muster_world: World) -> None:
-    old = Agent("old", defaults="0.2")
-
-    @old.capability
-    async def assist(way: str, context: Context) -> None:
-        if way == "sender":
-            await context.client.request("assist", "assist", {"way": "runner"})
-        else:
-            await lead.run("Help.")
-
-    with old, Client() as client:
-        for way, models in {"runner": ["lead"], "sender": []}.items():
-            client.result(client.submit("assist", {"way": way}, tenant=way))
-            query = {"by": "model", "tenant": way}
-            costs = httpx.get(f"{muster_world.url}/api/v1/costs", params=query, trust_env=False)
-            assert [item["key"] for item in costs.json()["items"]] == models
-
-
-def test_a_request_at_level_0_2_keeps_shared_threads_and_leaves_no_tenant_behind(client: Client) -> None:
-    earlier, saver, resumed = Agent("earlier", defaults="0.2"), MusterSaver(), asyncio.Event()
-    config: Any = {"configurable": {"thread_id": "seeded", "checkpoint_ns": ""}}
-    left: list[asyncio.Task[Any]] = []
-
-    async def later() -> Any:
-        await resumed.wait()
-        async with AsyncClient() as shared:
-            return await shared.result(await shared.submit("hop", {"path": []}))
-
-    @earlier.capability
-    async def find() -> bool:
-        left.append(asyncio.create_task(later()))
-        return await saver.aget_tuple(config) is not None
-
-    @earlier.capability
-    async def ask(context: Context) -> Any:
-        is_found = await context.client.request("find", "find", {})
-        resumed.set()
-        return [is_found, await left[0]]
-
-    saver.put(config, empty_checkpoint(), {}, {})
-    with earlier:
-        assert client.result(client.submit("ask", tenant="acme")) == [True, None]
-
-
-@pytest.mark.parametrize(("level", "expected"), [("0.2", None), ("0.3", "NOT_SUPPORTED")])
 @pytest.mark.parametrize("end", ["returns", "times out", "listener"])
-def test_code_that_is_left_running_never_gets_the_tenant(client: Client, level: Any, expected: Any, end: str) -> None:
-    lazy, started = Agent("lazy", defaults=level), asyncio.Event()
+def test_code_that_is_left_running_never_gets_the_tenant(client: Client, end: str) -> None:
+    lazy, started = Agent("lazy"), asyncio.Event()
     pollers: list[asyncio.Task[Any]] = []
 
     async def tenant_of(**options: Any) -> Any:
@@ -241,13 +195,12 @@ def test_code_that_is_left_running_never_gets_the_tenant(client: Client, level: 
 
     with lazy:
         client.submit("start", tenant="acme", timeout=0.2 if end == "times out" else 60, retry=Retry(max_attempts=1))
-        assert client.result(client.submit("report")) == [expected, "bits"]
+        assert client.result(client.submit("report")) == ["NOT_SUPPORTED", "bits"]
 
 
-@pytest.mark.parametrize(("level", "expected"), [("0.2", "sent"), ("0.3", "NOT_SUPPORTED")])
 @pytest.mark.parametrize("place", ["late", "listener"])
-def test_a_model_call_that_nobody_would_pay_is_refused(client: Client, level: Any, expected: str, place: str) -> None:
-    loose, ended = Agent("loose", defaults=level), asyncio.Event()
+def test_a_model_call_that_nobody_would_pay_is_refused(client: Client, place: str) -> None:
+    loose, ended = Agent("loose"), asyncio.Event()
     chain, ends, left = FakeListChatModel(responses=["Yes"]), list[Any](), list[asyncio.Task[None]]()
     calls: list[Any] = [
         chain.ainvoke,
@@ -287,11 +240,11 @@ def test_a_model_call_that_nobody_would_pay_is_refused(client: Client, level: An
 
     with loose:
         client.submit("leave", tenant="acme")
-        assert client.result(client.submit("report"), timeout=20) == [expected] * len(calls)
+        assert client.result(client.submit("report"), timeout=20) == ["NOT_SUPPORTED"] * len(calls)
 
 
 def test_the_task_of_a_request_draws_on_the_budget_of_its_sender(client: Client) -> None:
-    relay = Agent("relay", defaults="0.3")
+    relay = Agent("relay")
 
     @relay.capability
     async def send(context: Context) -> Any:

@@ -1,4 +1,4 @@
-"""With defaults 0.2, a retry whose `deps` differ receives the record of the task's only run."""
+"""A retry receives the record of a run without a key only if its `deps` are the same."""
 
 import asyncio
 import itertools
@@ -13,7 +13,7 @@ from pydantic_ai.capabilities import AbstractCapability, durable_operation
 from pydantic_ai.messages import ModelMessage, ModelResponse, TextPart, ToolCallPart, ToolReturnPart
 from pydantic_ai.models.function import AgentInfo, FunctionModel
 
-from muster import Agent, Flow, NonRetryable, Retry
+from muster import Agent, Flow, Retry
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
 
@@ -83,19 +83,17 @@ def in_turn(desk: Desk, *customers: str) -> Attempt:
 def submit(
     world: World,
     *attempts: Attempt,
-    level: Any = "0.2",
     is_workflow: bool = False,
-    error: Callable[[str], Exception] = ConnectionError,
 ) -> str:
     """Each attempt but the last fails at its end."""
-    agent = Agent("desk", defaults=level)
+    agent = Agent("desk")
     remaining = list(attempts)
 
     async def handler() -> None:
         is_last = len(remaining) == 1
         await (remaining[0] if is_last else remaining.pop(0))()
         if not is_last:
-            raise error("The mail server is down")
+            raise ConnectionError("The mail server is down")
 
     async def workflow(flow: Flow) -> None:
         await handler()
@@ -124,39 +122,15 @@ def replay(world: World, task: str) -> None:
 
 
 @pytest.mark.parametrize("is_workflow", [False, True])
-@pytest.mark.parametrize("has_tool", [False, True])
-def test_retries_reuse_the_only_run_with_a_warning(
-    muster_world: World, caplog: pytest.LogCaptureFixture, is_workflow: bool, has_tool: bool
-) -> None:
-    desk = Desk(varies=True, has_tool=has_tool)
-    task = submit(muster_world, *[in_turn(desk, "ann")] * 3, is_workflow=is_workflow)
-    assert outcome(muster_world, task) == "completed"
-    assert (desk.paid, desk.model_calls) == ((["ann"], 2) if has_tool else ([], 1))
-    assert caplog.text.count("has other `deps`") == 2
-
-
-def test_equal_deps_need_no_warning(muster_world: World, caplog: pytest.LogCaptureFixture) -> None:
-    desk = Desk(varies=False)
-    assert outcome(muster_world, submit(muster_world, *[in_turn(desk, "ann")] * 2)) == "completed"
-    assert "guess" not in caplog.text
-
-
-def test_level_0_3_requires_equal_deps(muster_world: World) -> None:
+def test_a_retry_with_other_deps_is_held(muster_world: World, is_workflow: bool) -> None:
     desk = Desk(varies=True)
-    assert outcome(muster_world, submit(muster_world, *[in_turn(desk, "ann")] * 2, level="0.3")) == STOPPED
+    assert outcome(muster_world, submit(muster_world, *[in_turn(desk, "ann")] * 2, is_workflow=is_workflow)) == STOPPED
     assert desk.paid == ["ann"]
-
-
-def test_the_replay_of_a_dead_letter_reuses_the_only_run(muster_world: World) -> None:
-    desk = Desk(varies=True)
-    task = submit(muster_world, *[in_turn(desk, "ann")] * 2, error=NonRetryable)
-    replay(muster_world, task)
-    assert (outcome(muster_world, task), desk.paid) == ("completed", ["ann"])
 
 
 @pytest.mark.parametrize("failure", ["model", "tool"])
 def test_a_run_that_failed_halfway_repeats_nothing(muster_world: World, failure: str) -> None:
-    desk = Desk(varies=True)
+    desk = Desk(varies=False)
     desk.failures = [failure]
     task = submit(muster_world, *[in_turn(desk, "ann")] * 3)
     if failure == "model":
@@ -182,7 +156,7 @@ def test_durable_operations_are_not_repeated(muster_world: World) -> None:
             await self.write(ctx, "ended")
             return result
 
-    desk = Desk(varies=True)
+    desk = Desk(varies=False)
     desk.hooks = [Audit()]
     assert outcome(muster_world, submit(muster_world, *[in_turn(desk, "ann")] * 2)) == "completed"
     assert (desk.paid, lines) == (["ann"], ["began", "ended"])
@@ -242,27 +216,3 @@ def test_concurrent_runs_receive_only_an_exact_record(
     task = submit(muster_world, in_turn(desk, "ann"), lambda: asyncio.gather(*map(desk.serve, customers)))
     assert (outcome(muster_world, task), desk.paid) == ((STOPPED, ["ann"]) if varies else ("completed", ["ann", "bob"]))
     assert all(customer == answer for customer, answer in desk.told)
-
-
-@pytest.mark.parametrize("varies", [False, True])
-def test_a_second_run_that_fits_a_reused_record_stops_the_task(muster_world: World, varies: bool) -> None:
-    desk = Desk(varies=varies)
-    task = submit(muster_world, in_turn(desk, "ann"), in_turn(desk, "bob", "ann"))
-    assert (outcome(muster_world, task), desk.paid) == (STOPPED, ["ann"])
-
-
-def test_a_replay_does_not_repeat_a_contested_guess(muster_world: World) -> None:
-    desk = Desk(varies=False)
-    task = submit(muster_world, in_turn(desk, "ann"), in_turn(desk, "bob", "ann"))
-    assert outcome(muster_world, task) == STOPPED
-    desk.told.clear()
-    replay(muster_world, task)
-    muster_world.until(lambda: muster_world.client.task(task)["status"] == "retrying")
-    assert (desk.paid, desk.told) == (["ann"], [])
-
-
-def test_a_record_that_other_deps_have_continued_does_not_return_to_its_owner(muster_world: World) -> None:
-    desk = Desk(varies=False)
-    desk.failures = ["tool"]
-    task = submit(muster_world, in_turn(desk, "ann"), in_turn(desk, "bob"), in_turn(desk, "ann"))
-    assert (outcome(muster_world, task), desk.told) == (STOPPED, [("bob", "bob")])

@@ -354,7 +354,7 @@ def test_code_runs_again_after_every_wait_however_short(muster_world: World) -> 
 
 @pytest.mark.parametrize("way", ["step", "result", "input"])
 def test_keys_keep_their_order_or_are_refused(muster_world: World, way: str) -> None:
-    agent = Agent("ranker", defaults="0.3")
+    agent = Agent("ranker")
     ranking = {"900": "best", "17": "worst"}
 
     @agent.workflow

@@ -5,7 +5,6 @@ from collections import Counter
 from typing import Any
 
 from muster import Agent, Flow, MusterError
-from muster.errors import InvalidInput
 
 agent = Agent("python")
 
@@ -83,16 +82,14 @@ async def held_python(flow: Flow, count: int) -> list[str]:
 
 
 @agent.workflow
-async def library_python(flow: Flow, count: int, is_api_earlier: bool = False) -> int:
+async def library_python(flow: Flow, count: int) -> int:
     """Begins its steps as a library does. Returns how many roles its turns have sent."""
     steps, sent = flow._steps, 0
     call = steps.attempt.call
 
     async def count_roles(verb: str, body: Any, **options: Any) -> Any:
         nonlocal sent
-        if is_api_earlier and "listed_roles" in body:
-            raise InvalidInput("The turn is not valid.", details={"issues": [{"keys": ["listed_roles"]}]})
-        sent += len(body.get("roles", ())) + len(body.get("listed_roles", ()))
+        sent += len(body.get("listed_roles", ()))
         return await call(verb, body, **options)
 
     steps.attempt.call = count_roles  # type: ignore[method-assign, assignment]

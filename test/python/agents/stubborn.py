@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from muster import Agent, Context
 
-agent = Agent("stubborn", concurrency=2, drain_timeout=0, defaults="0.3")
+agent = Agent("stubborn", concurrency=2, drain_timeout=0)
 
 
 @agent.capability

@@ -203,29 +203,3 @@ it('the check names a changed approval or kind, a moved timer, code that throws,
   ]);
   expect((await findings(changed, { version: '2' }))[ids[0]!]).toEqual([expect.stringContaining("lacks version '1'")]);
 });
-
-it('with an earlier API, plain workflows run, and strict or patched ones wait with an explanation', async () => {
-  const api = await behind((turn) => {
-    const keys = ['strict', 'fit', 'trace', 'patches'].filter((key) => key in turn);
-    const details = { issues: [{ path: [], message: 'Unrecognized keys', keys }] };
-    return keys.length > 0 ? { code: 'INVALID_INPUT', detail: 'The body is invalid.', details } : undefined;
-  });
-  const programs = [[step('a')], [step('a', { ifPatched: true })]];
-  const reason = async (id: string) =>
-    (
-      await eventually(
-        () => fleet.client.task(id),
-        (task) => task?.status === 'retrying',
-      )
-    )?.error?.message;
-  await fleet.deploy(programs, {}, api);
-  await fleet.client.result(await fleet.start(0), LIMIT);
-  const patched = await fleet.start(1);
-  expect(await reason(patched)).toMatch(/too old for flow.patched\(\).*upgrade the API/);
-  await fleet.deploy(programs, { strict: true }, api);
-  const strict = await fleet.start(0);
-  expect(await reason(strict)).toMatch(/too old for strict=True.*upgrade the API/);
-  expect([patched, strict].flatMap((id) => fleet.effects(id))).toEqual([]);
-  await fleet.deploy(programs, { strict: true });
-  for (const id of [patched, strict]) await fleet.client.result(id, LIMIT);
-});

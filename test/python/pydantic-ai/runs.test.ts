@@ -283,17 +283,7 @@ describe('streams', () => {
   });
 });
 
-describe('changed code without keys, with defaults 0.2', () => {
-  let latest: Stage;
-  beforeAll(async () => {
-    latest = s;
-    s = await stage({ MUSTER_DEFAULTS: '0.2' }, { MUSTER_PREFIX: 'earlier' });
-  });
-  afterAll(async () => {
-    await s.close();
-    s = latest;
-  });
-
+describe('changed code', () => {
   const loop = { prompt: plan([search('a')], [refund(5)]), instructions: 'Be brief.' };
   const answer = `${found(1)}, refunded 5`;
 
@@ -309,8 +299,9 @@ describe('changed code without keys, with defaults 0.2', () => {
     ).finally(() => s.client.cancel(id));
 
   it('keeps finished calls after new instructions, and an approval that the tool no longer requires', async () => {
-    const id = await waiting(loop);
-    s.deploy({ ...loop, instructions: 'Be kind.', model: 'gpt-4o-mini', guards_refund: false });
+    const keyed = { ...loop, options: { key: 'refund' } };
+    const id = await waiting(keyed);
+    s.deploy({ ...keyed, instructions: 'Be kind.', model: 'gpt-4o-mini', guards_refund: false });
     await decide(id, 'approve refund 1.2/1', 'no');
     expect(await s.result(id)).toEqual([expect.stringContaining('refused it: no')]);
     expect(tools()).toEqual(['search a']);
@@ -325,20 +316,13 @@ describe('changed code without keys, with defaults 0.2', () => {
     expect(tools()).toEqual(['search a', 'refund 5']);
   });
 
-  it('gives reordered runs their own answers, and lets a named run be inserted', async () => {
+  it('gives reordered runs their own answers', async () => {
     const [writer, critic] = ['Write.', 'Criticize.'].map((instructions) => ({ prompt: 'Go', instructions }));
     const id = await waiting([writer, critic], 'pause');
-    s.deploy({ prompt: 'New', options: { name: 'added' } }, [critic, writer], 'pause');
+    s.deploy([critic, writer], 'pause');
     await resume(id);
-    expect(await s.result(id)).toEqual(['New?', ['Criticize. | Go?', 'Write. | Go?']]);
-    expect(s.server.calls).toHaveLength(3);
-  });
-
-  it("keeps the record at the position of a reworded prompt with 'reuse'", async () => {
-    const id = await waiting({ prompt: 'Old' }, 'pause');
-    s.deploy({ prompt: 'New', options: { changed_prompt: 'reuse' } }, 'pause');
-    await resume(id);
-    expect(await s.result(id)).toEqual(['Old?']);
+    expect(await s.result(id)).toEqual([['Criticize. | Go?', 'Write. | Go?']]);
+    expect(s.server.calls).toHaveLength(2);
   });
 
   const done = { ...loop, guards_refund: false };

@@ -17,7 +17,13 @@ export async function spawnPythonAgent(
   const { findPython } = require('../../../scripts/install/python-tools.cjs') as { findPython(): Promise<string> };
   const PYTHONPATH = join(__dirname, '../../../clients/python/src');
   const child = spawn(await findPython(), [join(__dirname, 'python_agent.py'), version], {
-    env: { ...process.env, PYTHONPATH, MUSTER_API_URL: api, MUSTER_API_KEY: '', MUSTER_DEFAULTS: level },
+    env: {
+      ...process.env,
+      PYTHONPATH,
+      MUSTER_API_URL: api,
+      MUSTER_API_KEY: '',
+      MUSTER_DEFAULTS: version === 'release' ? level : '',
+    },
   });
   const exited = once(child, 'close');
   let stderr = '';

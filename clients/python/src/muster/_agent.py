@@ -18,18 +18,16 @@ from . import _processes
 from ._blocking import LoopThread, cancel, wait_on
 from ._client import AsyncClient
 from ._context import Context, SyncContext, call_handler
-from ._defaults import chosen_level, follows_level, level_of_agent
 from ._flow import Workflow
 from ._heartbeat import keep_alive
 from ._jobs import Jobs
 from ._json import present
-from ._levels import Level
 from ._listeners import Listeners
 from ._logs import TaskLogHandler, log_to_stderr
 from ._options import Breaker, Retry
 from ._responder import Responder
 from ._session import Session
-from ._settings import find_endpoint
+from ._settings import check_defaults, find_endpoint
 from ._signature import Signature
 from ._time import Duration, seconds
 from ._transport import Transport, log
@@ -105,8 +103,7 @@ class Agent(Listeners):
     It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
     other agents. A workflow is released as soon as its running steps have finished. `url` and `api_key` have the same
     defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
-    take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS,
-    `muster.defaults` in the project's package.json, or "0.2"). `drain_timeout` defaults to MUSTER_DRAIN_MS, or 25 s.
+    take over its tasks. `drain_timeout` defaults to MUSTER_DRAIN_MS, or 25 s. `defaults="0.3"` has no effect.
 
     `release` names the release of your code, such as a commit (default: MUSTER_RELEASE). Work that waits stays on the
     release that began it, and new work goes to the current one.
@@ -121,7 +118,7 @@ class Agent(Listeners):
         lease: Duration | None = None,
         version: str | None = None,
         release: str | None = None,
-        defaults: Level | None = None,
+        defaults: Literal["0.3"] | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, Any] | None = None,
         url: str | None = None,
@@ -129,6 +126,7 @@ class Agent(Listeners):
     ) -> None:
         if not 1 <= concurrency <= MAX_HELD:
             raise ValueError(f"concurrency must be between 1 and {MAX_HELD}. Next: run more processes.")
+        check_defaults("defaults", defaults)
         super().__init__()
         self.id = id
         self._concurrency = concurrency
@@ -139,7 +137,6 @@ class Agent(Listeners):
         self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))
         self._processes = _processes.Processes()
         self._pid = os.getpid()
-        self._defaults = None if defaults is None else level_of_agent(defaults)
         self._url = url
         self._api_key = api_key
         self._offers: dict[str, Offer] = {}
@@ -229,10 +226,9 @@ class Agent(Listeners):
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
-        strict: bool = False,
+        strict: bool = True,
         renew_keys: bool = False,
     ) -> Callable[[F], F]: ...
-    @follows_level("strict")
     def workflow(
         self,
         name: Any = None,
@@ -248,15 +244,15 @@ class Agent(Listeners):
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
-        strict: bool = False,
+        strict: bool = True,
         renew_keys: bool = False,
     ) -> Any:
         """Offers an `async def` as a workflow. It takes a Flow, and is otherwise like a capability.
 
         A workflow finishes on the `version` that started it. `previous` has the functions of earlier versions.
 
-        A new step that would run before steps that have already run is reported. With `strict`, it does not run, and
-        the workflow is held until the code fits its history again. If omitted, `strict` is true with defaults 0.3.
+        If a new step would run before steps that have already run, the workflow is held until the code fits its history
+        again. With `strict=False`, the step runs, and is reported.
 
         With `renew_keys`, a replay after compensation gives a new idempotency key to each step that had finished or
         failed after an undone step. Otherwise such a step gets one only if a result before it has changed.
@@ -339,7 +335,7 @@ class Agent(Listeners):
         if _processes.is_child:
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
-        card = {**self._card, **present(defaults=chosen_level(self._defaults)), "process_id": _process_id(os.getpid())}
+        card = {**self._card, "process_id": _process_id(os.getpid())}
         waits = os.environ.get("MUSTER_STARTUP") == "wait"
         transport = Transport(find_endpoint(self._url, self._api_key), 0 if waits else _STARTUP_RETRY, self.id)
         card = {**card, "capacity": self._concurrency, "capabilities": capabilities}

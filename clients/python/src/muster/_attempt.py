@@ -9,8 +9,6 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, asynccontextmanager, contextmanager
 from typing import Any, Protocol
 
-from ._defaults import is_default
-from ._levels import BASE_LEVEL
 from ._loan import Loan
 from ._loop import unobserved
 from ._output import Output
@@ -117,9 +115,10 @@ class Attempt:
         for prepare in before_handler:
             prepare(self)
 
-    def has_default(self, behaviour: str) -> bool:
-        """Whether the task's level of defaults has this behaviour of _levels.py."""
-        return is_default(behaviour, self.task.get("defaults") or BASE_LEVEL)
+    @property
+    def began_at_0_2(self) -> bool:
+        """Whether the task began at defaults 0.2 of releases up to 0.6.0, whose rules have shaped its records."""
+        return self.requester is None and self.task.get("defaults") is None
 
     def abort(self, reason: BaseException) -> None:
         """Ends the attempt and cancels its handler. The first reason counts."""
@@ -244,7 +243,7 @@ class Attempt:
 
     @property
     def headers(self) -> Mapping[str, str]:
-        return tenant_headers(self.task.get("tenant"), self.task.get("defaults"))
+        return tenant_headers(self.task.get("tenant"))
 
     @property
     def outgoing_mark(self) -> Mark | None:
@@ -254,16 +253,22 @@ class Attempt:
         await self.call("output", batch, even_if_ended=True)
 
 
+def keeps_order() -> bool:
+    """The argument of dumps() for what a replay computes again. Defaults 0.2 recorded dicts with sorted keys."""
+    attempt = current_attempt.get()
+    return attempt is None or not attempt.began_at_0_2
+
+
 def paying_attempt(attempt: Attempt | None) -> Attempt | None:
     """Who pays for a model call in the context of this attempt, or of none. None: the call is not metered.
 
-    Invariant: from level 0.3, a call in work that has a tenant or budget is charged to a running handler, or is refused
-    before it is sent.
+    Invariant: a call in work that has a tenant or budget is charged to a running handler, or is refused before it is
+    sent.
     """
     if attempt is not None and not attempt.has_returned:
         return attempt
     work = attempt or current_work.get()
-    if work is None or not work.has_default("charges_all_models") or not (work.headers or work.is_budgeted):
+    if work is None or not (work.headers or work.is_budgeted):
         return None
     raise MusterError(
         "This model call cannot be charged to its tenant or budget, because it comes from a listener, or from code "

@@ -8,18 +8,7 @@ from collections import Counter
 from collections.abc import Container, Mapping
 from typing import Any
 
-from .errors import MusterError
-
 Json = dict[str, Any]
-
-
-def api_too_old(what: str) -> MusterError:
-    """Earlier APIs defer a task with this code. A failure would undo a workflow that only needs an upgrade."""
-    return MusterError(
-        f"The API is too old for {what}, so the workflow cannot continue on this agent. Next: upgrade the API.",
-        code="WORKFLOW_VERSION_UNAVAILABLE",
-        retryable=True,
-    )
 
 
 class Changes:
@@ -34,7 +23,7 @@ class Changes:
         self._fit: str | None = None
         """The API's state of the comparison. None once the code has reached the whole history."""
         self._trace: list[Json] = []
-        self._skips: Mapping[str, int] | None = None
+        self._skips: Mapping[str, int] = {}
         self._tail: list[Json] = []
         self._place = 0
         self._calls: Counter[str] = Counter()
@@ -72,8 +61,6 @@ class Changes:
 
     def patched(self, name: str) -> bool:
         """The rule of src/core/runtime/agent/durable/changes/patches.ts."""
-        if self._skips is None:
-            raise api_too_old("flow.patched()")
         if name in self._applied:
             return True
         skips = self._calls[name]

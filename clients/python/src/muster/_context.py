@@ -22,8 +22,7 @@ from ._steps import Steps, current_steps
 from ._time import Duration, seconds
 from ._tracing import headers_of, trace_headers
 from ._transport import Content, segment
-from ._turns import unknown_fields
-from .errors import InvalidInput, Suspended
+from .errors import Suspended
 
 _task_log = logging.getLogger("muster.task")
 _task_log.setLevel(logging.INFO)
@@ -100,7 +99,7 @@ class Reservation:
         if not attempt.aborted.done():
             await attempt.call("unreserve", {"key": self._key})
         # Otherwise the API releases it, since the attempt has ended.
-        elif attempt.has_default("charges_lost_reservations") and not isinstance(attempt.aborted.result(), Suspended):
+        elif not isinstance(attempt.aborted.result(), Suspended):
             body = {"key": self._key, "used": self._amounts, "estimated": True}
             await asyncio.shield(attempt.call("settle", body, even_if_ended=True))
 
@@ -152,19 +151,9 @@ class Context(TaskInfo, Durable):
 
     async def spend(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
         """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""
-        body = present(key=uuid.uuid4().hex, used=used, model=model)
+        body = present(key=uuid.uuid4().hex, used=used, model=model, step=running_step.get())
         # The money is spent, so it is recorded even if the handler is cancelled.
-        return dict((await asyncio.shield(self._report(body, running_step.get())))["left"])
-
-    async def _report(self, body: Mapping[str, Any], step: str | None) -> Any:
-        if step is not None:
-            try:
-                return await self._attempt.call("spend", {**body, "step": step}, even_if_ended=True)
-            except InvalidInput as error:
-                # An older API does not know the field.
-                if "step" not in str(error):
-                    raise
-        return await self._attempt.call("spend", body, even_if_ended=True)
+        return dict((await asyncio.shield(self._attempt.call("spend", body, even_if_ended=True)))["left"])
 
     @asynccontextmanager
     async def reserve(self, **amounts: float) -> AsyncIterator[Reservation]:
@@ -182,14 +171,7 @@ class Context(TaskInfo, Durable):
         others = current_steps() or graph_halt.get()
         while True:
             terms = {} if others is None else {"may_suspend": False}
-            try:
-                answer = await self._attempt.call("reserve", {**body, **terms}, wait=_WAIT)
-            except InvalidInput as error:
-                # The API of release 0.4 does not know that field.
-                if "may_suspend" not in unknown_fields(error):
-                    raise
-                others = None
-                continue
+            answer = await self._attempt.call("reserve", {**body, **terms}, wait=_WAIT)
             if answer["granted"]:
                 return Reservation(self._attempt, key, amounts)
             if others is not None and answer.get("would_suspend"):

@@ -94,7 +94,7 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
                 raise
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        Delivery(record, session.defaults).enter()
+        Delivery(record).enter()
         message = message_of(record)
         call = HandlerCall("message", message.thread, message.id, 1, record.get("tenant"), message)
         try:
@@ -115,7 +115,7 @@ async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
     pending, client = _Pending(session, "votes"), client_of(session)
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        Delivery(record, session.defaults).enter()
+        Delivery(record).enter()
         vote = vote_of(record)
         skip_for: float = _RETRY
         call = HandlerCall("vote", vote.question, vote.id, 1, record.get("tenant"), vote)

@@ -78,6 +78,7 @@ class Durable:
                 with timers.deferred():
                     found = await steps.call("once", {"key": key, "is_alone": is_alone})
                 if "output" not in found:
+                    await steps.admitted(f"#once:{key}")
                     await timers.expire_overdue()
                     try:
                         output = await code.run(steps.attempt, found["idempotency_key"], "once")

@@ -18,7 +18,6 @@ from ._handler_timers import PATIENCE, HandlerTimers
 from ._loop import pause, unobserved
 from ._timed_steps import TimedSteps
 from ._timers import Timer
-from ._transport import log
 from .errors import BudgetSpent
 
 _POLL = 0.01
@@ -127,20 +126,17 @@ class EffectTimers(HandlerTimers):
         # The API checks the budget only if it has no record.
         with suppress(BudgetSpent):
             found = await self._steps.call("once", {"key": key, "is_alone": False})
-            if "output" in found and await self._is_binding(key):
+            if "output" in found and await self._are_expiries_binding():
                 return list(found["output"])
         return None
 
-    async def _is_binding(self, key: str) -> bool:
-        """A program of release 0.2 may report an expiry, raise, and rely on its retry."""
+    async def _are_expiries_binding(self) -> bool:
+        """At defaults 0.2, a retry restarted an expired limit, and the later records follow from that."""
         attempt = self._steps.attempt
-        if attempt.has_default("retry_keeps_expiry"):
+        if not attempt.began_at_0_2:
             return True
         outline = await attempt.call("outline", {})
-        is_retry = outline["has_failed"] or outline.get("is_replayed", False)
-        if is_retry:
-            log.warning("The retry of task '%s' restarts '%s', which defaults 0.3 would keep expired.", attempt.id, key)
-        return not is_retry
+        return not (outline["has_failed"] or outline.get("is_replayed", False))
 
     def _repeat_expiries(self, limits: dict[Timer, _Limit]) -> None:
         for timer, limit in limits.items():

@@ -265,7 +265,7 @@ class Workflow:
     """The versions of a workflow's function, the current one first."""
 
     def __init__(
-        self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None, renews_keys: bool
+        self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool, renews_keys: bool
     ) -> None:
         self._is_strict = is_strict
         self._renews_keys = renews_keys
@@ -291,8 +291,7 @@ class Workflow:
             # Compensation stops the replay at any point.
             attempt.operations.take_warnings()
             return result
-        is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
-        steps = Steps(attempt, self._versions_for(input), is_strict, self._renews_keys)
+        steps = Steps(attempt, self._versions_for(input), self._is_strict, self._renews_keys)
         try:
             version = str(await steps.open())
         except MusterError as error:

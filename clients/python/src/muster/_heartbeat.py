@@ -14,7 +14,7 @@ from ._json import dumps, present
 from ._session import Session, is_fatal
 from ._transport import Transport, log
 from ._worker import Worker
-from .errors import AgentNotFound, AgentReplaced, InvalidInput, MusterError
+from .errors import AgentNotFound, AgentReplaced, MusterError
 
 _WAIT = 10
 _PAUSE = 0.25
@@ -39,7 +39,7 @@ async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoo
     transport = Transport(session.transport.endpoint, 0, is_dedicated=True)
     port: int | None = None
     wait, failures, failed_at = 0.0, 0, -float(_REASSURE_FOR)
-    is_api_old = False
+    transport.timeout = _RESPONSE_TIME
     try:
         while True:
             instance = session.instance
@@ -48,30 +48,23 @@ async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoo
             ids = {attempt.id for attempt in listed}
             cached = [attempt.id for attempt in worker.cache.suspended()] or None
             wait = 0 if time.monotonic() - failed_at < _REASSURE_FOR else wait
-            is_api_new = session.has_replicas and not is_api_old
-            more = present(stuck=worker.stuck, port=port, cached=cached) if is_api_new else {}
+            more = present(stuck=worker.stuck, port=port, cached=cached)
             body = dumps({"instance": instance, "holding": list(ids), "wait_seconds": wait, **more})
-            is_api_old = False
-            if session.has_replicas:
-                transport.timeout = _RESPONSE_TIME
             try:
                 response = await transport.send("POST", f"{session.path}/heartbeat", body, wait=wait)
-            except (AgentNotFound, AgentReplaced) as error:
+            except (AgentNotFound, AgentReplaced):
                 for attempt in worker.held():
                     if attempt.instance == instance:
                         attempt.lose()
-                await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(session.recover(instance, error), main))
+                await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(session.register(instance), main))
                 wait = 0
             except MusterError as error:
-                # During an upgrade, some API processes do not know the additional fields.
-                is_api_old = bool(more) and isinstance(error, InvalidInput)
-                if not is_api_old:
-                    if is_fatal(error):
-                        raise
-                    if failures == 0:
-                        log.warning("Retrying the heartbeat: %s", error)
-                    await asyncio.sleep(min(failures * _PAUSE, _MAX_BACKOFF))
-                    failures, failed_at = failures + 1, time.monotonic()
+                if is_fatal(error):
+                    raise
+                if failures == 0:
+                    log.warning("Retrying the heartbeat: %s", error)
+                await asyncio.sleep(min(failures * _PAUSE, _MAX_BACKOFF))
+                failures, failed_at = failures + 1, time.monotonic()
             else:
                 answer = response.json()
                 main.call_soon_threadsafe(session.confirm, instance, answer["agent_id"])

@@ -101,11 +101,6 @@ class Listing:
         self.update(steps, self.names - names, turn)
         self._entries = {name: self._entries[name] for name in names}
 
-    def whole(self) -> list[Json]:
-        """All steps with all values, for an API that accepts nothing else."""
-        self._listed = self._suspects = list(self._entries.values())
-        return [entry.form(True) for entry in self._listed]
-
     def changes(self, since: int, turn: int) -> Json:
         """The fields of a turn that state the changes after the turn `since`."""
         entries = sorted(self._recent.values(), key=lambda entry: entry.position) if since else self._entries.values()

@@ -78,7 +78,6 @@ class Loan:
                 return  # The attempt is aborted, and the worker closes the loan.
             except MusterError as error:
                 log.warning("The limit slots of a waiting handler were not lent or taken back: %s", error)
-                # An older API lacks the route. Lending is retried, because the next call may reach a newer server.
                 if not self._awaited and not error.retryable:
                     self._end()
                 else:

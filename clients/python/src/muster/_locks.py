@@ -10,9 +10,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ._json import present
-from ._step_code import not_supported
 from ._steps import Json, Steps, held_locks
-from ._turns import unknown_fields
 from .errors import InvalidInput, LockHeld, MusterError
 
 _HOLD = 30
@@ -111,7 +109,6 @@ class _Acquisition:
         self.ticket = uuid.uuid4().hex
         self._steps, self._attempt, self._lock = steps, steps.attempt, lock
         grants = (steps.begun[name].completion.result()["output"] for name in held_locks.get() if name in steps.begun)
-        self._named: Json = {"ticket": self.ticket}
         self._terms = {"mode": mode, "hold_seconds": _HOLD}
         self._within = [*(grant["ticket"] for grant in grants if isinstance(grant, dict)), *outer]
         self._request: asyncio.Task[int | None] | None = None
@@ -140,22 +137,14 @@ class _Acquisition:
     async def _join(self, wait: float) -> int | None:
         try:
             return await self._ask(wait)
-        except InvalidInput as error:
-            if "ticket" not in unknown_fields(error):
-                self._request = None
-                raise
-        # An earlier API takes a second acquisition for a renewal of the first.
-        if self._steps.counts["without ticket", self._lock]:
+        except InvalidInput:
             self._request = None
-            raise not_supported(f"The API is too old to grant lock '{self._lock}' twice to one task", "upgrade the API")
-        self._steps.counts["without ticket", self._lock] = 1
-        self._named = {}
-        return await self._ask(wait)
+            raise
 
     async def _ask(self, wait: float) -> int | None:
         async def request() -> int | None:
-            named = self._named and {**self._named, "within": self._within}
-            body = {"lock": self._lock, "wait_seconds": wait, **self._terms, **named}
+            named = {"lock": self._lock, "ticket": self.ticket, "within": self._within}
+            body = {**named, "wait_seconds": wait, **self._terms}
             token: int | None = (await self._attempt.call("lock", body, wait=wait)).get("fencing_token")
             return token
 
@@ -177,15 +166,12 @@ class _Acquisition:
         if not request.done():
             self._steps.spawn(self._unlock_after(request))
         await self._unlock()
-        if not self._named:
-            del self._steps.counts["without ticket", self._lock]
 
     async def _unlock_after(self, request: "asyncio.Task[int | None]") -> None:
         await asyncio.gather(request, return_exceptions=True)
-        if self._named:
-            await self._unlock()
+        await self._unlock()
 
     async def _unlock(self) -> None:
         # The API releases the locks of an attempt that has ended.
         if not self._attempt.aborted.done():
-            await self._attempt.call("unlock", {"lock": self._lock, **self._named})
+            await self._attempt.call("unlock", {"lock": self._lock, "ticket": self.ticket})

@@ -19,7 +19,6 @@ from ._attempt import Attempt, Failed
 from ._failure import failure_of, is_refusal, is_too_large
 from ._json import present
 from ._loop import unobserved
-from ._step_code import not_supported
 from ._steps import Steps, current_steps
 from .errors import BudgetSpent, MusterError, RateLimited
 
@@ -128,7 +127,7 @@ class Charge:
 
 
 class ModelCall:
-    """Costs are recorded under `step`. From level 0.3, a request's calls are charged to its sender.
+    """Costs are recorded under `step`. A request's calls are charged to its sender.
 
     With `is_in_graph`, a refusal by the budget fails the attempt: middleware would turn the exception into an answer,
     and the graph would store it. `prices_syntax` shows the user how to state a price.
@@ -176,8 +175,6 @@ class ModelCall:
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
         `blocks_loop`: the agent's event loop waits for this call, so no other work can finish until it returns.
         """
-        if self._attempt.requester is not None and not self._attempt.has_default("charges_all_models"):
-            return None
         with self._enforced():
             steps = None if blocks_loop else current_steps()
             return await self._reserve(steps or graph_halt.get(), blocks_loop=blocks_loop)
@@ -200,12 +197,6 @@ class ModelCall:
             await self._release()
             raise
         except MusterError as error:
-            if error.code == "ROUTE_NOT_FOUND" and self._attempt.requester is not None:
-                # The API of release 0.2 charges only tasks.
-                del self._call["key"]
-                return None
-            if error.code == "ROUTE_NOT_FOUND":
-                raise not_supported("This version of the API cannot charge model calls", "upgrade Muster") from error
             if error.code == "PRICE_UNKNOWN":
                 raise self._price_unknown() from None
             raise

@@ -40,5 +40,5 @@ class OutageReport:
         try:
             await attempt.session.transport.call("POST", f"{attempt.path}/outage", body, retry_for=0)
         except MusterError as refusal:
-            # The attempt may have ended, and the API of release 0.4 lacks the route.
+            # The attempt may have ended.
             log.debug("The wait of task '%s' was not reported: %s", attempt.id, refusal)

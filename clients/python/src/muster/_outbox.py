@@ -16,7 +16,7 @@ from ._database import RECIPES, DatabaseAdapter, Transaction, outside_transactio
 from ._json import dumps, present
 from ._tracing import trace_headers
 from ._untraced import untraced
-from ._untrusted import MarkedTransport, keeps_order
+from ._untrusted import MarkedTransport
 from .errors import InvalidInput
 
 _CAPABILITY = re.compile("[a-z0-9][a-z0-9_-]{0,62}")
@@ -86,10 +86,10 @@ def _origin(transport: MarkedTransport, path: str, stated: Mapping[str, Any]) ->
     headers = transport.work_headers
     trace = trace_headers()
     return present(
-        # An earlier manager refuses a row with an unknown field, but ignores a traceparent that is no string.
         traceparent=trace if trace.keys() - {"traceparent"} else trace.get("traceparent"),
         tenant=headers.get("muster-tenant"),
-        defaults=headers.get("muster-defaults"),
+        # A manager of release 0.6.0 separates the names of tenants only with this field.
+        defaults="0.3" if headers else None,
         payer=headers.get("muster-payer"),
         untrusted=transport.mark,
     )
@@ -120,7 +120,7 @@ def insert_blocking(transaction: Transaction, row: Row) -> None:
 def _statements(transaction: Transaction, row: Row) -> list[tuple[str, list[str | None]]]:
     _check_transaction(transaction)
     fields = (row.parameters, row.options, row.origin)
-    encoded = [None if field is None else dumps(field, keeps_order=keeps_order()) for field in fields]
+    encoded = [None if field is None else dumps(field, keeps_order=True) for field in fields]
     values = [row.id, row.capability, row.topic, row.order_key, *encoded]
     start = f"INSERT INTO {table('outbox')} (id, capability, topic, order_key, parameters, options, origin) VALUES"
     rest = "%s, %s, %s, %s::text::json, %s::text::json, %s::text::json"

@@ -13,7 +13,7 @@ from typing import Any
 from ._untrusted import current_work
 
 metering: list[ContextVar[Any]] = []
-"""The variables by which model calls are charged. At level 0.2, a handler reports the calls in its pools itself."""
+"""The variables by which model calls are charged."""
 
 is_pooled: ContextVar[bool] = ContextVar("muster.is_pooled", default=False)
 """The submitter may be blocking the agent's event loop until this code returns."""
@@ -30,8 +30,7 @@ def _submit_with_work(
     if work is None or isinstance(pool, _INTERPRETERS):
         return _submit(pool, function, *args, **kwargs)
     carried: list[tuple[ContextVar[Any], object]] = [(current_work, work), (is_pooled, True)]
-    if work.has_default("charges_all_models"):
-        carried += [(variable, variable.get()) for variable in metering]
+    carried += [(variable, variable.get()) for variable in metering]
 
     def run() -> Any:
         tokens = [variable.set(value) for variable, value in carried]

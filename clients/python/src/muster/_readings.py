@@ -12,7 +12,6 @@ from ._generated import generated_in, with_generated
 from ._reading import MAX_CHARACTERS, read_stored, reading_of
 from ._schema import Schema, schema_of
 from ._step_code import Placeholder
-from ._turns import unknown_fields
 from .errors import InvalidInput
 
 Json = dict[str, Any]
@@ -129,10 +128,5 @@ class HandlerReadings(Readings):
 
 async def kept_reading(attempt: Attempt, key: str, **fields: Any) -> Json:
     """Stores `output` among the task's effects, unless the key has a value. The answer has the one that counts."""
-    try:
-        answer: Json = await attempt.call("once", {"key": key, "is_reading": True, **fields})
-    except InvalidInput as error:
-        if "is_reading" not in unknown_fields(error):
-            raise
-        return {}  # An earlier API stores no readings.
+    answer: Json = await attempt.call("once", {"key": key, "is_reading": True, **fields})
     return answer

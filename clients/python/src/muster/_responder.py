@@ -32,7 +32,6 @@ class RequestAttempt(Attempt):
     def __init__(self, session: Session, claimed: Mapping[str, Any], is_guarded: bool) -> None:
         request = claimed["request"]
         task = {
-            "defaults": claimed.get("defaults"),
             "id": claimed.get("call_id", request["event_id"]),
             "run": "",
             "key": "",
@@ -68,7 +67,7 @@ class RequestAttempt(Attempt):
     def headers(self) -> Mapping[str, str]:
         if (payer := self.claimed.get("payer")) is None:
             return super().headers
-        return {**super().headers, **present(**{"muster-payer": payer, "muster-defaults": self.task["defaults"]})}
+        return {**super().headers, "muster-payer": payer}
 
     @property
     def outgoing_mark(self) -> Mark | None:
@@ -154,8 +153,6 @@ class Responder:
             raise
         if not has_slot:
             return await self._decline(claimed, f"it is already handling {self._concurrency}")
-        # A child process gets the level with the claim.
-        claimed = {**claimed, "defaults": self._session.defaults}
         offer = self._offers.get(claimed["request"]["action"])
         attempt = RequestAttempt(self._session, claimed, offer is not None and "untrusted" in offer.record)
         handler = asyncio.create_task(self._handle(attempt, claimed))

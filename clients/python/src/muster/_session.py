@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ._levels import BASE_LEVEL
 from ._middleware import Middleware
 from ._transport import Transport, log, segment
 from .errors import AgentNotFound, AgentReplaced, Forbidden, InvalidInput, MusterError, Unauthenticated
@@ -34,8 +33,6 @@ class Session:
         self.is_routed_to = bool(card.get("release") or card.get("tags"))
         """Whether tasks may be sent to this agent because of its release or its tags."""
         self.instance = ""
-        self.has_replicas = False
-        """Whether the API lets processes share an id, with short leases. An older one does not."""
         self.is_heard = asyncio.Event()
         """Set once the API has confirmed a heartbeat."""
         self.is_first = asyncio.Event()
@@ -44,8 +41,6 @@ class Session:
         self.grace: tuple[float, float] | None = None
         """When the agent began to drain, by the clock of the event loop, and how many seconds its tasks have."""
         self._card = card
-        self.defaults: str | None = None if card.get("defaults") == BASE_LEVEL else card.get("defaults")
-        """None at the base level, as in the record of a task."""
         self._registering = asyncio.Lock()
 
     async def register(self, expired: str = "") -> None:
@@ -57,17 +52,10 @@ class Session:
                 raise AgentNotFound(f"The lease of agent '{self.agent_id}' expired while it was stopping.")
             if expired:
                 log.warning("The lease of agent '%s' has expired. Registering again.", self.agent_id)
-            card = {**self._card, "replicas": True, **({"instance": expired} if self.has_replicas else {})}
+            card = {**self._card, "replicas": True, **({"instance": expired} if expired else {})}
             record = await self.transport.call("POST", "/register", card)
-            self.instance, self.has_replicas = record["instance"], "lease_ms" in record
+            self.instance = record["instance"]
             self._set_first(record["agent_id"])
-
-    async def recover(self, instance: str, error: AgentNotFound | AgentReplaced) -> None:
-        """Registers again after the API has rejected `instance`. Raises AgentReplaced if this process must stop."""
-        if isinstance(error, AgentNotFound) or self.has_replicas:
-            await self.register(instance)
-        elif await self.settled() == instance:
-            raise error
 
     def confirm(self, instance: str, registered_as: str) -> None:
         """Takes the response to a heartbeat."""
@@ -91,8 +79,8 @@ class Session:
                 return await self.transport.call(
                     "POST", f"{self.path}/{verb}", {**body, "instance": instance}, wait=wait, retry_for=retry_for
                 )
-            except (AgentNotFound, AgentReplaced) as error:
-                await self.recover(instance, error)
+            except (AgentNotFound, AgentReplaced):
+                await self.register(instance)
 
     async def leave(self) -> None:
         """Deregisters, unless this process has lost its registration, and closes the connections."""

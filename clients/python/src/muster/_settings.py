@@ -39,7 +39,18 @@ def redirected(endpoint: Endpoint) -> Iterator[None]:
                 os.environ[name] = value
 
 
+def check_defaults(name: str, value: object) -> None:
+    """The setting has no effect, but a program that asks for other behaviour must not silently get this one."""
+    if value not in (None, "", "0.3"):
+        raise InvalidConfig(
+            f"`{name}` is {value!r}, but Muster has only the defaults '0.3'. Next: remove the setting, and see "
+            '"Upgrading" in CHANGELOG.md.'
+        )
+
+
 def find_endpoint(url: str | None, api_key: str | None) -> Endpoint:
+    # `docker --env-file` keeps quotes.
+    check_defaults("MUSTER_DEFAULTS", os.environ.get("MUSTER_DEFAULTS", "").strip().strip("\"'"))
     if test_endpoint is not None:
         return test_endpoint
     url = url or os.environ.get("MUSTER_API_URL") or _local_url()

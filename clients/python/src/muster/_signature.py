@@ -7,12 +7,12 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
+from ._attempt import keeps_order
 from ._blocking import in_thread
 from ._hints import hints_of, innermost
 from ._readings import Readings
 from ._schema import Constant, Schema, is_record, schema_of
 from ._transport import log
-from ._untrusted import keeps_order
 from .errors import InvalidInput
 
 signatures: "weakref.WeakSet[Signature]" = weakref.WeakSet()

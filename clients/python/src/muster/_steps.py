@@ -168,6 +168,13 @@ class Steps:
                 self.probation.admit(name, lambda: self._admit(step))
         return asyncio.shield(self.begun[name].completion)
 
+    async def admitted(self, name: str) -> None:
+        """For an effect that is no open step. Waits until a probation lets it start."""
+        if self.probation is not None:
+            may_start = asyncio.Event()
+            self.probation.admit(name, may_start.set)
+            await may_start.wait()
+
     def _admit(self, step: Step) -> None:
         self._open[step.command["name"]] = step
         self._changed[step.command["name"]] = None

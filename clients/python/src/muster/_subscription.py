@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,9 +20,8 @@ from ._session import Session, survive
 from ._time import parse_instant
 from ._tracing import span
 from ._transport import log, segment
-from ._turns import unknown_fields
 from ._untrusted import Delivery
-from .errors import InvalidInput, MusterError
+from .errors import MusterError
 
 T = TypeVar("T")
 
@@ -73,8 +71,6 @@ class Subscription:
         self._shared = shared
         # The other members of a group may still need earlier patterns.
         self._replaces = replace or not shared
-        wildcards = {"*": r"\.[^.]+", "#": r"(?:\.[^.]+)*"}
-        self._topics = re.compile("".join(wildcards.get(word, re.escape(f".{word}")) for word in pattern.split(".")))
         self._concurrency = concurrency
         self._takes_event = (get_origin(handler.hint) or handler.hint) is Event
         self._data = schema_of((*get_args(handler.hint), Any)[0] if self._takes_event else handler.hint)
@@ -114,13 +110,7 @@ class Subscription:
 
     async def _request_events(self, session: Session, body: Mapping[str, Any]) -> Any:
         path = f"{self._path(session)}/claim"
-        try:
-            return await session.transport.call("POST", path, {**body, "patterns": [self._pattern]}, wait=_WAIT)
-        except InvalidInput as error:
-            # The API of release 0.4 does not know that field.
-            if "patterns" not in unknown_fields(error):
-                raise
-            return await session.transport.call("POST", path, body, wait=_WAIT)
+        return await session.transport.call("POST", path, {**body, "patterns": [self._pattern]}, wait=_WAIT)
 
     async def _deliver(self, session: Session, delivery: Mapping[str, Any], stopping: asyncio.Event) -> None:
         async def acknowledge(outcome: str, retry_for: float = _ACK / 3) -> None:
@@ -176,14 +166,10 @@ class Subscription:
     async def _handle(self, session: Session, delivery: Mapping[str, Any], attempt: int) -> _Failure | None:
         event = delivery["event"]
         # Muster's own events have no data, and pass on no tenant: its spent budget would stop an alert about it.
-        Delivery(event if "data" in event else {**event, "tenant": None}, session.defaults).enter()
+        Delivery(event if "data" in event else {**event, "tenant": None}).enter()
         # Some of Muster's own events have other names.
         names = (event.get("event_type"), f"agent.{event.get('event_type')}")
         topic = self._pattern if self._pattern in names else event["event"]
-        # The API of release 0.4 also delivers the events of other releases of this handler.
-        if not self._shared and not self._topics.fullmatch(f".{topic}"):
-            problem = f"The topic '{topic}' does not match '{self._pattern}'. Next: add it, or discard the event."
-            return {"error": {"code": "INVALID_INPUT", "message": problem}, "retryable": True}
         fields = {name: value for name, value in event.items() if name not in ("event", "at", "source")}
         is_published = "data" in fields or fields.keys() <= {"root"}
         value = None

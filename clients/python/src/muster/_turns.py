@@ -6,22 +6,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ._attempt import Attempt
-from ._changes import api_too_old
 from ._json import present
 from ._listing import Json, Listing, Refuse
-from ._transport import log
-from .errors import InvalidInput, MusterError, Suspended
+from .errors import MusterError, Suspended
 
 _MAX_WAIT = 20
 _FEW_STEPS = 8
 """So few are listed whole, which needs no API process to know an earlier turn."""
-_FEW_ROLES = 16
-"""So few are sent in every turn, as an earlier API requires."""
 _MAX_LAG = 32
-_OPTIONAL = {"stopping", "from", "timed", "roles", "conversations", "readings", "unusable", "cache"}
-"""The fields that are left out for an earlier API."""
-_FIT = {"strict", "fit", "trace"}
-"""The same, unless the workflow is strict."""
 
 
 class Turns:
@@ -48,8 +40,6 @@ class Turns:
         """A turn states the changes of this many turns, since several API processes may take turns."""
         self._whole_until = 0
         self._is_past = False
-        self._unknown: set[str] = set()
-        """The fields that the API has not known."""
 
     @property
     def is_incomplete(self) -> bool:
@@ -69,13 +59,10 @@ class Turns:
         traced = [each.get("began") for each in report.get("trace", ())]
         while True:
             self.number += 1
-            is_whole = "since" in self._unknown
-            listed = self._list_whole() if is_whole else self._listing.changes(self._since(is_last), self.number)
+            listed = self._listing.changes(self._since(is_last), self.number)
             listed.update(self._roles(listed["steps"], traced))
-            if not is_whole and self._versions is not None:
-                listed.update(reports_interrupted=True, timed=True)
             if self._versions is not None:
-                listed["strict"] = self._is_strict
+                listed.update(reports_interrupted=True, timed=True, strict=self._is_strict)
             if self._renews_keys:
                 listed["renew_keys"] = True
             try:
@@ -83,17 +70,7 @@ class Turns:
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}
                 )
             except MusterError as error:
-                if not is_refusal(error):
-                    raise
-                if "listed_roles" in unknown_fields(error) & listed.keys():
-                    self._unknown.add("listed_roles")
-                    continue
-                if is_whole:
-                    hint = "The API is too old to fail only the step that has caused this. Next: upgrade the API."
-                    raise MusterError(f"{error} {hint}", code=error.code) from error
-                if unknown_fields(error) & {"since", "deferred", "partial"}:
-                    self._unknown.add("since")
-                elif not self._listing.refused(error):
+                if not (is_refusal(error) and self._listing.refused(error)):
                     raise
                 continue
             if answer.get("forgotten"):
@@ -109,9 +86,8 @@ class Turns:
 
     async def report_interrupted(self, returned: Iterable[Json]) -> None:
         """The last request of an attempt, which may be over. `returned`: the steps with `undo` that have returned."""
-        if "since" not in self._unknown:
-            self._is_past = True
-            await self.take([(command, False) for command in returned], {"end": {"as": "interrupted"}})
+        self._is_past = True
+        await self.take([(command, False) for command in returned], {"end": {"as": "interrupted"}})
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         """Calls an operation that may end the attempt."""
@@ -123,44 +99,19 @@ class Turns:
             attempt.check()
         return answer
 
-    def readable(self, outcome: Json) -> Json:
-        """The outcome without what an earlier API would refuse."""
-        if "partial" not in outcome or self._unknown.isdisjoint({"since", "from"}):
-            return outcome
-        log.warning("The API is too old to undo a step whose result cannot be stored. Next: upgrade the API.")
-        return {key: value for key, value in outcome.items() if key != "partial"}
-
     async def _post(self, verb: str, body: Mapping[str, Any]) -> Json:
         """A stopping agent says so, and the API then hands the task back between two steps."""
         attempt = self._attempt
         if (grace := attempt.session.grace) is not None and verb in ("steps", "undo"):
             body = {**body, "stopping": {"seconds_ago": attempt.loop.time() - grace[0], "grace_seconds": grace[1]}}
-        while True:
-            known = {key: value for key, value in body.items() if key not in self._unknown}
-            try:
-                answer: Json = await attempt.call(verb, known, wait=_MAX_WAIT, even_if_ended=self._is_past)
-            except InvalidInput as error:
-                unknown = unknown_fields(error) & known.keys()
-                if "patches" in unknown:
-                    raise api_too_old("flow.patched()") from error
-                if "renew_keys" in unknown:
-                    raise api_too_old("renew_keys=True") from error
-                if self._is_strict and "strict" in unknown:
-                    raise api_too_old("strict=True") from error
-                if not (unknown := unknown & (_OPTIONAL | _FIT)):
-                    raise
-                self._unknown |= unknown
-            else:
-                return answer
+        answer: Json = await attempt.call(verb, body, wait=_MAX_WAIT, even_if_ended=self._is_past)
+        return answer
 
     def _roles(self, listed: Iterable[Json], traced: Sequence[str]) -> Json:
         if not (self._listing or traced):
             return {}
-        if min(len(self.roles), len(self._listing)) > _FEW_ROLES and "listed_roles" not in self._unknown:
-            field, names = "listed_roles", [step["name"] for step in listed]
-        else:
-            field, names = "roles", list(self.roles.keys() & self._listing.names)
-        return {field: {name: self.roles[name] for name in (*names, *traced) if name in self.roles}}
+        names = (*(step["name"] for step in listed), *traced)
+        return {"listed_roles": {name: self.roles[name] for name in names if name in self.roles}}
 
     def _since(self, is_last: bool) -> int:
         # The last turn also lists steps that have ended, in their order.
@@ -168,16 +119,7 @@ class Turns:
             return 0
         return self._served[-self._lag] if self._lag <= len(self._served) else 0
 
-    def _list_whole(self) -> Json:
-        steps = self._listing.whole()
-        return {"steps": [{**s, "outcome": self.readable(s["outcome"])} if "outcome" in s else s for s in steps]}
-
 
 def is_refusal(error: MusterError) -> bool:
     """Whether the API, or a proxy, has refused the body of a request without acting on it."""
     return error.code in ("INVALID_INPUT", "UNREADABLE_REQUEST", "PAYLOAD_TOO_LARGE")
-
-
-def unknown_fields(error: MusterError) -> set[str]:
-    """The fields of a request that the API has refused because it does not know them."""
-    return {key for issue in error.details.get("issues", ()) for key in issue.get("keys", ())}

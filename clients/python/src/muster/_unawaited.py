@@ -100,7 +100,7 @@ async def report_unawaited(operations: Operations, call: Callable[[str, dict[str
         try:
             await call("warn", {"warning": warning[:1000]})
         except MusterError as error:
-            # An earlier API lacks the route. The handler's result counts in any case.
+            # The handler's result counts in any case.
             _log.info("The warning was not stored with the task: %s", error)
 
 

@@ -54,7 +54,7 @@ class Compensation(Steps):
             else:
                 call = answer["call"]
                 await asyncio.sleep(call["after_seconds"])
-                outcome = self._turns.readable(await self._call(call))
+                outcome = await self._call(call)
                 report["outcomes"].append({"action": call["action"], "name": call["name"], "outcome": outcome})
         return {"undone": answer["undone"]}
 
@@ -73,7 +73,7 @@ class Compensation(Steps):
                 smaller = last and self._instead_of(last["name"], last["outcome"], error)
                 if not (last and smaller):
                     raise
-                last["outcome"] = self._turns.readable(smaller)
+                last["outcome"] = smaller
 
     async def _report_late(self, report: Json, call: Json, code: Code) -> None:
         """After a loss of Redis, the next attempt waits for this report, and does not repeat the `undo`."""

@@ -10,9 +10,7 @@ from typing import Any, Literal, Protocol
 
 import httpx
 
-from ._defaults import is_default, level_of_agent
 from ._json import dumps
-from ._levels import BASE_LEVEL
 from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
 from .errors import MusterError
@@ -44,9 +42,6 @@ class Work(Protocol):
     def is_budgeted(self) -> bool:
         """Whether the root of its task has a budget."""
 
-    def has_default(self, behaviour: str) -> bool:
-        """Whether its level of defaults has this behaviour of _levels.py."""
-
     async def read_untrusted(self, mark: Mark) -> None:
         """Await it before the handler gets untrusted data."""
 
@@ -58,13 +53,6 @@ before_listener: list[Callable[[], object]] = []
 """Integrations set their context variables here."""
 
 
-def keeps_order() -> bool:
-    """The argument of dumps() for the application's values. Outside a handler, the process's level applies."""
-    if (work := current_work.get()) is not None:
-        return work.has_default("refuses_reordered_keys")
-    return is_default("refuses_reordered_keys", level_of_agent(None))
-
-
 def ambient_headers() -> Mapping[str, str]:
     """Code that outlives its handler gets no tenant: it may serve all tenants, as a lazily started poller does."""
     work = current_work.get()
@@ -72,11 +60,11 @@ def ambient_headers() -> Mapping[str, str]:
 
 
 def _refuse_if_late() -> None:
-    """Such code may also continue the work of the handler's tenant, which from level 0.3 it must not escape."""
+    """Such code may also continue the work of the handler's tenant, which it must not escape."""
     work = current_work.get()
     if work is None or not work.has_ended:
         return
-    if "muster-tenant" in work.headers and work.has_default("refuses_late_calls"):
+    if "muster-tenant" in work.headers:
         raise MusterError(
             "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has "
             "left running. Next: for that tenant's work, await the call or use context.client. Start code that serves "
@@ -86,9 +74,9 @@ def _refuse_if_late() -> None:
 
 
 def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
-    """Raises from level 0.3 if the call starts work that would not draw on the budget of the handler's tree."""
+    """Raises if the call starts work that would not draw on the budget of the handler's tree."""
     work = current_work.get()
-    if work is None or work.has_ended or not work.is_budgeted or not work.has_default("refuses_budget_escapes"):
+    if work is None or work.has_ended or not work.is_budgeted:
         return
     if _STARTS_WORK.fullmatch(path) and not stated.get("parent") and not stated.get("budget"):
         raise MusterError(
@@ -107,14 +95,10 @@ class Delivery:
 
     is_budgeted = False
 
-    def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
-        self._level = defaults or BASE_LEVEL
+    def __init__(self, record: Mapping[str, Any]) -> None:
         self.has_ended = False
-        self.headers = tenant_headers(record.get("tenant"), defaults)
+        self.headers = tenant_headers(record.get("tenant"))
         self.outgoing_mark: Mark | None = record.get("untrusted")
-
-    def has_default(self, behaviour: str) -> bool:
-        return is_default(behaviour, self._level)
 
     def enter(self) -> None:
         """Makes it the work of the current asyncio task, with which it ends."""
@@ -128,10 +112,10 @@ class Delivery:
         self.outgoing_mark = self.outgoing_mark or mark
 
 
-def tenant_headers(tenant: object, defaults: str | None) -> Mapping[str, str]:
-    """The level decides whether the tenant has its own names. Any program can publish an event with any `tenant`."""
+def tenant_headers(tenant: object) -> Mapping[str, str]:
+    """Any program can publish an event with any `tenant`."""
     is_valid = isinstance(tenant, str) and _TENANT.fullmatch(tenant)
-    return {"muster-tenant": str(tenant), "muster-defaults": defaults or BASE_LEVEL} if is_valid else {}
+    return {"muster-tenant": str(tenant)} if is_valid else {}
 
 
 def passed_on(task: str, mark: Mark) -> Mark:
@@ -176,14 +160,8 @@ class MarkedTransport:
         """Like Transport.call()."""
         if method != "GET":
             self.check(path, body if isinstance(body, Mapping) else {})
-        response = await self.send(
-            method, path, None if body is None else dumps(body, keeps_order=keeps_order()), **options
-        )
-        answer = json.loads(response.content) if response.content else None
-        # An API of an earlier version has no header for it.
-        if "muster-untrusted" not in response.headers and (mark := answer and answer.get("untrusted")):
-            await self._read(passed_on(answer["id"], mark) if "id" in answer else mark)
-        return answer
+        response = await self.send(method, path, None if body is None else dumps(body, keeps_order=True), **options)
+        return json.loads(response.content) if response.content else None
 
     async def send(self, method: str, path: str, content: Content | None = None, **options: Any) -> httpx.Response:
         """Like Transport.send()."""

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
+from ._attempt import keeps_order
 from ._json import dumps, present
 from ._options import TaskOptions, task_body
 from ._schema import schema_of
 from ._step_code import Code, Placeholder, reader
 from ._steps import Json, Steps
 from ._time import Duration, instant, seconds
-from ._untrusted import keeps_order
 from .errors import InvalidInput
 
 MAX_CONCURRENCY = 1000

@@ -18,7 +18,7 @@ from ._session import Session, survive
 from ._tracing import SpanSeries, span
 from ._transport import log
 from ._unawaited import report_unawaited
-from .errors import InvalidInput, LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
+from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
 _MAX_CLAIM = 100
@@ -190,9 +190,7 @@ class Worker:
         await self._claim(0, 0)
         if self._held and self._session.is_routed_to:
             body = {"holding": list({attempt.id for attempt in self._held}), "max": 0, "stopping": True}
-            # An older API does not know the field, and does not route by release or tags either.
-            with suppress(InvalidInput):
-                await self._session.call("claim", body)
+            await self._session.call("claim", body)
 
     async def drain(self, seconds: float, hurry: asyncio.Event) -> None:
         """Waits for the running tasks, then releases the rest. Call this after cancelling claim()."""
@@ -264,9 +262,8 @@ class Worker:
         while True:
             await self._stuck_changed.wait()
             self._stuck_changed.clear()
-            if self._session.has_replicas:
-                with suppress(MusterError):
-                    await self._session.call("heartbeat", {"stuck": self.stuck}, retry_for=0)
+            with suppress(MusterError):
+                await self._session.call("heartbeat", {"stuck": self.stuck}, retry_for=0)
 
     async def _report(self, attempt: Attempt, end: _End) -> None:
         fence = {"task_id": attempt.id, "token": attempt.token, "instance": attempt.instance}
@@ -354,8 +351,7 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
 
 async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
     """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
-    keeps_locks = attempt.open_locks > 0 and attempt.has_default("cancelled_keeps_slots")
-    if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if keeps_locks else None)) is None:
+    if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if attempt.open_locks > 0 else None)) is None:
         return
     try:
         await attempt.call("extend", {"seconds": grace}, even_if_ended=True)
@@ -366,8 +362,6 @@ async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None
 
 async def _end_grace(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
     """A cancelled task keeps its limits, locks and order key until the API learns that its handler has returned."""
-    if not attempt.has_default("cancelled_keeps_slots"):
-        return
     await asyncio.wait([handler], timeout=_CANCEL_GRACE)
     # The response is LEASE_LOST. If the request fails, the grace period ends anyway.
     with suppress(MusterError):

@@ -18,13 +18,11 @@ from langgraph.pregel import Pregel
 from .._agent import Agent
 from .._classes import fields_of
 from .._context import Context
-from .._defaults import is_default, level_of_agent
 from .._json import plain
 from .._model_calls import Prices
 from .._schema import schema_of
 from .._step_code import not_supported
 from .._time import Duration
-from .._transport import log
 from .._waits import optional_seconds
 from ..errors import InvalidInput
 from ._hooks import install
@@ -71,11 +69,10 @@ def graph_capability(
         raise not_supported(f"Graph '{name}' has a TranscriptChannel", "use add_messages")
     _require_no_thread(name, compiled)
     if isinstance(compiled.checkpointer, BaseCheckpointSaver):
-        what = f"Graph '{name}' has its own checkpointer, which a task neither reads nor writes"
-        advice = "compile it without one, and name a conversation with `thread=lambda input: ...`"
-        if is_default("refuses_own_checkpointer", level_of_agent(agent._defaults)):
-            raise not_supported(what, advice)
-        log.warning("%s. Next: %s.", what, advice)
+        raise not_supported(
+            f"Graph '{name}' has its own checkpointer, which a task neither reads nor writes",
+            "compile it without one, and name a conversation with `thread=lambda input: ...`",
+        )
     separate_caches(compiled)
     values = Values([input, output, *_roots_of(compiled)])
     timeout = optional_seconds(approval_timeout)

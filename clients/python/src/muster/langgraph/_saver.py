@@ -27,7 +27,6 @@ from .._settings import find_endpoint
 from .._step_code import not_supported
 from .._time import Duration, seconds
 from .._untrusted import MarkedTransport, ambient_headers
-from ..errors import MusterError
 from ._link import start, transport_to
 from ._values import Layout, Values, join, split
 
@@ -249,7 +248,7 @@ class MusterSaver(Saver):
         endpoint = attempt.session.transport.endpoint if attempt and is_ambient else find_endpoint(*self._given)
         named = {**body, **present(thread=thread, tenant=self._tenant, task=self._calling_task())}
         transport = MarkedTransport(transport_to(endpoint, self._retry_for))
-        return await supported(transport.call("POST", f"/api/v1/checkpoints/{verb}", named))
+        return await transport.call("POST", f"/api/v1/checkpoints/{verb}", named)
 
     def delete_thread(self, thread_id: str) -> None:
         self._wait(self._delete(str(thread_id)))
@@ -313,15 +312,6 @@ class MusterSaver(Saver):
             if id in (None, after.id) and all(one.metadata.get(key) == value for key, value in (wanted or {}).items()):
                 return one
         return None
-
-
-async def supported(call: Coroutine[Any, Any, T]) -> T:
-    try:
-        return await call
-    except MusterError as error:
-        if error.code != "ROUTE_NOT_FOUND":
-            raise
-        raise not_supported("This version of the API cannot store the state of a graph", "upgrade Muster") from error
 
 
 def _names_in(channels: _Channels) -> set[str]:

@@ -19,7 +19,7 @@ from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 from .._attempt import Attempt, Failed
 from ._delivery import Delivery
 from ._link import LinkedAttempt, result_of, start
-from ._saver import Json, Place, Saver, supported
+from ._saver import Json, Place, Saver
 from ._values import Values
 
 T = TypeVar("T")
@@ -65,7 +65,7 @@ class TaskSaver(Saver):
         """Takes over the thread. Returns the runs of nodes that have chunks."""
         # The graphs of the two languages cannot read each other's state.
         graph = {"name": name, "version": f"{version} (Python)"}
-        opened = await asyncio.wrap_future(start(supported(self._attempt.call("graph", graph))))
+        opened = await asyncio.wrap_future(start(self._attempt.call("graph", graph)))
         self._prefix = opened["prefix"]
         return list(opened["emitted"])
 

@@ -41,9 +41,8 @@ class _Metering(AbstractCapability[Any]):
 
 
 def _metering() -> _Metering | None:
-    """At level 0.2, a handler reports these calls itself."""
     attempt, enclosing = paying_attempt(current_attempt.get()), _enclosing.get()
-    if attempt is None or attempt.is_checked or not attempt.has_default("charges_all_models"):
+    if attempt is None or attempt.is_checked:
         return None
     return _Metering(attempt, None if enclosing is None else enclosing._options.prices)
 

@@ -1,19 +1,16 @@
 """Gives each run of an agent its conversation, from which its steps are named."""
 
 import asyncio
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple, NoReturn
 
 from .._json import present
-from .._step_code import not_supported
 from .._steps import Json, Steps
-from ..errors import InvalidInput, MusterError
+from ..errors import InvalidInput
 from . import _exact
 from ._changed_deps import ChangedDeps
-from ._defaults_0_2 import guess
-from ._defaults_0_2.sole_run import SoleRun
-from ._history import History, prompt_changed
+from ._history import BOOKKEEPING, History, prompt_changed
 from ._messages import digest_of, shown
 from ._records import Mark, Past, Records, Start, twin_step
 
@@ -33,36 +30,23 @@ class Conversations:
     history: History
     deps: ChangedDeps
     _records: Records
-    _sole_run: SoleRun
 
     def __init__(self, steps: Steps) -> None:
         self.steps = steps
         self.call_ids: set[str] = set()
         """The ids of the tool calls in all answers so far."""
         self._loading: asyncio.Task[None] | None = None
-        self._last: str | None = None
         self._counts: Counter[object] = Counter()
         self._numbers: Counter[str] = Counter()
         self._identified: dict[tuple[str, ...], _Identified] = {}
         """By series and key, or else by series, request and `deps`."""
-        self._unresolved: dict[Start, str | None] = {}
-        """The runs without a conversation, and the digests of their first requests once these are known."""
-        self._started: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
-        """By series and messages: the `deps` of the runs that have started."""
 
     def start(self, series: str, messages: str, *, deps: str, keyed: str | None, key: str, prompt: str) -> Start:
-        is_past = self._loading is not None and self._loading.done() and not self._is_behind()
-        ended = (name for name, step in self.steps.begun.items() if step.completion.done() or self._waits(name))
-        reached = None if is_past else frozenset(ended)
+        begun = self.steps.begun if self.steps.attempt.began_at_0_2 else {}
+        reached = frozenset(name for name, step in begun.items() if step.completion.done())
         uses = self._count(series, keyed) if keyed else self._count(series, messages, deps)
         repeats, ordinal = self._count(series, messages), self._count(series)
-        start = Start(series, messages, deps, keyed, key, prompt, uses, repeats, ordinal, reached)
-        self._unresolved[start] = None
-        self._started[series, messages].add(deps)
-        return start
-
-    def end(self, start: Start) -> None:
-        self._unresolved.pop(start, None)
+        return Start(series, messages, deps, keyed, key, prompt, uses, repeats, ordinal, reached)
 
     def release_identity(self, start: Start) -> None:
         """The run has failed, and the code may try again."""
@@ -73,7 +57,7 @@ class Conversations:
         await asyncio.shield(self._loading)
 
     async def resolve(
-        self, start: Start, request: str, instructions: str, *, reuses: bool, has_tools: bool, mark: Mark
+        self, start: Start, request: str, instructions: str, *, has_tools: bool, mark: Mark
     ) -> tuple[str, Json]:
         """The conversation of a run, and the identity to record. `request`: a digest of its whole first request."""
         identity: Json = {
@@ -88,19 +72,14 @@ class Conversations:
             "by": self.steps.attempt.task["capability"],
             "shown": {"messages": shown(start.prompt[:_MAX_SHOWN]), "instructions": shown(instructions[:_MAX_SHOWN])},
         }
-        if not self._is_exact(start):
-            if past := await self._sole_run.lend(start, request, mark):
-                self.end(start)
-            else:
-                past = await guess(self._records, self._unresolved, start, request, reuses=reuses)
-            return self._claim(past, start, request), identity
-        self.end(start)
         own = (start.series, start.keyed) if start.keyed else (start.series, request, start.deps)
         prompt = (start.messages, identity["instructions"], start.deps)
         # Without tools, the answers to one prompt are interchangeable. Tools may act on a subject that it omits.
-        if (first := self._identified.get(own)) and (has_tools or first.prompt != prompt):
+        # At defaults 0.2, their order identified equal runs without keys.
+        may_repeat = not has_tools or (start.keyed is None and self.steps.attempt.began_at_0_2)
+        if (first := self._identified.get(own)) and not (may_repeat and first.prompt == prompt):
             await self._refuse(first, mark)
-        name = self._claim(_exact.find(self._records, start.series, identity, start.key), start, request)
+        name = self._claim(_exact.find(self._records, start, identity), start)
         self._identified[own] = _Identified(start, prompt, name)
         return name, identity
 
@@ -114,8 +93,7 @@ class Conversations:
     def take(self, past: Past, start: Start) -> None:
         """Takes the place of resolve() for a run that is not entered."""
         assert start.keyed is not None
-        self.end(start)
-        past.claimed_by = past.identity["all"]
+        past.is_claimed = True
         prompt = (start.messages, past.identity["instructions"], start.deps)
         self._identified[start.series, start.keyed] = _Identified(start, prompt, past.name)
 
@@ -127,16 +105,33 @@ class Conversations:
             present(step=f"model {conversation}", difference=difference, models=models)
         )
 
-    def label(self, start: Start, what: str) -> str:
-        """Identifies a run in the name of a step that may precede its first request."""
-        deps = start.deps if self._is_exact(start) else self._sole_run.deps_of_steps(start)
-        same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
-        is_taken = self._records.history.is_retry and any(
-            each["repeats"] == start.repeats and each.get("deps", deps) != deps for each in same
-        )
-        if self._is_exact(start) or is_taken:
-            return f"{digest_of([start.series, start.keyed or [start.messages, deps], what])[:8]} {start.uses + 1}"
-        return f"{digest_of([start.series, start.messages, what])[:8]} {start.repeats + 1}"
+    def operation_steps(self, start: Start, what: str) -> str:
+        """Begins the names of the steps of a run's operation, which may precede its first request."""
+
+        def named(subject: object, earlier_runs: int) -> str:
+            return f"{BOOKKEEPING}{what[:60]} {digest_of([start.series, subject, what])[:8]} {earlier_runs + 1}"
+
+        own = named(start.keyed or [start.messages, start.deps], start.uses)
+        # Defaults 0.2 named them after the messages of a run without a key, and the number of runs with those.
+        if past := self._records.named(start.key):
+            run = past.identity
+            recorded = [
+                named(run.get("keyed") or [run["messages"], run.get("deps")], run.get("uses", 0)),
+                named(run["messages"], run["repeats"]),
+            ]
+        elif self.steps.attempt.began_at_0_2 and not self._has_other_deps(start):
+            recorded = [named(start.messages, start.repeats)]
+            # An agent of release 0.6.0 may continue the task, and must find the new steps too.
+            own = own if start.keyed else recorded[0]
+        else:
+            return own
+        return next((name for name in (own, *recorded) if f"{name}/1" in self.history.steps), own)
+
+    def _has_other_deps(self, start: Start) -> bool:
+        """Whether a retry has put this run in the position of a recorded one with other `deps`."""
+        runs = (past.identity for past in self._records.own)
+        same = (run for run in runs if (run["messages"], run["repeats"]) == (start.messages, start.repeats))
+        return self.history.is_retry and any(run.get("deps", start.deps) != start.deps for run in same)
 
     def require_calls(self, conversation: str, round: int) -> None:
         """Stops unless the code has replayed the tool calls of a round, which the model could ask for again."""
@@ -144,9 +139,6 @@ class Conversations:
         for name in past.calls[round] if past else ():
             if name not in self.steps.begun:
                 self._records.stop(prompt_changed(name, retryable=not self._records.is_handler_retry))
-
-    def _is_exact(self, start: Start) -> bool:
-        return start.keyed is not None or self.steps.attempt.has_default("exact_conversations")
 
     async def _refuse(self, first: _Identified, mark: Mark) -> NoReturn:
         # The replay of a handler's dead letter may skip the first run, and begin with the second.
@@ -160,10 +152,10 @@ class Conversations:
             )
         )
 
-    def _claim(self, past: Past | None, start: Start, request: str) -> str:
+    def _claim(self, past: Past | None, start: Start) -> str:
         if past is None:
             return self._new_name(start.series)
-        past.claimed_by = request
+        past.is_claimed = True
         return past.name
 
     def _new_name(self, series: str) -> str:
@@ -173,26 +165,12 @@ class Conversations:
             if name not in self._records.by_name and f"model {name}" not in self.steps.begun:
                 return name
 
-    def _is_behind(self) -> bool:
-        return self._last is not None and not self.history.has_reached(self._last)
-
-    def _waits(self, name: str) -> bool:
-        """Whether an open step was open in the history too. Unknown, and so False, until that is loaded."""
-        return name == self._last and not self.history.steps[name]["has_ended"]
-
     def _count(self, *what: str) -> int:
         self._counts[what] += 1
         return self._counts[what] - 1
 
     async def _load(self) -> None:
-        try:
-            with self.steps.hold():
-                self.history = History(self.steps, await self.steps.attempt.call("outline", {}))
-        except MusterError as error:
-            if error.code == "ROUTE_NOT_FOUND":
-                raise not_supported("This version of the API cannot run Pydantic AI agents", "upgrade it") from error
-            raise
+        with self.steps.hold():
+            self.history = History(self.steps, await self.steps.attempt.call("outline", {}))
         self._records = Records(self.steps, self.history)
-        self._sole_run = SoleRun(self._records, self._started)
         self.deps = ChangedDeps(self.steps, self.history)
-        self._last = self._records.last

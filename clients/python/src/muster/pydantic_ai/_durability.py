@@ -5,7 +5,7 @@ import copy
 import dataclasses
 import functools
 from collections.abc import AsyncIterable, Callable, Mapping, Sequence
-from typing import Any, ClassVar, Literal
+from typing import Any, ClassVar
 
 from pydantic_ai import RunContext
 from pydantic_ai.agent import AgentRunResult
@@ -166,8 +166,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     `name` numbers the conversations of this agent separately, as 'model <name> 1'. `retry` overrides the task's retry
     policy for model calls. `emit` says whether answers and tool results go to the task's stream; by default, only those
     of streamed runs do. `prices` are in USD per million tokens, by model name. `approvals` has the terms of the
-    approvals of each tool. With defaults 0.2 and `changed_prompt='reuse'`, a run without a key keeps the record at its
-    position if its prompt has changed. `models` registers further models that a run may select.
+    approvals of each tool. `models` registers further models that a run may select.
     """
 
     engine_spec: ClassVar[DurabilityEngineSpec] = DurabilityEngineSpec(
@@ -190,15 +189,12 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         emit: bool | None = None,
         prices: Prices | None = None,
         approvals: Mapping[str, ApprovalTerms] | None = None,
-        changed_prompt: Literal["fail", "reuse"] = "fail",
         models: Mapping[str, Model] | None = None,
     ) -> None:
         if name is not None and not (isinstance(name, str) and 1 <= len(name) <= _MAX_NAME and name.isprintable()):
             raise InvalidInput(f"The name {name!r} must be a string of 1 to {_MAX_NAME} printable characters.")
         if not (key is None or isinstance(key, str) or callable(key)):
             raise InvalidInput(f"`key` must be a string or a function, but is {key!r}.")
-        if changed_prompt not in ("fail", "reuse"):
-            raise InvalidInput(f"`changed_prompt` must be 'fail' or 'reuse', but is {changed_prompt!r}.")
         for tool, terms in (approvals or {}).items():
             if unknown := terms.keys() - {"timeout", "risk"}:
                 raise InvalidInput(
@@ -207,7 +203,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         # Pydantic AI requires a name, which no step uses.
         super().__init__(name=name or "agent", models=models, event_stream_handler=self._emit)
         self._series = f"{name} " if name else ""
-        self._options = Options(retry, emit, changed_prompt, approvals or {}, prices)
+        self._options = Options(retry, emit, approvals or {}, prices)
         self._key = key
         self._agent_name: str | None = None
 
@@ -266,7 +262,6 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             raise
         finally:
             del state.runs[ctx.run_id]
-            conversations.end(start)
 
     def _key_of(self, ctx: RunContext[Any]) -> str | None:
         if self._key is None:

@@ -9,7 +9,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ._records import Past, Records, identity_step
+from ._records import Past, Records, Start, identity_step
 
 Identity = Mapping[str, Any]
 
@@ -18,17 +18,20 @@ _CONTEXT = 6
 """How many words are shown on each side of the first difference."""
 
 
-def find(records: Records, series: str, identity: Identity, key: str) -> Past | None:
+def find(records: Records, start: Start, identity: Identity) -> Past | None:
     """None: the run is new, and starts only once the code has reached the recorded ones."""
+    series = start.series
     unclaimed = [past for past in records.unclaimed if past.series == series]
-    if key.startswith("#") and (named := [past for past in unclaimed if past.key == key]):
-        return named[0]
-    past = _recorded(unclaimed, identity)
+    if (named := records.named(start.key)) in unclaimed:
+        return named
+    found = _recorded(unclaimed, identity)
+    past = found[0] if found else None
     if past is not None and records.is_ambiguous(past):
         records.stop(records.changed(past, _AMBIGUOUS))
     # Other code may have taken the place of a run that has no answer yet.
     if past is None or not (past.is_answered or past.has_acted):
-        others = sorted(records.unclaimed, key=lambda each: each.series != series)
+        current = (each for each in records.unclaimed if not _is_left_behind(records, each, start))
+        others = sorted(current, key=lambda each: each.series != series)
         if unreached := [other for other in others if not _may_skip(records, other, identity)]:
             first = unreached[0]
             doubt = records.changed(
@@ -37,10 +40,26 @@ def find(records: Records, series: str, identity: Identity, key: str) -> Past | 
             records.history.assume(doubt, [identity_step(other.name) for other in unreached])
     elif past.follows_undone and (changed := difference(past.identity, identity)):
         records.stop(records.changed(past, f"after compensation, {changed}"))
+    elif records.steps.attempt.began_at_0_2:
+        _require_twins(records, past, found[1:])
     return past
 
 
-def _recorded(unclaimed: list[Past], identity: Identity) -> Past | None:
+def _require_twins(records: Records, past: Past, twins: list[Past]) -> None:
+    """Defaults 0.2 recorded equal runs with tools. In the retry of a handler, their order counts if none is skipped."""
+    may_skip = records.steps.versions is None and records.history.is_retry
+    if may_skip and (acted := [identity_step(twin.name) for twin in twins if twin.has_acted or past.has_acted]):
+        records.history.assume(records.changed(past, _AMBIGUOUS), acted)
+
+
+def _is_left_behind(records: Records, past: Past, start: Start) -> bool:
+    """At defaults 0.2, changed code could continue past a conversation, which no replay then reaches."""
+    return any(records.history.precedes(past.last, step) for step in start.reached & records.history.steps.keys())
+
+
+def _recorded(unclaimed: list[Past], identity: Identity) -> list[Past]:
+    """The records with this identity, the closest in order first."""
+
     def equal(among: list[Past], *fields: str) -> list[Past]:
         return [
             past for past in among if all(past.identity.get(name, identity[name]) == identity[name] for name in fields)
@@ -50,7 +69,7 @@ def _recorded(unclaimed: list[Past], identity: Identity) -> Past | None:
     # Either side may lack the key: the run has gained it, or a rollback has removed it.
     others = [past for past in unclaimed if past not in keyed]
     found = equal(keyed, "keyed", "uses") or equal(others, "all", "deps")
-    return min(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]), default=None)
+    return sorted(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]))
 
 
 def _may_skip(records: Records, past: Past, identity: Identity) -> bool:
@@ -59,7 +78,7 @@ def _may_skip(records: Records, past: Past, identity: Identity) -> bool:
         return True
     if records.is_ambiguous(past):
         return False
-    is_passed = any(each.claimed_by for each in records.own[records.own.index(past) :])
+    is_passed = any(each.is_claimed for each in records.own[records.own.index(past) :])
     if records.steps.versions is not None or not (is_passed or records.is_handler_retry):
         return False
     if _have_keys(past.identity, identity):

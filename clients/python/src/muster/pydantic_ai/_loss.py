@@ -11,9 +11,10 @@ def loss(step: str, problem: str) -> UnrecordableResult:
 
 
 def report(attempt: Attempt, error: Exception) -> None:
-    """Stops the task. Release 0.2 restored nothing, and its programs may not need that, so they only get a warning."""
-    if attempt.has_default("refuses_unstorable_state"):
-        # The code may catch the error, and may be running in a thread.
-        attempt.loop.call_soon_threadsafe(attempt.fail, error)
-        raise error
-    log.warning("Task '%s' continues, but defaults 0.3 would stop it with this error: %s", attempt.id, error)
+    """Stops the task. Work that began at defaults 0.2 has continued past such records, so it only gets a warning."""
+    if attempt.began_at_0_2:
+        log.warning("Task '%s' continues, because it began at defaults 0.2: %s", attempt.id, error)
+        return
+    # The code may catch the error, and may be running in a thread.
+    attempt.loop.call_soon_threadsafe(attempt.fail, error)
+    raise error

@@ -78,10 +78,8 @@ class Output:
                     return self._restored(stored)
         elif not self._has(alone) and (outcome := self._written(proposed, result, rejection)):
             is_repeated = self._has_begun_steps()
-            if "lost" in record_in(changed) and not self.conversations.steps.attempt.has_default(
-                "refuses_unstorable_state"
-            ):
-                # As in release 0.2, each replay makes these changes by running the code.
+            if "lost" in record_in(changed) and self.conversations.steps.attempt.began_at_0_2:
+                # report() lets such work continue, so each replay must make these changes by running the code.
                 deps.require_recorded(alone, changed)
                 is_repeated = True
             stored = await (self._store(with_steps, outcome) if is_repeated else self._store(alone, outcome | changed))
@@ -115,8 +113,8 @@ class Output:
 
     @property
     def _must_be_stored(self) -> bool:
-        """Otherwise a replay computes the output again."""
-        return self.context.has_function and self.conversations.steps.attempt.has_default("refuses_unstorable_state")
+        """Otherwise a replay computes the output again. A history of defaults 0.2 may lack that of a function."""
+        return self.context.has_function and not self.conversations.steps.attempt.began_at_0_2
 
     def _written(self, proposed: Any, result: Any, rejection: Exception | None) -> Json | None:
         if rejection is not None:

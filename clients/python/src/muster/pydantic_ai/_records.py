@@ -57,8 +57,9 @@ class Start:
     repeats: int
     """How many runs of the series have started with the same messages before."""
     ordinal: int
-    reached: frozenset[str] | None
-    """The steps that had ended. None if the code had passed the whole history."""
+    """Its position in the series, which release 0.6.0 reads."""
+    reached: frozenset[str]
+    """The steps that had ended. Empty unless the task began at defaults 0.2."""
 
 
 @dataclass(eq=False)
@@ -74,8 +75,7 @@ class Past:
     has_acted: bool = False
     """An answer has asked for tools, which may have run even if they are not recorded."""
     expects_more: bool = True
-    claimed_by: str | None = None
-    """The digest of the request that has received it."""
+    is_claimed: bool = False
 
     @property
     def key(self) -> str:
@@ -92,32 +92,21 @@ class Records:
         self.steps = steps
         self.history = history
         self.by_name: dict[str, Past] = {}
-        self.by_step: dict[str, Past] = {}
-        self.last: str | None = None
-        """The last step that code which follows the history reaches."""
         for name, step in history.steps.items():
             if step.get("role") != "application" and (match := _STEP.fullmatch(name)):
                 self._read(name, match, step.get("prompt"))
-            if name in self.by_step or not self.is_incidental(name):
-                self.last = name
         capability = steps.attempt.task["capability"]
         self.own = [past for past in self.by_name.values() if past.identity.get("by") == capability]
         """Without those of other capabilities that have held the task."""
 
     @property
     def unclaimed(self) -> list[Past]:
-        return [past for past in self.own if past.claimed_by is None]
+        return [past for past in self.own if not past.is_claimed]
 
     @property
     def is_handler_retry(self) -> bool:
         """Such code often skips the work that it has done, and continues with similar work."""
         return self.steps.versions is None and self.history.has_failed
-
-    def is_incidental(self, step: str) -> bool:
-        """Whether code that follows the history need not begin this step again."""
-        # The API of release 0.2 sends no roles.
-        role = self.history.steps[step].get("role")
-        return step.startswith("#timer") or (role == "bookkeeping" if role else step.startswith(BOOKKEEPING))
 
     def changed(self, past: Past, difference: str | None = None, *, retryable: bool = True) -> MusterError:
         """The code does not fit a record. The error has its key, and those of the records that are still unreached."""
@@ -126,7 +115,12 @@ class Records:
         return prompt_changed(f"model {past.name}", difference, keys, retryable=retryable)
 
     def is_ambiguous(self, past: Past) -> bool:
-        return twin_step(past.name) in self.history.steps
+        """At defaults 0.2, 'check lent …' marked a conversation that a run with other `deps` had continued."""
+        return any(mark in self.history.steps for mark in (twin_step(past.name), f"{BOOKKEEPING}lent {past.name}/1"))
+
+    def named(self, key: str) -> Past | None:
+        """The record whose own key this is."""
+        return next((past for past in self.own if past.key == key), None) if key.startswith("#") else None
 
     def stop(self, error: Exception) -> NoReturn:
         self.steps.attempt.fail(error)
@@ -134,7 +128,7 @@ class Records:
 
     def _read(self, step: str, match: re.Match[str], prompt: Any) -> None:
         kind, name, round = match[1], match[2], int(match[3] or 1)
-        past = self.by_step[step] = self.by_name.setdefault(name, Past(name))
+        past = self.by_name.setdefault(name, Past(name))
         past.last = step
         if kind == "check run":
             past.identity = prompt or {}

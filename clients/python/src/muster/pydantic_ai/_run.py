@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
-from typing import Any, Literal, TypedDict
+from typing import Any, TypedDict
 
 from pydantic_ai import RunContext
 from pydantic_ai.capabilities import ModelFallback
@@ -41,7 +41,6 @@ from . import _chunks
 from ._call import Call
 from ._containers import containers_in, parts_of
 from ._conversations import Conversations
-from ._history import BOOKKEEPING
 from ._hook_changes import HookChanges
 from ._loss import loss, report
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
@@ -68,7 +67,6 @@ class ApprovalTerms(TypedDict, total=False):
 class Options:
     retry: Retry | None
     emit: bool | None
-    changed_prompt: Literal["fail", "reuse"]
     approvals: Mapping[str, ApprovalTerms]
     prices: Prices | None
 
@@ -288,8 +286,8 @@ class Run:
             )
         if "lost_class" in outcome and self._has_result_hooks:
             return (
-                f"hooks receive the {outcome['lost_class']} in its result as plain JSON. Next: return a dict, or with "
-                "defaults 0.3 a storable value of up to 256 KiB without secrets"
+                f"hooks receive the {outcome['lost_class']} in its result as plain JSON. Next: return a dict, or a "
+                "storable value of up to 256 KiB without secrets"
             )
         return None
 
@@ -319,8 +317,7 @@ class Run:
     async def keep(self, what: str, body: Body) -> Any:
         """Records another operation, such as the listing of a toolset. It may precede the first request."""
         self._counts[what] += 1
-        run = self._conversations.label(self._start, what)
-        name = f"{BOOKKEEPING}{what[:60]} {run}/{self._counts[what]}"
+        name = f"{self._conversations.operation_steps(self._start, what)}/{self._counts[what]}"
 
         async def perform() -> Json:
             return {"value": _packed(await body())}
@@ -364,7 +361,8 @@ class Run:
         if data is None or data == {} or (recorded and recorded["has_ended"]):
             return True
         arguments, edits = call.args_as_dict(), data if isinstance(data, dict) else {}
-        if not self._steps.attempt.has_default("refuses_unused_approval_data"):
+        # At defaults 0.2, the tool has started without the data that are not its arguments.
+        if recorded and self._steps.attempt.began_at_0_2:
             known = self._parameters.get(call.tool_name, {}).keys() | arguments.keys()
             edits = {name: value for name, value in edits.items() if name in known}
             if not edits:
@@ -376,9 +374,9 @@ class Run:
         async with self._identifying:
             if self.conversation is not None:
                 return
-            digest, reuses = digest_of([self._start.messages, request]), self._options.changed_prompt == "reuse"
+            digest = digest_of([self._start.messages, request])
             self.conversation, identity = await self._conversations.resolve(
-                self._start, digest, instructions, reuses=reuses, has_tools=has_tools, mark=self.mark
+                self._start, digest, instructions, has_tools=has_tools, mark=self.mark
             )
             if self._steps.attempt.is_checked:
                 self._conversations.report(self.conversation, identity, unpriced(model, self._options.prices))

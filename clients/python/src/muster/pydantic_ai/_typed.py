@@ -6,7 +6,6 @@ from typing import Any
 
 from pydantic_ai.capabilities import Hooks
 
-from .._attempt import current_attempt
 from .._codec import decode, encode
 from .._steps import Json
 from .._tagged import TAG
@@ -21,13 +20,11 @@ _WHAT = "The result of a tool"
 
 def with_types(value: Json, result: object, tool: object) -> Json:
     """`value`: the JSON form of the outcome."""
-    attempt = current_attempt.get()
-    if attempt is not None and attempt.has_default("types_tool_results"):
-        # The JSON form is then all that can be stored.
-        with suppress(UnrecordableResult):
-            text = json.dumps(encode(result, _WHAT, near=_near(tool)))
-            if TAG in text and len(text) <= MAX_CHARACTERS // 2:
-                return {**value, "typed": text}
+    # The JSON form is then all that can be stored.
+    with suppress(UnrecordableResult):
+        text = json.dumps(encode(result, _WHAT, near=_near(tool)))
+        if TAG in text and len(text) <= MAX_CHARACTERS // 2:
+            return {**value, "typed": text}
     kinds = (type(each.value) for each in containers_in(result, parts_of).values())
     lost = next((kind for kind in kinds if not is_library(kind.__module__)), None)
     return value if lost is None else {**value, "lost_class": lost.__name__}
