@@ -88,10 +88,7 @@ const conversations: Scenario[] = [
     name: 'two equal Pydantic AI runs in a workflow that is forked after the upgrade',
     arrange: untilAsking(FLOW, 'twins'),
     async check(s) {
-      const timeline = await s.timeline();
-      s.notes.id = (
-        await s.client.workflows.fork(s.id, timeline.findLast(({ name }) => name === 'model 2.2')!.name!)
-      ).id;
+      s.notes.id = (await s.client.workflows.fork(s.id, 'check finished 2/1')).id;
       await s.untilStatus('suspended');
       await finishesTwins(s);
     },
