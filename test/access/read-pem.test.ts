@@ -21,7 +21,6 @@ const der = new X509Certificate(certificate).raw;
 it.each<[string, string | Buffer]>([
   ['as it is', certificate],
   ['with a byte-order mark', `\ufeff${certificate}`],
-  ['in UTF-16', Buffer.from(`\ufeff${certificate}`, 'utf16le')],
   ['with \\r\\n', certificate.replaceAll('\n', '\r\n')],
   ['without the last line end', certificate.trimEnd()],
   ['indented', certificate.replaceAll(/^/gm, '    ')],
@@ -41,6 +40,7 @@ it.each<[string, 'certificate' | 'key', string | Buffer, string]>([
   ['a certificate', 'key', certificate, 'it contains a CERTIFICATE but no key'],
   ['a key with a passphrase', 'key', locked, 'its key has a passphrase'],
   ['something else', 'certificate', 'hello', "no line in it begins with '-----BEGIN'"],
+  ['UTF-16', 'certificate', Buffer.from(`\ufeff${certificate}`, 'utf16le'), 'save it as UTF-8'],
   ['nothing', 'key', '', "no line in it begins with '-----BEGIN'"],
 ])('rejects %s in place of a %s', (_, kind, content, problem) => {
   expect(readPem(Buffer.from(content as string), kind)).toEqual({ problem: expect.stringContaining(problem) });

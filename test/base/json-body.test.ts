@@ -29,6 +29,18 @@ describe('readBody', () => {
     expect([read(marked), read(gzipSync(marked), 'gzip')]).toEqual([{ value }, { value }]);
   });
 
+  it('reads a stored body in UTF-16 with the big end first', () => {
+    expect(read(Buffer.from(`\ufeff${plain}`, 'utf16le').swap16())).toEqual({ value });
+  });
+
+  it.each([
+    [[0x22, 0xfc, 0x22], 'it is not UTF-8 (byte 0xFC at line 1, column 2); save or send it as UTF-8'],
+    [[0xff, 0xfe, 0x22], 'it is not UTF-16LE'],
+    [[0xfe, 0xff, 0x22], 'it is not UTF-16BE'],
+  ])('keeps the problem of the bytes %j, which dead-letter fingerprints hash', (bytes, problem) => {
+    expect(read(Buffer.from(bytes))).toEqual({ problem });
+  });
+
   it('refuses a number that parsing would round, also after decompressing', () => {
     const long = Buffer.from('{"order":1152921504606846977}');
     expect(read(long)).toEqual({ problem: expect.stringContaining('1152921504606846977 has more digits') });

@@ -1,10 +1,11 @@
 // Input that JSON.parse would silently alter is rejected with its position. All other JSON is parsed unchanged.
 import fc from 'fast-check';
-import { charsetOf, readText } from '../../src/base/files/read-text.js';
+import { readText } from '../../src/base/files/read-text.js';
 import { changesNumber, indentedJson, readJson } from '../../src/base/json/parse.js';
+import { charsetOf } from '../../src/base/net/media-type.js';
 
-const problemOf = (given: string | Uint8Array, charset?: string): string => {
-  const read = readJson(given, charset);
+const problemOf = (given: string | Uint8Array): string => {
+  const read = readJson(given);
   return 'problem' in read ? read.problem : `read as ${JSON.stringify(read.value)}`;
 };
 
@@ -106,16 +107,13 @@ it('pretty-prints JSON, unless that would change a number or drop a field', () =
 });
 
 describe('bytes', () => {
-  it.each([
-    ['UTF-8', Buffer.from('\ufeff{"a":"ü"}')],
-    ['UTF-16, as Windows writes it', Buffer.from('\ufeff{"a":"ü"}', 'utf16le')],
-    ['UTF-16, big end first', Buffer.from('\ufeff{"a":"ü"}', 'utf16le').swap16()],
-  ])('with the byte-order mark of %s are read', (_, bytes) => {
-    expect(readJson(bytes)).toEqual({ value: { a: 'ü' } });
+  it('with the byte-order mark of UTF-8 are read', () => {
+    expect(readJson(Buffer.from('\ufeff{"a":"ü"}'))).toEqual({ value: { a: 'ü' } });
   });
 
   it.each([
     ['Latin-1', Buffer.from('{"a":\n"Gr\u00fc\u00dfe"}', 'latin1'), 'it is not UTF-8 (byte 0xFC at line 2, column 4)'],
+    ['UTF-16', Buffer.from('\ufeff{"a":"ü"}', 'utf16le'), 'save or send it as UTF-8'],
     ['cut in a character', Buffer.from([0x22, 0xc3, 0xbc, 0xe2, 0x82]), 'byte 0xE2 at line 1, column 3'],
     ['cut in the replacement character', Buffer.from([0xef, 0xbf]), 'it is not UTF-8'],
   ])('that are not UTF-8 are rejected with the position: %s', (_, bytes, problem) => {
@@ -124,11 +122,13 @@ describe('bytes', () => {
 
   it('are decoded in the declared charset, or rejected', () => {
     const latin1 = Buffer.from('"Gr\u00fc\u00dfe"', 'latin1');
-    expect(readJson(latin1, charsetOf('application/json; charset=ISO-8859-1'))).toEqual({ value: 'Grüße' });
-    expect(problemOf(latin1, charsetOf('application/json;Charset="utf-8"; x=y'))).toContain('0xFC');
-    expect(problemOf(latin1, 'binary')).toContain('the charset "binary" is not known');
-    expect(readJson(Buffer.from('"Grüße"'), 'binary')).toEqual({ value: 'Grüße' });
-    expect(charsetOf('application/json')).toBeUndefined();
+    const read = (contentType: string) => readText(latin1, charsetOf(contentType));
+    expect(read('application/json; charset=ISO-8859-1')).toEqual({ text: '"Grüße"' });
+    expect(read('text/plain; charset=binary')).toEqual({
+      problem: 'the charset "binary" is not known; send it as UTF-8',
+    });
+    for (const type of ['application/json;Charset="utf-8"; x=y', 'application/json', 'json'])
+      expect(read(type)).toEqual({ problem: expect.stringContaining('0xFC') });
   });
 
   it('are always either decoded to one string or rejected', () => {

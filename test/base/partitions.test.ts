@@ -56,3 +56,9 @@ it('the hash slots of any number of partitions are spread evenly', () => {
     }
   }
 });
+
+it('slots and partition prefixes, which are in stored names, keep their values', () => {
+  expect(['', 'muster', '123456789', '1mbjk34bs000ny0tmasx', 'é'].map(slotOf)).toEqual([0, 6369, 12739, 9640, 10180]);
+  const prefixes = [1, 2, 3, 7].map((partition) => partitionPrefix('muster', partition));
+  expect(prefixes).toEqual(['muster/1-45', 'muster/2-0', 'muster/3-172', 'muster/7-16']);
+});

@@ -74,7 +74,7 @@ describe('[describe] the file that muster up writes', () => {
       '{\r\n "AMQP_URL": "amqp://127.0.0.1:1\\r",\r\n "REDIS_URL": "redis://127.0.0.1:2", "MUSTER_PREFIX": ""\r\n}';
     const read = { AMQP_URL: 'amqp://127.0.0.1:1', MUSTER_PREFIX: 'muster', MUSTER_API_RATE: 6000, source: 'file' };
     expect(left(`\ufeff${text}`)).toMatchObject(read);
-    expect(left(Buffer.from(`\ufeff${text}`, 'utf16le'))).toMatchObject(read);
+    expect(() => left(Buffer.from(`\ufeff${text}`, 'utf16le'))).toThrow('save or send it as UTF-8');
   });
 
   it.each(['[]', '{', '', '{"AMQP_URL":"a","AMQP_URL":"b"}'])(

@@ -1,5 +1,6 @@
 // Stores waitlisted tasks and runs as their caps get room. core/queue/backlog/waitlist/store.ts explains the waitlists.
 
+import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery } from '../../base/bus/port.js';
@@ -43,7 +44,7 @@ export function waitlistKeeper(instance: Instance): Service {
       isTapped = true;
       await ports.bus.declare(refusedTopology(config.MUSTER_PREFIX, DEFERRED_MS));
     }
-    waitMs = taken > 0 ? MIN_WAIT_MS : Math.min(2 * waitMs, MAX_WAIT_MS);
+    waitMs = taken > 0 ? MIN_WAIT_MS : exponentialMs(waitMs, MAX_WAIT_MS, 1);
     return caps.length + lists.length === 0 ? IDLE_MS : waitMs;
   };
   return repeat('waitlist', turn, { clock: ports.clock, emitter, everyMs: IDLE_MS, reportsOnce: true });

@@ -1,5 +1,6 @@
 // Suspends reading from a queue that makes the broker fail. A get or a consumer on a quorum queue without a leader
 // closes the whole connection, and the broker then redelivers all unacknowledged messages of the other queues.
+import { exponentialMs } from '../async/backoff.js';
 import { BrokerUnavailable } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { isBrokerFault } from '../net/broker-reasons.js';
@@ -51,7 +52,7 @@ export class QueueSuspensions {
   }
 
   #suspend(queue: string, why: string): void {
-    const ms = Math.min(MAX_SUSPEND_MS, Math.max(SUSPEND_MS, 2 * (this.#suspended.get(queue)?.ms ?? 0)));
+    const ms = Math.max(SUSPEND_MS, exponentialMs(this.#suspended.get(queue)?.ms ?? 0, MAX_SUSPEND_MS, 1));
     this.#suspended.set(queue, { why, ms, until: this.#clock.monotonic() + ms });
   }
 

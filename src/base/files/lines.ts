@@ -1,12 +1,9 @@
 // Reads a text stream line by line, without buffering all of it.
 
 import { InvalidInput, PayloadTooLarge } from '../errors/errors.js';
-import { markedEncoding, readText } from './read-text.js';
+import { readText } from './read-text.js';
 
-/**
- * Yields each line of UTF-8, or of UTF-16 with a byte-order mark. For a line that exceeds `maxBytes` or is not valid
- * text, yields an error and continues with the next line.
- */
+/** Yields each line of UTF-8. For one that exceeds `maxBytes` or is not valid, yields an error and continues. */
 export async function* linesOf(
   stream: AsyncIterable<Buffer | string>,
   maxBytes: number,
@@ -26,8 +23,8 @@ export async function* linesOf(
     held = 0;
     return taken;
   };
-  for await (const chunk of inUtf8(stream)) {
-    let rest = chunk;
+  for await (const chunk of stream) {
+    let rest = Buffer.from(chunk);
     for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
       add(rest.subarray(0, end));
       yield take();
@@ -39,40 +36,9 @@ export async function* linesOf(
 }
 
 function textOf(bytes: Buffer, line: number): string | Error {
-  const read = readText(bytes, 'utf-8');
+  const read = readText(bytes);
   return 'text' in read ? read.text : InvalidInput(`Line ${line}`, withoutLineNumber(read.problem));
 }
 
 /** Removes 'line 1' from the error for a line that was parsed on its own, since it may be any line of the file. */
 export const withoutLineNumber = (problem: string): string => problem.replaceAll(/line 1, (?=column \d)/g, '');
-
-/**
- * PowerShell's '>' writes UTF-16 with a byte-order mark, whose line ends are two bytes: it is decoded first. Other text
- * passes unchanged.
- */
-async function* inUtf8(stream: AsyncIterable<Buffer | string>): AsyncGenerator<Buffer> {
-  let start: Buffer | undefined = Buffer.alloc(0);
-  let decoder: InstanceType<typeof TextDecoder> | undefined;
-  for await (const given of stream) {
-    let chunk = Buffer.from(given);
-    if (start !== undefined) {
-      chunk = Buffer.concat([start, chunk]);
-      start = chunk.length < 2 ? chunk : undefined;
-      if (start !== undefined) continue;
-      const encoding = markedEncoding(chunk);
-      if (encoding !== undefined) decoder = new TextDecoder(encoding, { fatal: true });
-    }
-    yield decoder === undefined ? chunk : decoded(decoder, chunk);
-  }
-  if (start !== undefined) yield start;
-  if (decoder !== undefined) yield decoded(decoder);
-}
-
-/** Without a chunk: flushes the decoder. */
-function decoded(decoder: InstanceType<typeof TextDecoder>, chunk?: Buffer): Buffer {
-  try {
-    return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
-  } catch (error) {
-    throw InvalidInput('The text', `it is not ${decoder.encoding.toUpperCase()}; save it as UTF-8`, { cause: error });
-  }
-}

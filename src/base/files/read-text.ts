@@ -4,41 +4,18 @@ const UTF_8 = new TextDecoder('utf-8', { fatal: true });
 
 export type ReadText = { readonly text: string } | { readonly problem: string };
 
-/**
- * Decodes UTF-8, or `charset`, as fast as `Buffer.toString()`. Strips a byte-order mark. A UTF-16 mark, which
- * PowerShell and Notepad write, selects that encoding.
- */
+/** Decodes UTF-8, or the declared `charset`, as fast as `Buffer.toString()`. Strips a byte-order mark. */
 export function readText(bytes: Uint8Array, charset?: string): ReadText {
-  const encoding = charset ?? markedEncoding(bytes) ?? 'utf-8';
-  let decoder: InstanceType<typeof TextDecoder>;
+  let decoder: typeof UTF_8 | undefined;
   try {
-    decoder = encoding === 'utf-8' ? UTF_8 : new TextDecoder(encoding, { fatal: true });
-  } catch {
-    // Some programs declare a wrong charset, such as 'binary', and send UTF-8.
-    const read = readText(bytes, 'utf-8');
-    return 'text' in read
-      ? read
-      : { problem: `the charset ${JSON.stringify(encoding)} is not known; send it as UTF-8` };
-  }
-  try {
+    decoder = charset === undefined ? UTF_8 : new TextDecoder(charset, { fatal: true });
     return { text: decoder.decode(bytes) };
   } catch {
+    // Dead-letter fingerprints hash these problems, so do not reword them.
+    if (decoder === undefined)
+      return { problem: `the charset ${JSON.stringify(charset)} is not known; send it as UTF-8` };
     return { problem: decoder.encoding === 'utf-8' ? notUtf8(bytes) : `it is not ${decoder.encoding.toUpperCase()}` };
   }
-}
-
-/** The charset in `Content-Type: application/json; charset=...`. */
-export function charsetOf(contentType: string | undefined): string | undefined {
-  return /;\s*charset\s*=\s*"?([^\s;"]+)/i.exec(contentType ?? '')?.[1];
-}
-
-/**
- * The encoding that a UTF-16 byte-order mark stands for; undefined for any other start, including the mark of UTF-8.
- */
-export function markedEncoding([first, second]: Uint8Array): string | undefined {
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first === 0xfe && second === 0xff) return 'utf-16be';
-  return undefined;
 }
 
 /** Names the first byte that is not valid UTF-8: the first that changes when it is decoded and encoded again. */

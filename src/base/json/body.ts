@@ -7,6 +7,7 @@ import type { IncomingMessage } from '../bus/port.js';
 import { Malformed } from '../errors/errors.js';
 import { errorMessage, propertyOf } from '../errors/record.js';
 import { type ReadJson, readJson } from './parse.js';
+import { readStoredText } from './release-0.6/stored-text.js';
 
 export interface BodyOptions {
   /** HTTP's Content-Encoding, or AMQP's content_encoding. */
@@ -29,7 +30,13 @@ const NO_COMPRESSION = /^(identity|none|binary|[78]bit|(us-)?ascii|(utf|ucs|iso|
 /** The JSON value of a body, or what is wrong with it. */
 export function readBody(body: Buffer, options: BodyOptions): ReadJson {
   const plain = decompress(body, options);
-  return 'problem' in plain ? { problem: plain.problem } : readJson(plain.bytes);
+  return 'problem' in plain ? { problem: plain.problem } : readPlainBody(plain.bytes);
+}
+
+/** The second half of readBody(), for a body that is not compressed. */
+export function readPlainBody(body: Buffer): ReadJson {
+  const read = readStoredText(body);
+  return 'problem' in read ? read : readJson(read.text);
 }
 
 /** Like readBody(), with the compression that an AMQP message declares. */
@@ -93,7 +100,7 @@ export function decompress(body: Buffer, { contentEncoding, maxBytes }: BodyOpti
     ? inflate(body, compression, maxBytes)
     : { problem: `its content encoding '${compression.slice(0, 40)}' is not supported; use gzip, deflate or none` };
   // Plain JSON is accepted under any label, because a proxy may decompress a body and leave the label.
-  return 'problem' in plain && 'value' in readJson(body) ? { bytes: body } : plain;
+  return 'problem' in plain && 'value' in readPlainBody(body) ? { bytes: body } : plain;
 }
 
 function inflate(body: Buffer, compression: string, maxBytes: number): PlainBody {

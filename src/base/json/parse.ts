@@ -20,9 +20,9 @@ export function parseJson(given: string | Uint8Array, what: string): unknown {
   return read.value;
 }
 
-/** The value, or what is wrong with it. Bytes are decoded as `charset`, by default UTF-8. */
-export function readJson(given: string | Uint8Array, charset?: string): ReadJson {
-  const read = typeof given === 'string' ? { text: given.replace(/^\ufeff/, '') } : readText(given, charset);
+/** The value, or what is wrong with it. Bytes must be UTF-8. */
+export function readJson(given: string | Uint8Array): ReadJson {
+  const read = typeof given === 'string' ? { text: given.replace(/^\ufeff/, '') } : readText(given);
   if ('problem' in read) return read;
   const { text } = read;
   const { members, suspect } = scan(text);

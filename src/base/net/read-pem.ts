@@ -1,7 +1,7 @@
 // Reads certificates and keys from PEM files. OpenSSL silently skips unreadable parts of a CA file, so a damaged file
 // would leave no certificate trusted. Such a file is rejected here with a suggested fix.
 import { X509Certificate } from 'node:crypto';
-import { type ReadText, readText } from '../files/read-text.js';
+import type { ReadText } from '../files/read-text.js';
 
 const CONVERT = {
   certificate: 'openssl x509 -inform der -in FILE -out FILE.pem',
@@ -12,23 +12,20 @@ const CONVERT = {
  */
 const DER = [0x30, 0x82];
 
-/**
- * The text for OpenSSL, or what is wrong with the file. Accepts a byte-order mark, UTF-16, any line ends and indented
- * lines.
- */
+/** The text for OpenSSL, or what is wrong with the file. Accepts a byte-order mark, any line ends and indented lines. */
 export function readPem(bytes: Uint8Array, kind: 'certificate' | 'key'): ReadText {
   if (DER.every((byte, at) => bytes[at] === byte))
     return {
       problem: `it is in DER, not PEM; convert it: ${CONVERT[kind]} (from .pfx or .p12: openssl pkcs12 -nodes -in FILE -out FILE.pem)`,
     };
-  const read = readText(bytes);
-  // Bundles have the names of authorities between the certificates, in any encoding.
-  const text = ('text' in read ? read.text : Buffer.from(bytes).toString('latin1')).replace(/^[ \t]+/gm, '');
+  // Not strict: bundles have the names of authorities between the certificates, in any encoding.
+  const text = new TextDecoder().decode(bytes).replace(/^[ \t]+/gm, '');
   const blocks = text
     .split(/^-----BEGIN /m)
     .slice(1)
     .map((rest) => ({ label: rest.slice(0, Math.max(0, rest.indexOf('-----'))), pem: `-----BEGIN ${rest}` }));
-  if (blocks.length === 0) return { problem: `no line in it begins with '-----BEGIN'; use a PEM file with a ${kind}` };
+  if (blocks.length === 0)
+    return { problem: `no line in it begins with '-----BEGIN'; use a PEM file with a ${kind}, and save it as UTF-8` };
   const cut = blocks.find(({ label, pem }) => !pem.includes(`\n-----END ${label}-----`));
   if (cut !== undefined)
     return {

@@ -1,6 +1,9 @@
 // A Redis Cluster hashes keys to 16,384 slots. Scripts need all keys of a partition in one slot, so in a cluster the
 // key names begin with the hash tag {prefix} instead of the bare prefix.
 
+// The package has no types.
+const keySlot: (key: Buffer) => number = require('cluster-key-slot');
+
 const SLOTS = 16_384;
 
 /** The key prefix in a cluster. MUSTER_PREFIX cannot contain braces. */
@@ -33,12 +36,5 @@ export function partitionPrefix(prefix: string, partition: number): string {
   }
 }
 
-/** The slot of a hash tag: its CRC16 (XMODEM). */
-export function slotOf(tag: string): number {
-  let crc = 0;
-  for (const byte of Buffer.from(tag)) {
-    crc ^= byte << 8;
-    for (let bit = 0; bit < 8; bit++) crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
-  }
-  return crc % SLOTS;
-}
+/** The slot of a hash tag, which has no braces. */
+export const slotOf = (tag: string): number => keySlot(Buffer.from(tag));

@@ -262,7 +262,7 @@ export class RequestPusher {
             else resolve(failed('PAYLOAD_TOO_LARGE', `the response exceeds ${config.MUSTER_MAX_PAYLOAD} bytes`));
           });
           response.once('end', () => {
-            const read = readJson(Buffer.concat(chunks), undefined);
+            const read = readJson(Buffer.concat(chunks));
             const outcome = answer.safeParse('value' in read ? read.value : undefined).data;
             resolve(outcome ?? failed(BAD_RESPONSE, 'the body is not an agent_response event'));
           });

@@ -1,10 +1,12 @@
 // Sends a route's response, or an error as application/problem+json.
+
 import { STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Ports } from '../../app/instance.js';
 import { UnsupportedMediaType } from '../../base/errors/http-errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
+import { mediaTypeOf } from '../../base/net/media-type.js';
 import { newTraceparent, traceIdOf } from '../../base/telemetry/tracing.js';
 import { ANY_TYPE, JSON_TYPE } from './body-parsers.js';
 import { PROBLEM_TYPE, type Problem, problemOf } from './problem.js';
@@ -17,10 +19,8 @@ const RPC_CODES: Readonly<Record<string, number>> = { UNREADABLE_REQUEST: -32700
 /** Throws UNSUPPORTED_MEDIA_TYPE if the body has a type that only other routes read. */
 export function checkBodyType({ body, bodyType }: Route, request: FastifyRequest): void {
   if (request.body === undefined || (body === undefined && bodyType === undefined)) return;
-  const [given, wanted] = [
-    request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase(),
-    bodyType ?? JSON_TYPE,
-  ];
+  const given = mediaTypeOf(request.headers['content-type'])?.essence;
+  const wanted = bodyType ?? JSON_TYPE;
   if (given !== wanted && wanted !== ANY_TYPE) throw UnsupportedMediaType(`of the type '${given}'`, wanted);
 }
 

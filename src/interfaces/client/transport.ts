@@ -1,6 +1,7 @@
 // Sends the requests of `muster/client` with fetch, and turns problems into MusterErrors.
 //
 // Invariant: a request that may have had an effect is sent again only if it is safe to repeat.
+import { exponentialMs } from '../../base/async/backoff.js';
 import { ApiUnavailable, InvalidConfig, InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { jsonLoss } from '../../base/json/loss.js';
@@ -97,13 +98,13 @@ export class Transport {
     const fromNow = (): number => Date.now() + (this.#options.retryForMs ?? RETRY_FOR_MS);
     // A wait may have been served for long before its first failure.
     let deadline = waits ? undefined : fromNow();
-    let ceiling = FIRST_PAUSE_MS;
+    let retries = 0;
     return async (error) => {
       signal?.throwIfAborted();
       // The API sends 429 before it does anything.
       if (!(error instanceof MusterError && error.retryable && (isSafe || error.status === 429))) throw error;
+      const ceiling = exponentialMs(FIRST_PAUSE_MS, MAX_PAUSE_MS, retries++);
       const ms = Math.max(Number(error.details.retry_after_ms ?? 0), ceiling * (0.5 + Math.random() / 2));
-      ceiling = Math.min(ceiling * 2, MAX_PAUSE_MS);
       deadline ??= fromNow();
       if (Date.now() + ms > deadline) throw error;
       const paused = limited(ms, signal);

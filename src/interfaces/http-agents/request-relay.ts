@@ -191,7 +191,7 @@ export async function returnAddressOf({ ports }: Instance, agent: string, reques
 /** Sends the agent's response to the caller, who ignores a repeat. Rejects with INVALID_INPUT or an error of the bus. */
 export async function respond(instance: Instance, agent: string, replyTo: string, outcome: Outcome): Promise<void> {
   const { ports, config, emitter } = instance;
-  const read = readJson(Buffer.from(replyTo, 'base64url'), undefined);
+  const read = readJson(Buffer.from(replyTo, 'base64url'));
   const address = returnAddress.safeParse('value' in read ? read.value : undefined).data;
   if (address === undefined) throw InvalidInput('The response', "reply_to: send the request's `reply_to` unchanged");
   const { key, request, source, action, since } = address;

@@ -1,8 +1,10 @@
 // Edits the payload of a dead letter for its next replay. The queued message keeps its original bytes. The edit and the
 // journal record the actor, the time, and the digests before and after.
+
 import jsonPatch from 'fast-json-patch';
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { readPlainBody } from '../../base/json/body.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
 import type { DeadLetter, LetterEdit } from '../../core/queue/dead-letters/contract.js';
@@ -86,7 +88,7 @@ export function payloadOf({ task }: DeadLetter, body: Buffer): unknown {
     return message?.parameters_blob === undefined ? (message?.parameters ?? {}) : undefined;
   }
   // JSON that would not survive parsing unchanged, such as a long number, is edited as text too.
-  const read = readJson(body);
+  const read = readPlainBody(body);
   return 'problem' in read ? undefined : read.value;
 }
 

@@ -2,6 +2,7 @@
 // discard, indexes dead letters that the index lost, and has publisher.ts republish a task's dead letter if its message
 // was removed from the queue.
 
+import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -62,7 +63,8 @@ export class IndexSync {
     if (isNew) this.#waitMs = INTERVAL_MS;
     else {
       await this.repair(queues, signal);
-      this.#waitMs = difference === this.#lastDifference ? Math.min(MAX_INTERVAL_MS, this.#waitMs * 2) : INTERVAL_MS;
+      this.#waitMs =
+        difference === this.#lastDifference ? exponentialMs(this.#waitMs, MAX_INTERVAL_MS, 1) : INTERVAL_MS;
     }
     this.#lastDifference = difference;
   }

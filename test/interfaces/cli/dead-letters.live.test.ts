@@ -305,8 +305,8 @@ describe('a partly invalid import', () => {
     expect(told.out).toContain('skipped line 2 (INVALID_INPUT): Line 2 of the import is not valid');
     expect(told.out).toContain('0 imported, 2 already existed, 0 refused');
     expect(told.out).toContain('correct this and import the whole file again');
-    // As PowerShell's '>' writes it.
-    writeFileSync(file, `\ufeff${lines.join('\r\n')}`, 'utf16le');
+    // As a Windows editor saves it.
+    writeFileSync(file, `\ufeff${lines.join('\r\n')}`);
     expect(await json(['dlq', 'import', file], env)).toMatchObject({
       code: 0,
       document: { imported: 2, known: 2, refused: [], bad: [] },

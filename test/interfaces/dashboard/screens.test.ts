@@ -237,7 +237,7 @@ describeInBrowser('the dashboard screens', () => {
     for (const place of [
       `runs/${id}`,
       'work',
-      'work?list=runs',
+      'work?list=executions',
       'failures',
       'fleet',
       'sessions',

@@ -12,11 +12,10 @@ it.each([
   ['capability=greet&state=ready', '?list=tasks&capability=greet&state=ready'],
   ['run=r', '?list=tasks&run=r'],
   ['label=a&label=b', '?list=executions&label=a&label=b'],
-  ['list=runs&status=open', '?list=executions&state=running'],
   ['list=workflows&type=ship&agent=ann', '?list=workflows&type=ship'],
-])('reads the released URL ?%s', (released, current) => {
-  expect(queryOf(read(released))).toBe(current);
-  expect(read(current)).toEqual(read(released));
+])('reads the link ?%s', (link, current) => {
+  expect(queryOf(read(link))).toBe(current);
+  expect(read(current)).toEqual(read(link));
 });
 
 it('searches executions, unless a filter applies only to tasks', () => {

@@ -42,7 +42,7 @@ export function chainOf(headers: IncomingMessage['headers'], mark?: Untrusted): 
 /** Throws INVALID_INPUT. */
 export function readChain(text: string): Chain {
   const [, hops, asked, encoded] = /^(\d{1,15})\.(\d{1,15})(?:\.([\w-]+)=*)?$/.exec(text) ?? [];
-  const read = encoded === undefined ? undefined : readJson(Buffer.from(encoded, 'base64url'), undefined);
+  const read = encoded === undefined ? undefined : readJson(Buffer.from(encoded, 'base64url'));
   const mark = read && untrusted.safeParse('value' in read ? read.value : undefined);
   if (hops === undefined || mark?.success === false)
     throw InvalidInput('The muster-chain header', "send the request's `chain` unchanged");

@@ -107,7 +107,7 @@ export async function* recordsOfLines(
   const incomplete = () => refuse(`the export that begins at line ${openedAt} has no end line, so it is incomplete`);
   for await (const text of lines) {
     number += 1;
-    if (typeof text !== 'string') throw refuse('it is not UTF-8 or UTF-16 text, or is too long');
+    if (typeof text !== 'string') throw refuse('it is not UTF-8 text, or is too long; save it as UTF-8');
     if (text.trim() === '') continue;
     isEmpty = false;
     const line = parseLine(text, refuse);

@@ -1,4 +1,6 @@
 // The requests to the route of one conversation. See ../protocol.ts.
+import { createParser } from 'eventsource-parser';
+import { exponentialMs } from '../../../base/async/backoff.js';
 import type { Snapshot, TurnEvent } from '../protocol.js';
 
 /** The route sends something at least every 20 s, so a connection that is silent for longer is broken. */
@@ -49,7 +51,7 @@ export function pause(failures: number, signal?: AbortSignal): Promise<void> {
       signal?.removeEventListener('abort', end);
       resolve();
     };
-    const timer = setTimeout(end, Math.min(5000, 125 * 2 ** failures));
+    const timer = setTimeout(end, exponentialMs(125, 5000, failures));
     signal?.addEventListener('abort', end);
   });
 }
@@ -119,16 +121,15 @@ export async function* eventsOf(response: Response, signal: AbortSignal): AsyncG
   // It rejects if the connection is already broken, which read() reports.
   const cancel = (): void => void reader.cancel().catch(() => undefined);
   signal.addEventListener('abort', cancel);
-  let pending = '';
+  const received: string[] = [];
+  const parser = createParser({ onEvent: ({ data }) => received.push(data) });
   try {
     while (!signal.aborted) {
       const timer = setTimeout(cancel, SILENCE_MS);
       const { done, value } = await reader.read().finally(() => clearTimeout(timer));
       if (done) return;
-      const lines = decoder.decode(value, { stream: true }).split('\n');
-      lines[0] = pending + lines[0];
-      pending = lines.pop()!;
-      for (const line of lines) if (line.startsWith('data: ') && !signal.aborted) yield JSON.parse(line.slice(6));
+      parser.feed(decoder.decode(value, { stream: true }));
+      for (const data of received.splice(0)) if (!signal.aborted) yield JSON.parse(data);
     }
   } finally {
     signal.removeEventListener('abort', cancel);

@@ -1,5 +1,6 @@
 // Times the checks of a turn's state. They are made only while its stream is silent, and less often the longer that lasts.
 
+import { exponentialMs } from '../../../base/async/backoff.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { UiChunk } from '../../ai/web/parts.js';
 import type { ChatDeps } from '../conversations/ports.js';
@@ -17,7 +18,7 @@ export async function* withSilences(
   try {
     for (;;) {
       const next = pages.next();
-      for (let ms = firstMs; !(await settlesWithin(deps, next, ms)); ms = Math.min(MAX_CHECK_MS, 2 * ms))
+      for (let ms = firstMs; !(await settlesWithin(deps, next, ms)); ms = exponentialMs(ms, MAX_CHECK_MS, 1))
         yield undefined;
       const { done, value } = await next;
       if (done) return;

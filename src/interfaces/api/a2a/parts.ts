@@ -121,6 +121,6 @@ const fitsFields = (value: Fields, { properties, required = [] }: Shape): boolea
   required.every((name) => Object.hasOwn(value, name));
 
 function parseJson(text: string): unknown {
-  const read = readJson(Buffer.from(text), undefined);
+  const read = readJson(Buffer.from(text));
   return 'problem' in read || unsafeKeyIn(read.value) !== undefined ? undefined : read.value;
 }

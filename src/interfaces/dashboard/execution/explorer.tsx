@@ -15,8 +15,7 @@ import { centreOf, viewportOf, zoomed } from './viewport.js';
 
 export function Explorer({ execution, tree, selected }: LoadedExecution & { readonly selected: Item | undefined }) {
   const { query } = address.value;
-  // Earlier versions filtered a large run by `capability`.
-  const text = query.get('filter') ?? query.get('capability') ?? '';
+  const text = query.get('filter') ?? '';
   const only = query.get('only');
   const [toggled, setToggled] = useState<RowOptions['toggled']>(new Map());
   const [period, setPeriod] = useState<Period>();
@@ -46,7 +45,7 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
   const nextFailure = (): void => {
     const next = failures.find(({ index }) => index > (selected?.index ?? -1)) ?? failures[0];
     if (next === undefined) return;
-    if (matches?.includes(next) === false) setQuery({ filter: undefined, capability: undefined, only: undefined });
+    if (matches?.includes(next) === false) setQuery({ filter: undefined, only: undefined });
     select(next.node);
   };
   // A single root stays open.
@@ -74,7 +73,7 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
           placeholder="Filter steps"
           aria-label="Filter steps"
           value={text}
-          onInput={({ currentTarget }) => setQuery({ filter: currentTarget.value || undefined, capability: undefined })}
+          onInput={({ currentTarget }) => setQuery({ filter: currentTarget.value || undefined })}
         />
         {(failures.length > 0 || only === 'failed') && toggle('failed', 'Failed only')}
         {(isCriticalShown || only === 'critical') && toggle('critical', 'Critical path')}

@@ -24,14 +24,13 @@ const NAMES: Readonly<Record<List, readonly string[]>> = {
 export const valuesOf = (filters: readonly Filter[], name: string): string[] =>
   filters.filter((filter) => filter[0] === name).map(([, value]) => value);
 
-/** Also reads the URLs of earlier versions, which listed tasks by default and had a list of runs. */
+/** A link without `list`, such as that to an agent's tasks, shows tasks unless it filters only by labels. */
 export function viewOf(query: URLSearchParams): View {
   const named = query.get('list');
   const isOfTasks = named === null && NAMES.tasks.some((name) => name !== 'label' && query.has(name));
   const list = named === 'tasks' || named === 'workflows' ? named : isOfTasks ? 'tasks' : 'executions';
-  const ofRuns = query.getAll('status').map((status): Filter => ['state', status === 'open' ? 'running' : status]);
   const filters = [...query].filter(([name, value]) => NAMES[list].includes(name) && value !== '');
-  return { list, filters: list === 'executions' ? [...filters, ...ofRuns] : filters };
+  return { list, filters };
 }
 
 /** The query string of a view's URL, with '?' unless it is empty. */

@@ -69,7 +69,7 @@ export async function createIssue(
 }
 
 function bodyOf({ text }: Received): z.infer<typeof response> {
-  const read = readJson(Buffer.from(text), undefined);
+  const read = readJson(Buffer.from(text));
   return response.safeParse('value' in read ? read.value : undefined).data ?? {};
 }
 

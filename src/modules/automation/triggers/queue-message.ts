@@ -2,11 +2,12 @@
 // which a stored delivery keeps its bytes. Pure functions.
 import { isUtf8 } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
-import { charsetOf, readText } from '../../../base/files/read-text.js';
 import { decompress } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { jsonLoss } from '../../../base/json/loss.js';
 import { quoteLongNumbers, type ReadJson, readJson, unsafeKeyIn } from '../../../base/json/parse.js';
+import { readStoredText } from '../../../base/json/release-0.6/stored-text.js';
+import { charsetOf } from '../../../base/net/media-type.js';
 import { textOf } from '../patterns/template.js';
 import type { EventTrigger, QueueMessage, StoredDelivery } from './contract.js';
 import { MessageTooLarge } from './errors.js';
@@ -27,7 +28,7 @@ export function readRawBody({ bytes, encoding }: RawBody, { properties }: QueueM
   if (bytes.length > maxBytes) return { problem: `it has more than ${maxBytes} bytes` };
   const plain = decompress(bytes, { contentEncoding: encoding, maxBytes });
   if ('problem' in plain) return plain;
-  const decoded = readText(plain.bytes, charsetOf(textOf(properties.content_type)));
+  const decoded = readStoredText(plain.bytes, charsetOf(textOf(properties.content_type)));
   return 'problem' in decoded ? decoded : readSendersJson(decoded.text);
 }
 

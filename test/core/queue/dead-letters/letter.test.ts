@@ -126,9 +126,9 @@ it('splits a file into the same lines regardless of chunking', async () => {
     fc.asyncProperty(
       fc.array(fc.json(), { maxLength: 8 }),
       fc.array(fc.nat(30), { maxLength: 20 }),
-      fc.constantFrom<['' | '\ufeff', 'utf8' | 'utf16le']>(['', 'utf8'], ['\ufeff', 'utf8'], ['\ufeff', 'utf16le']),
-      async (rows, cuts, [mark, encoding]) => {
-        const whole = Buffer.from(rows.length === 0 ? '' : `${mark}${rows.join('\n')}\n`, encoding);
+      fc.constantFrom('', '\ufeff'),
+      async (rows, cuts, mark) => {
+        const whole = Buffer.from(rows.length === 0 ? '' : `${mark}${rows.join('\n')}\n`);
         const parts: Buffer[] = [];
         let at = 0;
         for (const cut of [...cuts, whole.length]) {

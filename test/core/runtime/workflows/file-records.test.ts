@@ -35,7 +35,6 @@ const TEXT = exportOf(...TWO);
 it.each<[string, string | Buffer]>([
   ['as it was written', TEXT],
   ['with a byte-order mark and CRLF', `\ufeff${TEXT.replaceAll('\n', '\r\n')}`],
-  ['in UTF-16', Buffer.from(`\ufeff${TEXT.replaceAll('\n', '\r\n')}`, 'utf16le')],
   ['with blank lines and no final newline', `\n${TEXT.replaceAll('\n', '\n \n')}`.trimEnd()],
   ['compressed in parts', Buffer.concat([gzipSync(TEXT.slice(0, 99)), gzipSync(TEXT.slice(99))])],
   ['concatenated with an overlapping one', `\ufeff${exportOf(record(1))}\ufeff${TEXT}${exportOf()}`],
@@ -76,6 +75,7 @@ it.each<[string, string | Buffer]>([
   ],
   ['line 2: entries.0.entry.kind', exportOf({ ...record(1), entries: [{ at: 1, entry: { kind: 'Step' } }] })],
   ['line 2: input', exportOf({ ...record(1), input: undefined })],
+  ['save it as UTF-8', Buffer.from(`\ufeff${TEXT}`, 'utf16le')],
   ['line 2: it is not UTF-8', Buffer.from(TEXT, 'latin1')],
 ])('refuses a file with the message: %s', async (message, content) => {
   await expect(recordsOf(sourceOf(content))).rejects.toThrow(message);

@@ -1,14 +1,15 @@
 // A queue holds messages from Muster and from other programs: JSON bodies, CloudEvents and tasks. This file decodes
 // them. Messages from other programs are untrusted and validated here, and the errors are written for the authors of
 // those programs.
+
 import { createHash } from 'node:crypto';
 import { retryPolicy } from '../../../../base/async/retry.js';
 import { addressOf } from '../../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../../base/errors/errors.js';
 import { extended } from '../../../../base/extended.js';
-import { decompressed, MAX_BODY_BYTES, parseMessageBody } from '../../../../base/json/body.js';
-import { readJson, salvageFields } from '../../../../base/json/parse.js';
+import { decompressed, MAX_BODY_BYTES, parseMessageBody, readPlainBody } from '../../../../base/json/body.js';
+import { salvageFields } from '../../../../base/json/parse.js';
 import { limitKey, NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { withAlternatives } from '../../../../base/validation/alternatives.js';
@@ -307,7 +308,7 @@ function unwrappedEnvelope(envelope: unknown): { readonly data: unknown; readonl
 }
 
 function read(bytes: Buffer, what: string): unknown {
-  const json = readJson(bytes);
+  const json = readPlainBody(bytes);
   if ('problem' in json) throw Malformed(what, json.problem);
   return json.value;
 }

@@ -1,6 +1,7 @@
 // Lends the slot of a handler while it waits for other tasks. Otherwise every slot of an agent could be waiting for
 // tasks that need a slot.
 
+import { exponentialMs } from '../../../../base/async/backoff.js';
 import { onAbort } from '../../../../base/async/on-abort.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { type Priority, toClass } from '../../../../base/priority.js';
@@ -144,7 +145,7 @@ export class SlotLender {
   #renewIn(ms: number): void {
     this.#renewal = this.#deps.clock.after(ms, () => {
       this.renew();
-      this.#renewIn(Math.min(2 * ms, MAX_RENEWAL_MS));
+      this.#renewIn(exponentialMs(ms, MAX_RENEWAL_MS, 1));
     });
   }
 

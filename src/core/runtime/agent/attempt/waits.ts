@@ -1,6 +1,7 @@
 // The waits of a handler that do not suspend its task: for other tasks and for locks. It lends its slots to them.
 // A long wait is shown in place of the task's progress note.
 
+import { exponentialMs } from '../../../../base/async/backoff.js';
 import { markHandled } from '../../../../base/async/mark-handled.js';
 import { untilStored } from '../../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../../base/async/service.js';
@@ -105,7 +106,7 @@ export class AttemptWaits {
         async () => {
           await lendIfNeeded().catch((error) => isWaiting && reportFailure(emitter, 'lent slots', error));
           const mayLendMore = this.#lifetime.isOpen && (loans.size === 0 || hasLimits);
-          if (isWaiting && mayLendMore) cancelCheck = checkIn(Math.min(2 * ms, MAX_CHECK_MS));
+          if (isWaiting && mayLendMore) cancelCheck = checkIn(exponentialMs(ms, MAX_CHECK_MS, 1));
         },
         'poll',
       );

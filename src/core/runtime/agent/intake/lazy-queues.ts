@@ -3,6 +3,7 @@
 // Invariant: the agent reads every existing queue of its capabilities, whichever process declared it. Only the broker decides
 // whether a queue exists. Notifications and the periodic check decide only when the agent asks.
 
+import { exponentialMs } from '../../../../base/async/backoff.js';
 import { reportFailure } from '../../../../base/async/service.js';
 import { ACCESS_REFUSED, causeCode } from '../../../../base/bus/amqp-errors.js';
 import { classTopologies } from '../../../../base/bus/topology.js';
@@ -106,7 +107,7 @@ export class LazyQueues {
   /** Finds the queues that were declared without a notification, for example by an earlier version. */
   async #check(): Promise<void> {
     this.#cancelCheck = undefined;
-    this.#checkMs = Math.min(MAX_CHECK_MS, 2 * this.#checkMs);
+    this.#checkMs = exponentialMs(this.#checkMs, MAX_CHECK_MS, 1);
     const sample = [...this.#missing].slice(0, Math.ceil(this.#missing.size / CHECKS_PER_PASS));
     await this.#inspect(sample);
     // Such programs declare many queues together.
