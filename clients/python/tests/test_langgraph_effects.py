@@ -77,11 +77,15 @@ def key_of(world: World, question: str) -> str:
     return keys()[0]
 
 
-def refused_below_new_limit(world: World, limits: list[int]) -> str:
+def refused_below_new_limit(world: World, limits: list[int], *, answers_no: bool = False) -> str:
+    """A refusal ends the task, and the answer no continues it."""
     task = world.client.submit("graph", {"log": []})
     key = key_of(world, "Pay?")
     limits.append(100)
-    world.client.refuse(task, "Fraud", key=key)
+    if answers_no:
+        world.client.approve(task, data=False, key=key)
+    else:
+        world.client.refuse(task, "Fraud", key=key)
     return task
 
 
@@ -95,7 +99,7 @@ def test_a_refusal_ends_the_task_and_nothing_runs_until_it_is_approved(muster_wo
         pay()
 
     graph = parallel(refund=refund, mail=lambda state: {"log": [interrupt("Mail?", response_schema=bool)]})
-    with deployed(parallel(inner=graph) if is_nested else graph, "0.3"):
+    with deployed(parallel(inner=graph) if is_nested else graph):
         task = refused_below_new_limit(muster_world, limits)
         assert (error_of(muster_world, task), did) == ("QUESTION_REFUSED", [])
         muster_world.client.retry(task)
@@ -126,7 +130,7 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
             EFFECTS[kind]("refund")
 
     with deployed(parallel(refund=refund)):
-        task = refused_below_new_limit(muster_world, limits)
+        task = refused_below_new_limit(muster_world, limits, answers_no=True)
         assert (error_of(muster_world, task), did) == ("GRAPH_CHANGED", [])
         limits.pop()
         muster_world.client.retry(task)
@@ -165,7 +169,7 @@ def test_a_refusal_does_not_resume_its_node(muster_world: World, schema: Any) ->
         if max(limits) >= 80 or interrupt("Pay?", response_schema=schema):
             pay()
 
-    with deployed(parallel(refund=refund), "0.3"):
+    with deployed(parallel(refund=refund)):
         assert (error_of(muster_world, refused_below_new_limit(muster_world, limits)), did) == ("QUESTION_REFUSED", [])
 
 
@@ -251,7 +255,7 @@ def test_a_node_that_has_skipped_its_refusal_is_not_replayed(muster_world: World
             interrupt("Pay?")
 
     with deployed(parallel(check=check)):
-        task = refused_below_new_limit(muster_world, limits)
+        task = refused_below_new_limit(muster_world, limits, answers_no=True)
         assert error_of(muster_world, task) == "GRAPH_CHANGED"
         muster_world.client.retry(task)
         assert (error_of(muster_world, task), did) == ("GRAPH_CHANGED", ["check", "check"])
@@ -511,6 +515,6 @@ def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_asy
             if failures:
                 raise failures.pop()
 
-    with deployed(parallel(work=on_loop if is_async else in_thread), "0.3"):
+    with deployed(parallel(work=on_loop if is_async else in_thread)):
         muster_world.result(muster_world.client.submit("graph", {"log": []}))
     assert did == ["ann 1", "ann 3", "bob 1", "bob 3"]
