@@ -13,7 +13,7 @@ const {
   rmSync,
   writeFileSync,
 } = require('node:fs');
-const { dirname, join, posix, sep } = require('node:path');
+const { join, sep } = require('node:path');
 const { buildForBundlers } = require('./build/bundler.cjs');
 const { buildDashboard } = require('./build/dashboard.cjs');
 const { buildOpenTelemetry } = require('./build/opentelemetry.cjs');
@@ -35,7 +35,6 @@ try {
   copyFileSync(join(src, 'interfaces/local/install-packages.sh'), join(fresh, 'interfaces/local/install-packages.sh'));
   buildDashboard(join(fresh, 'interfaces/dashboard'));
   forwardPrograms();
-  forwardEntryPoints();
   buildForBundlers(src, fresh);
   buildOpenTelemetry(src, fresh);
   if (existsSync(dist)) renameSync(dist, stale);
@@ -54,23 +53,6 @@ function forwardPrograms() {
     join(fresh, 'cli/main.js'),
     "module.exports = require('../interfaces/cli/main.js');\nif (require.main === module) void module.exports.main();\n",
   );
-}
-
-/** Release 0.2.0 had the package's exports at these paths, by which a program can load them from a checkout. */
-function forwardEntryPoints() {
-  const integrations = ['a2a', 'ai', 'chat', 'chat/browser', 'coding', 'langgraph'];
-  const moved = [
-    ...integrations.map((name) => [`${name}/index`, 'integrations']),
-    ['testing/index', 'interfaces'],
-    ['agent/lease/lease-thread', 'core/runtime'],
-  ];
-  for (const [path, layer] of moved) {
-    const target = posix.relative(posix.dirname(path), `${layer}/${path}`);
-    mkdirSync(dirname(join(fresh, path)), { recursive: true });
-    writeFileSync(join(fresh, `${path}.js`), `module.exports = require('${target}.js');\n`);
-    writeFileSync(join(fresh, `${path}.d.ts`), `export * from '${target}.js';\n`);
-  }
-  writeFileSync(join(fresh, 'langgraph/index.d.mts'), "export * from '../integrations/langgraph/index.mjs';\n");
 }
 
 function embedPatterns(file) {

@@ -580,7 +580,7 @@ describe('outside its permissions', () => {
     await locked.w.join(
       'bob',
       capability('other').handle(() => 'x'),
-      { drain: 'pull' },
+      { fetchMode: 'pull' },
       locked.settings('agent.bob'),
     );
     const model = await locked.amqp('agent.cut');

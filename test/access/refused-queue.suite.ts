@@ -26,11 +26,16 @@ describe('a capability that is not in the roster', () => {
   it('affects only its own tasks, is reported once with the remedy, and recovers when access is granted', async () => {
     const { w } = locked;
     const fleet = [];
-    for (const drain of modes) {
-      const [greet, farewell] = [`greet-${drain}`, `farewell-${drain}`];
+    for (const fetchMode of modes) {
+      const [greet, farewell] = [`greet-${fetchMode}`, `farewell-${fetchMode}`];
       const backlog = await Promise.all(Array.from({ length: 10 }, () => w.client.submit(greet, {})));
       const offers = [greet, farewell].map((name) => capability(name).handle((_, { attempt }) => attempt));
-      const { instance } = await w.join(drain, offers, { concurrency: 2, drain }, locked.settings(`agent.${drain}`));
+      const { instance } = await w.join(
+        fetchMode,
+        offers,
+        { concurrency: 2, fetchMode },
+        locked.settings(`agent.${fetchMode}`),
+      );
       expect(await Promise.all(backlog.map((task) => w.client.result(task)))).toEqual(backlog.map(() => 1));
 
       const remedy = new RegExp(`Add '${farewell}' .* roster \\(agents.yaml\\), then run 'muster access apply'`);

@@ -30,8 +30,8 @@ interface Busy {
 async function atWork(): Promise<Busy> {
   const { offer, executions } = countingWork(20);
   await w.manager();
-  await w.join('one', offer, { concurrency: 4, drain: 'pull' });
-  await w.join('two', offer, { concurrency: 4, drain: 'push' });
+  await w.join('one', offer, { concurrency: 4, fetchMode: 'pull' });
+  await w.join('two', offer, { concurrency: 4, fetchMode: 'push' });
   const { leader, members } = await cluster.leaderOf(w.queueOf('work'));
   expect(members).toBe(3);
   const load = await submitLoad(w.client, 30);
@@ -173,8 +173,8 @@ it("each task completes once when a quorum queue's leader is partitioned from th
 it('losing a majority of nodes under load definitely rejects submissions, and work resumes when they return', async () => {
   const { offer, executions } = countingWork(20);
   await w.manager();
-  await w.join('one', offer, { concurrency: 4, drain: 'pull' });
-  await w.join('two', offer, { concurrency: 4, drain: 'push' });
+  await w.join('one', offer, { concurrency: 4, fetchMode: 'pull' });
+  await w.join('two', offer, { concurrency: 4, fetchMode: 'push' });
   const load = await submitLoad(w.client, 20);
   await eventually(
     () => w.seen('task.completed').length,

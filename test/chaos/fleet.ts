@@ -40,8 +40,8 @@ export class Fleet {
 
   #spawn(name: string, role: Member['role']): Promise<Spawned> {
     if (role === 'manager') return this.#world.spawnManager();
-    const drain = Number(name.split('-')[1]) % 2 === 0 ? 'pull' : 'push';
-    return this.#world.spawnAgent(name, { options: { concurrency: 4, drain } });
+    const fetchMode = Number(name.split('-')[1]) % 2 === 0 ? 'pull' : 'push';
+    return this.#world.spawnAgent(name, { options: { concurrency: 4, fetchMode } });
   }
 
   #watch(member: Member): void {

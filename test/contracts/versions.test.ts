@@ -8,9 +8,9 @@ import { z } from 'zod';
 import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { report } from '../../src/core/queue/tasks/bus-only/contract.js';
 import { unaskedStart } from '../../src/core/queue/tasks/bus-only/release-0.6/unasked-start.js';
-import { type Schema, schemaChanges, withoutSlashes } from '../support/schema-changes.js';
+import { type Schema, schemaChanges } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
-import { RELEASES, readFixture } from '../upgrade/releases.js';
+import { LATEST, RELEASES, readFixture } from '../upgrade/releases.js';
 
 /** Messages between the processes of an installation, which other versions read. */
 const MESSAGES = [
@@ -303,25 +303,6 @@ it.each(SUBMITTED)('%s: an unknown field is rejected by name', (name) => {
 
 type Schemas = Readonly<Record<string, Schema & { examples: readonly object[] }>>;
 
-const LOWER_CASE_KEY = '^[a-z0-9][a-z0-9_.:-]{0,62}$';
-const TENANT = '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}$';
-const WEIGHTED_KEY = '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}(?:=[1-9]\\d{0,8})?$';
-
-/**
- * What a fleet sends while it has processes of a release. Several limits, weights, capitals and agent ids with slashes
- * require 566a41e1 in every process. Only these exact rules are exempt, so any further widening fails.
- */
-function sentTo(release: string, schema: Schema): Schema {
-  if (!['f1d7b107', '1345a688'].includes(release)) return schema;
-  const narrowed = (key: string, rule: Schema): Schema => {
-    if (key === 'tenant' && rule.pattern === TENANT) return { ...rule, pattern: LOWER_CASE_KEY };
-    if (key === 'limits' && rule.maxItems === 8 && rule.items?.pattern === WEIGHTED_KEY)
-      return { ...rule, maxItems: 1, items: { ...rule.items, pattern: LOWER_CASE_KEY } };
-    return rule;
-  };
-  return JSON.parse(withoutSlashes(JSON.stringify(schema, narrowed)));
-}
-
 describe.each(RELEASES)('release %s', (release) => {
   const schemasBefore = readFixture<Schemas>(release, 'schemas');
   const ajv = new Ajv2020({ strict: false });
@@ -332,17 +313,23 @@ describe.each(RELEASES)('release %s', (release) => {
     // The start report of an agent that did not ask is still read from queues, but is not part of the protocol.
     const readers = name === 'report' ? z.discriminatedUnion('type', [...report.options, unaskedStart]) : undefined;
 
-    it('requires no field that this version omits, and vice versa', () => {
+    it('has no value that this version refuses', () => {
       const removed = readers === undefined ? [] : ['/type does not take "task.started"'];
       expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual(removed);
-      const back = schemaChanges({ schema: sentTo(release, schemaNow(name)) }, { schema: before }, 'sent');
-      // The previous version ignores fields that it does not know.
-      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
     });
 
     it('is read by this version', () => {
       for (const example of before.examples)
         expect((readers ?? CONTRACTS[name]!.schema).safeParse(example).success).toBe(true);
+    });
+
+    // Only the latest release runs beside this version.
+    if (release !== LATEST) return;
+
+    it('requires no field that this version omits', () => {
+      const back = schemaChanges({ schema: schemaNow(name) }, { schema: before }, 'sent');
+      // The previous version ignores fields that it does not know.
+      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
     });
 
     it("accepts this version's messages", () => {
@@ -363,6 +350,8 @@ describe.each(RELEASES)('release %s', (release) => {
   it.each(SUBMITTED.filter((name) => name in schemasBefore))('%s: previously valid input is still accepted', (name) => {
     expect(schemaChanges({ schema: schemasBefore[name]! }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
   });
+
+  if (release !== LATEST) return;
 
   it.each(PRINTED.filter((name) => name in schemasBefore))(
     '%s: previously readable fields are still present',

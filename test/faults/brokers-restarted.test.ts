@@ -30,8 +30,8 @@ afterEach(() => w.close(), 60_000);
 async function loaded() {
   const { offer, executions } = countingWork(20);
   await w.manager();
-  await w.join('one', offer, { concurrency: 4, drain: 'pull' });
-  await w.join('two', offer, { concurrency: 4, drain: 'push' });
+  await w.join('one', offer, { concurrency: 4, fetchMode: 'pull' });
+  await w.join('two', offer, { concurrency: 4, fetchMode: 'push' });
   await areOnDisk(directory, [w.queueOf('work')]);
   const load = await submitLoad(w.client, RUNS);
   await eventually(

@@ -71,7 +71,7 @@ beforeEach(async () => {
     },
   });
   const instance = await pass(Instance.open({ ...ports, tasks }, config, 'ann'));
-  const options = { concurrency: 1, drain: 'push' } as const;
+  const options = { concurrency: 1, fetchMode: 'push' } as const;
   agent = await pass(RunningAgent.start('ann', [work, other], options, instance, async () => undefined));
   for (let i = 0; i < 10; i++) await pass(client.result(await pass(client.submit('work'))));
   const long = await pass(client.submit('work', { long: true }));

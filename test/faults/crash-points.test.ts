@@ -169,7 +169,7 @@ describe('[describe] a crash or pause of an agent', () => {
       chosen(points).map(async (point, i) => ({
         process: await w.spawnAgent(`victim-${i}`, {
           crash: point,
-          options: { concurrency: 1, drain: 'push' },
+          options: { concurrency: 1, fetchMode: 'push' },
         }),
         point,
         struck: false,
@@ -199,7 +199,7 @@ it('a retry is dispatched again if its agent is killed between recording and pub
   await w.manager();
   const victim = await w.spawnAgent('victim', {
     crash: { at: 'script settle', when: 'after', how: 'kill' },
-    options: { concurrency: 1, drain: 'push' },
+    options: { concurrency: 1, fetchMode: 'push' },
   });
   const retried = await w.client.submit('work', { failFirst: true }, { retry: { base_ms: 100 } });
   await victim.gone;

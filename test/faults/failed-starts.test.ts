@@ -165,7 +165,7 @@ it('an agent that cannot consume its queue is not listed, and holds no lease', a
   const beat = jest.fn(watching.agents.beat);
   const instance = await Instance.open({ ...watching, agents: over(watching.agents, { beat }) }, config, 'ann');
   const work = capability('work').handle(() => 1);
-  const started = RunningAgent.start('ann', [work], { drain: 'push' }, instance, async () => undefined);
+  const started = RunningAgent.start('ann', [work], { fetchMode: 'push' }, instance, async () => undefined);
   await expect(started).rejects.toMatchObject({ code: 'BROKER_UNAVAILABLE' });
   expect([await ports.agents.all(), await left()]).toEqual([[], []]);
   clock.advance(config.MUSTER_LEASE_MS);

@@ -94,7 +94,7 @@ beforeEach(async () => {
   const ports = portsOf(world);
   lossy = new LossyStore(ports.tasks);
   const instance = await pass(Instance.open({ ...ports, tasks: lossy.store }, config, 'worker'));
-  agent = await pass(RunningAgent.start('worker', [work], { drain: 'push' }, instance, async () => undefined));
+  agent = await pass(RunningAgent.start('worker', [work], { fetchMode: 'push' }, instance, async () => undefined));
 });
 
 afterEach(async () => {

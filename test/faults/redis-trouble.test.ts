@@ -107,8 +107,8 @@ it('that rejects writes for longer than a lease stays readable, and running task
 it('that is unresponsive for three seconds causes no agent to be declared dead and no task to run twice', async () => {
   const { offer, executions } = countingWork(50);
   await w.manager();
-  await w.join('one', offer, { concurrency: 2, drain: 'push' });
-  await w.join('two', offer, { concurrency: 2, drain: 'pull' });
+  await w.join('one', offer, { concurrency: 2, fetchMode: 'push' });
+  await w.join('two', offer, { concurrency: 2, fetchMode: 'pull' });
   const tasks = await submitSome(40);
   await w.until('task.completed');
   await w.redis.client('PAUSE', 3000, 'ALL');

@@ -19,7 +19,7 @@ function countsOf(tasks: readonly { task: string }[]): Map<string, number> {
 it('release each dependent exactly once, though one of them is killed in the middle', async () => {
   const [first] = await Promise.all([w.spawnManager(), w.spawnManager()]);
   const offer = capability('work').handle((_, context) => context.key);
-  await w.join('hand', offer, { concurrency: 20, drain: 'push' });
+  await w.join('hand', offer, { concurrency: 20, fetchMode: 'push' });
 
   // Two fan-outs that exceed what one script call releases, with joins: root -> 1,200 -> join -> 1,200 -> join.
   const fan = (name: string, after: string) =>

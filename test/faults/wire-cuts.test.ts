@@ -124,9 +124,9 @@ describe('an agent whose connection is cut', () => {
       'pull',
     ],
   ] as const;
-  it.each(cuts)('%s loses no task and settles none twice', async (_, arrange, drain) => {
+  it.each(cuts)('%s loses no task and settles none twice', async (_, arrange, fetchMode) => {
     const { offer, executions } = countingWork(5);
-    await w.join('hand', offer, { concurrency: 4, drain }, proxied());
+    await w.join('hand', offer, { concurrency: 4, fetchMode }, proxied());
     const met = arrange();
     const tasks = await submitAll(w.client);
     await met;
@@ -137,7 +137,7 @@ describe('an agent whose connection is cut', () => {
 
   it('from Redis in both directions has its tasks run elsewhere, and its late reports have no effect', async () => {
     const { offer } = countingWork(600);
-    await w.join('cut-off', offer, { concurrency: 4, drain: 'push' }, { ...proxied(), MUSTER_LEASE_MS: 3000 });
+    await w.join('cut-off', offer, { concurrency: 4, fetchMode: 'push' }, { ...proxied(), MUSTER_LEASE_MS: 3000 });
     await w.join('other', offer, { concurrency: 8 });
     const tasks = await submitAll(w.client);
     await w.until('task.started', { agent: 'cut-off' });
@@ -149,7 +149,7 @@ describe('an agent whose connection is cut', () => {
 
   it('from Redis responses only does not have its calls applied twice', async () => {
     const { offer } = countingWork(50);
-    await w.join('deaf', offer, { concurrency: 4, drain: 'push' }, proxied());
+    await w.join('deaf', offer, { concurrency: 4, fetchMode: 'push' }, proxied());
     await w.join('other', offer, { concurrency: 4 });
     const tasks = await submitAll(w.client);
     await w.until('task.started', { agent: 'deaf' });
@@ -162,7 +162,7 @@ describe('an agent whose connection is cut', () => {
 
   it('from RabbitMQ but not from Redis finishes its tasks, and is not declared dead', async () => {
     const { offer } = countingWork(1000);
-    const apart = await w.join('apart', offer, { concurrency: 4, drain: 'push' }, proxied());
+    const apart = await w.join('apart', offer, { concurrency: 4, fetchMode: 'push' }, proxied());
     const tasks = (await submitAll(w.client)).slice(0, TASKS);
     await w.until('task.started', { agent: 'apart' });
     amqp.hold('to-server', 'to-client');
@@ -182,7 +182,7 @@ it('a link with 40 ms of latency each way causes no agent to be declared dead an
   amqp.slow(40);
   redis.slow(40);
   const { offer, executions } = countingWork(5);
-  await w.join('far', offer, { concurrency: 8, drain: 'push' }, proxied());
+  await w.join('far', offer, { concurrency: 8, fetchMode: 'push' }, proxied());
   const submitter = await w.connect('submitter', proxied());
   const tasks = await submitAll(submitter);
   await expectAllDoneOnce(w, tasks);
@@ -192,7 +192,7 @@ it('a link with 40 ms of latency each way causes no agent to be declared dead an
 
 it('every task completes and is settled once on a link that breaks every second for five seconds', async () => {
   const offer = capability('work').handle(async (_, context) => context.id);
-  await w.join('flapping', offer, { concurrency: 4, drain: 'push' }, proxied());
+  await w.join('flapping', offer, { concurrency: 4, fetchMode: 'push' }, proxied());
   const submitter = await w.connect('submitter', proxied());
   let flaps = 0;
   const flapping = setInterval(() => {

@@ -78,12 +78,12 @@ export const AGENTS: readonly SimulatedAgent[] = [
   {
     id: 'ann',
     offers: (self) => [offer('build', self), offer('test', self)],
-    options: { drain: 'push', concurrency: 2 },
+    options: { fetchMode: 'push', concurrency: 2 },
   },
   {
     id: 'ben',
     offers: (self) => [offer('test', self), offer('ship', self)],
-    options: { drain: 'pull', concurrency: 1 },
+    options: { fetchMode: 'pull', concurrency: 1 },
   },
   { id: 'cat', offers: (self) => CAPABILITIES.map((name) => offer(name, self)), options: { concurrency: 3 } },
 ];

@@ -75,8 +75,8 @@ export async function underLoad(
 ): Promise<{ load: Load; executions: ReturnType<typeof countingWork>['executions'] }> {
   const { offer, executions } = countingWork(40);
   await w.manager();
-  await w.join('one', offer, { concurrency: 4, drain: 'pull' });
-  await w.join('two', offer, { concurrency: 4, drain: 'push' });
+  await w.join('one', offer, { concurrency: 4, fetchMode: 'pull' });
+  await w.join('two', offer, { concurrency: 4, fetchMode: 'push' });
   const load = await submitLoad(w.client, 12);
   await eventually(
     () => w.seen('task.completed').length,

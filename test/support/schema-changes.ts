@@ -110,7 +110,7 @@ const WIDENED: Readonly<Record<string, readonly string[]>> = {
 /** An agent id accepts every name, also as part of a larger pattern. */
 const NAME = '[a-z0-9][a-z0-9_-]{0,62}';
 const AGENT_ID = '[a-z0-9](?:[a-z0-9_-]{0,62}|[a-z0-9_/-]{0,61}[a-z0-9_-])';
-export const withoutSlashes = (text: string): string => text.replaceAll(AGENT_ID, NAME);
+const withoutSlashes = (text: string): string => text.replaceAll(AGENT_ID, NAME);
 
 /** Values that were accepted and are now rejected. */
 function stricter(old: Schema, current: Schema, where: string): string[] {

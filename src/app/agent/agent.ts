@@ -104,7 +104,7 @@ export class RunningAgent {
       offers: this.#offers,
       capacity: this.#capacity,
       reserveP0: this.#reserved,
-      drain: options.fetchMode ?? options.drain ?? 'auto',
+      drain: options.fetchMode ?? 'auto',
       ackAfterMs: options.ackAfterMs,
       attempt: {
         agentId: id,

@@ -13,14 +13,7 @@ import type { Offer } from '../../core/runtime/agent/capability.js';
 import { requireInboxOrManager } from '../../core/runtime/agent/intake/agent-queues.js';
 import { warnOfOptions } from '../client/arguments.js';
 import type { Client } from '../client/client.js';
-import {
-  CONNECT_OPTIONS,
-  type ConnectOptions,
-  configOf,
-  openPorts,
-  TYPO_CHECKED,
-  watchOffers,
-} from '../client/connect.js';
+import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
 import { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
@@ -75,7 +68,7 @@ export function agent(
         startOn(await Instance.open(ports, config, id), async () => undefined),
       );
     }
-    checkOptions('start', over, CONNECT_OPTIONS, TYPO_CHECKED);
+    checkOptions('start', over, CONNECT_OPTIONS);
     const config = configOf(over);
     return waitToStart({ config, component: 'agent', memory: over.memory }, () => connectAndStart(config, over));
   };

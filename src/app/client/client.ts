@@ -439,12 +439,7 @@ export class Client {
     return withCheckedArguments('sessions', this.#sessions);
   }
 
-  /**
-   * The internal services and stores of this process.
-   *
-   * @deprecated Use the client's own members, such as `task()`, `tasks()`, `agents()`, `subscribe()` and `identity`. The
-   * HTTP API has the operations that the client lacks.
-   */
+  /** @internal The services and stores of this process. */
   get instance(): Instance {
     return this.#instance;
   }
@@ -980,8 +975,7 @@ export class Client {
   async publish(topic: string | Topic, data: unknown, options?: PublishOptions): Promise<void> {
     this.#checkOpen();
     // Array methods pass an index here.
-    if (typeof options === 'object')
-      checkOptions('publish', options, { transaction: true, tenant: true }, ['transaction']);
+    if (typeof options === 'object') checkOptions('publish', options, { transaction: true, tenant: true });
     if (typeof topic === 'object') checkData(topic, data);
     const stated = validate(limitKey.optional(), options?.tenant, 'The tenant');
     const { mark: untrusted, tenant = stated } = this.callerContext;

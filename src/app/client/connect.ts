@@ -65,7 +65,7 @@ export interface ConnectOptions {
  * STORE_UNAVAILABLE, or INVALID_CONFIG. With MUSTER_STARTUP=wait, it waits for the servers and the login instead.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  checkOptions('connect', options, CONNECT_OPTIONS, TYPO_CHECKED);
+  checkOptions('connect', options, CONNECT_OPTIONS);
   const config = configOf(options);
   const starting = { config, component: 'client', memory: options.memory };
   return outsideWork(() => waitToStart(starting, () => openClient(config, options)));
@@ -133,9 +133,6 @@ export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = {
   defaults: true,
   hooks: true,
 };
-
-/** The options whose typos are refused. A program's configuration may have a `hook` or `books` of its own. */
-export const TYPO_CHECKED = Object.keys(CONNECT_OPTIONS).filter((name) => name !== 'hooks');
 
 export function configOf({ settings: given = {}, signals, defaults }: ConnectOptions): Config {
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.

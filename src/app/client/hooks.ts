@@ -36,7 +36,7 @@ function ifValid<T>(option: string, value: T | undefined, isValid: boolean, expe
 export function readHooks(given: Hooks = {}) {
   const isOwn = isObject(given) && Object.keys(given).every((name) => closest(name, NAMES) !== undefined);
   const hooks = ifValid('hooks', given, isOwn, `an object with only ${NAMES.join(', ')}`) ?? {};
-  checkOptions('hooks', hooks, { middleware: true, logger: true, metrics: true }, []);
+  checkOptions('hooks', hooks, { middleware: true, logger: true, metrics: true });
   const { middleware, logger, metrics } = hooks;
   const chain = [middleware]
     .flat()

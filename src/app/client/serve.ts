@@ -3,7 +3,7 @@
 import type { Config } from '../../base/process/config.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Manager } from '../manager/manager.js';
-import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, TYPO_CHECKED } from './connect.js';
+import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts } from './connect.js';
 import { endOnSignal } from './signals.js';
 import { waitToStart } from './wait-to-start.js';
 
@@ -15,7 +15,7 @@ export type { Manager };
  * MUSTER_METRICS_PORT. Rejects like connect().
  */
 export async function serve(options: ConnectOptions & { readonly metricsPort?: number } = {}): Promise<Manager> {
-  checkOptions('serve', options, { metricsPort: true, ...CONNECT_OPTIONS }, ['metricsPort', ...TYPO_CHECKED]);
+  checkOptions('serve', options, { metricsPort: true, ...CONNECT_OPTIONS });
   const config = configOf(options);
   const { memory, metricsPort = config.MUSTER_METRICS_PORT } = options;
   return waitToStart({ config, component: 'manager', memory, metricsPort }, () => start(config, options, metricsPort));

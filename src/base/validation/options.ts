@@ -11,14 +11,13 @@ export type NamesOf<T> = Readonly<Record<keyof T, true>>;
 
 /**
  * Throws INVALID_INPUT for a name that looks like a typo of one of `names`, and warns once about any other unknown
- * name. `of` is the function that takes the options. `refuses`: 'strict' rejects every unknown name. A list rejects only
- * the typos of those names, for a function whose earlier releases accepted the others.
+ * name. `of` is the function that takes the options. `refuses`: 'strict' rejects every unknown name.
  */
 export function checkOptions<T extends object>(
   of: string,
   given: T,
   names: Readonly<Record<keyof T, unknown>>,
-  refuses?: 'strict' | readonly string[],
+  refuses?: 'strict',
   alternatives?: Alternatives,
 ): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given))
@@ -27,7 +26,7 @@ export function checkOptions<T extends object>(
   for (const name in given) if (!Object.hasOwn(names, name) && given[name] !== undefined) unknown.push(name);
   if (unknown.length === 0) return;
   const known = Object.keys(names);
-  const refused = unknown.filter((name) => refuses === 'strict' || closest(name, refuses ?? known) !== undefined);
+  const refused = unknown.filter((name) => refuses === 'strict' || closest(name, known) !== undefined);
   if (refused.length > 0)
     throw InvalidInput(
       `The options of ${of}`,

@@ -7,6 +7,7 @@ export type { Client };
 
 /** The part that the workflow engine uses. */
 export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks' | 'submit'> {
+  /** @internal */
   readonly instance: CoreInstance;
   /** @internal */
   readonly callerContext: Client['callerContext'];

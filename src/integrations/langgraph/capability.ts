@@ -58,7 +58,7 @@ export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
 >(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
-  checkOptions('graphCapability', options, OPTIONS, Object.keys(CAPABILITY_OPTIONS));
+  checkOptions('graphCapability', options, OPTIONS);
   const { version = '1', config: given, stream = false, prices, thread, ...rest } = options;
   const config = { ...given };
   if (thread !== undefined && typeof thread !== 'function')

@@ -75,7 +75,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
    */
   constructor(client: Client, options: SaverOptions = {}) {
     super(options.serde);
-    checkOptions('MusterSaver', options, SAVER_OPTIONS, []);
+    checkOptions('MusterSaver', options, SAVER_OPTIONS);
     this.#client = client;
     this.#token = options.token;
     this.#ownTenant = options.tenant === undefined ? undefined : validate(tenantName, options.tenant, 'The tenant');

@@ -203,7 +203,7 @@ describe('a middleware', () => {
     expect(statuses).toEqual(['completed', 'failed']);
   });
 
-  it.each<object>([{ middleware: [false, fail] }, { metrics: false }, { loger: console }])(
+  it.each<object>([{ middleware: [false, fail] }, { metrics: false }])(
     'still guards with the hooks %p',
     async (hooks) => {
       const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
@@ -282,7 +282,7 @@ it('counts the work of several connections in one registry', async () => {
 const warnings = new Set<string>();
 it.each<object>([
   { middleware: [fail], logger: { debug: fail, info: fail, warn: fail, error: fail }, metrics: true },
-  { middlewares: [fail], metric: 'latency', hook: 'https://shop.example' },
+  { middlewares: [fail], metric: 'latency' },
   ...[null, true, [fail], { beforeSave: fail, middleware: fail }].map((hooks) => ({ hooks })),
   ...['middleware', 'logger', 'metrics'].map((name) => ({ hooks: { [name]: true } })),
 ])('ignores, with a warning, the configuration of other components: %j', async (whole) => {
@@ -300,6 +300,13 @@ it.each<object>([
   for (const [text] of warn.mock.calls) warnings.add(String(text));
   warn.mockRestore();
   expect([...warnings].join()).toContain(Object.keys(whole)[0]);
+});
+
+it.each([
+  [{ hook: { middleware: fail } }, 'hooks'],
+  [{ hooks: { midleware: fail } }, 'middleware'],
+])('refuses the mistyped option %j', async (options, meant) => {
+  await expect(connect({ ...options, memory: true } as object)).rejects.toThrow(`did you mean '${meant}'`);
 });
 
 describe('MUSTER_REDIS_URL and MUSTER_AMQP_URL', () => {

@@ -106,7 +106,7 @@ describe('a retry', () => {
       if (input === 'at once') return 'done';
       throw new Error('later');
     });
-    await w.join('idler', wait, { concurrency: 50, drain: 'push' });
+    await w.join('idler', wait, { concurrency: 50, fetchMode: 'push' });
     const count = 5000;
     await inTurns(Array(count).fill('wait'), (name) => w.client.submit(name, {}));
     const { bus } = w.client.instance.ports;

@@ -12,15 +12,13 @@ beforeAll(async () => {
 });
 afterAll(() => stage.close());
 
-it('warns about options that have no effect', () => {
+it('refuses mistyped options, and warns about one that has no effect', () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   const graph = parallel({ idle: () => ({}) });
-  graphCapability('typo', graph, { thraed: () => 'ann' } as object);
+  expect(() => graphCapability('typo', graph, { thraed: () => 'ann' } as object)).toThrow("did you mean 'thread'");
   graphCapability('named', graph, { config: { configurable: { thread_id: 'ann' } } });
-  new MusterSaver(stage.client, { perTenants: true } as object);
+  expect(() => new MusterSaver(stage.client, { perTenants: true } as object)).toThrow("did you mean 'perTenant'");
   expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringMatching(/graphCapability ignores unknown options: thraed.*, thread$/),
     expect.stringContaining("Graph 'named' ignores the thread_id"),
-    expect.stringContaining('MusterSaver ignores unknown options: perTenants'),
   ]);
 });

@@ -66,15 +66,6 @@ export class TaskCommands {
   readonly submissions: Submissions;
   readonly approvals: TaskApprovals;
   readonly trees: TreeCanceller;
-  // Released programs reach these through `client.instance`.
-  /** @deprecated Use `submissions`. */
-  readonly submit: Submissions['submit'] = (...given) => this.submissions.submit(...given);
-  /** @deprecated Use `submissions`. */
-  readonly submitRun: Submissions['submitRun'] = (...given) => this.submissions.submitRun(...given);
-  /** @deprecated Use `approvals`. */
-  readonly approve: TaskApprovals['approve'] = (...given) => this.approvals.approve(...given);
-  /** @deprecated Use `approvals`. */
-  readonly refuse: TaskApprovals['refuse'] = (...given) => this.approvals.refuse(...given);
 
   constructor(deps: TaskCommandsDeps) {
     this.#deps = deps;

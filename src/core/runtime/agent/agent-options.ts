@@ -35,8 +35,6 @@ export interface AgentOptions {
    * broker sends them ahead, which is faster for short tasks. 'auto' (default): it chooses by task duration.
    */
   readonly fetchMode?: DrainMode;
-  /** The older name of `fetchMode`; ignored if both are set. Unrelated to `drain()` and graceful shutdown. */
-  readonly drain?: DrainMode;
   /**
    * How many requests and broadcasts are handled concurrently, in addition to tasks. Default: the greater of 16 and
    * `concurrency`, and `reserveP0` more for P0.
@@ -67,7 +65,6 @@ export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
   waiting: true,
   reserveP0: true,
   fetchMode: true,
-  drain: true,
   requests: true,
   tags: true,
   metadata: true,

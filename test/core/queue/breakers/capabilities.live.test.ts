@@ -37,9 +37,12 @@ const submitMany = (count: number) =>
 
 it.each(['pull', 'push'] as const)(
   'when all agents fail, tasks wait without using attempts, one probes, and all complete after recovery (%s)',
-  async (drain) => {
+  async (fetchMode) => {
     await w.manager();
-    await Promise.all([w.spawnAgent('ann', { options: { drain } }), w.spawnAgent('bob', { options: { drain } })]);
+    await Promise.all([
+      w.spawnAgent('ann', { options: { fetchMode } }),
+      w.spawnAgent('bob', { options: { fetchMode } }),
+    ]);
     bank.mood = 'down';
     const tasks = await submitMany(60);
     await w.until('breaker.opened', { breaker: FLEET });
@@ -81,7 +84,7 @@ it('excludes only the failing agent, shows that in the registry, and readmits it
       return who;
     });
   await w.join('good', work('good'), { concurrency: 2 });
-  await w.join('bad', work('bad'), { concurrency: 1, drain: 'pull' });
+  await w.join('bad', work('bad'), { concurrency: 1, fetchMode: 'pull' });
   const tasks = await Promise.all(
     Array.from({ length: 200 }, () => w.client.submit('work', {}, { retry: { base_ms: 50, max_attempts: 30 } })),
   );

@@ -147,7 +147,7 @@ describe('while all agents are full', () => {
     const { submit, begun, waiting, ends, order, endAll } = await gated('reserved', {
       concurrency: 2,
       reserveP0: 1,
-      drain: 'push',
+      fetchMode: 'push',
     });
     await submit('a');
     await begun(1);

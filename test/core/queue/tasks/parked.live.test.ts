@@ -144,13 +144,13 @@ it('does not republish a task whose queue still holds messages', async () => {
   expect(w.seen('task.duplicate')).toEqual([]);
 }, 90_000);
 
-it.each(['pull', 'push'] as const)('no agent consumes a paused queue until it is resumed (%s)', async (drain) => {
+it.each(['pull', 'push'] as const)('no agent consumes a paused queue until it is resumed (%s)', async (fetchMode) => {
   const { agents } = w.client.instance.ports;
   const offers = [echo('still'), echo('moving')];
-  await w.join('one', offers, { drain });
+  await w.join('one', offers, { fetchMode });
   await agents.setPaused('still', true);
   // An agent that joins during the pause must also respect it.
-  await w.join('two', offers, { drain });
+  await w.join('two', offers, { fetchMode });
   const still = await Promise.all(Array.from({ length: 20 }, (_, n) => w.client.submit('still', { n })));
   const direct = await w.client.submit('still', { n: 20 }, { route: 'least-connections' });
   const moving = await Promise.all(Array.from({ length: 40 }, (_, n) => w.client.submit('moving', { n })));

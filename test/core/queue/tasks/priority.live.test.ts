@@ -36,10 +36,10 @@ const begins = (begun: readonly unknown[], count: number) =>
 /**
  * Whether the agent has received the task and can choose it. A pulling agent fetches a task only when a slot is free.
  */
-async function delivered(priority: 0 | 3, drain: 'pull' | 'push'): Promise<void> {
+async function delivered(priority: 0 | 3, fetchMode: 'pull' | 'push'): Promise<void> {
   await eventually(
     () => w.client.instance.ports.bus.inspect(w.queueOf('work', priority)),
-    (seen) => drain === 'pull' || seen?.messages === 0,
+    (seen) => fetchMode === 'pull' || seen?.messages === 0,
   );
 }
 
@@ -63,21 +63,21 @@ async function leave(agent: RunningAgent, begun: readonly { finish: () => void }
 
 it.each(['pull', 'push'] as const)(
   'behind 10,000 P2 with all slots busy, a P0 is the next to start (%s)',
-  async (drain) => {
+  async (fetchMode) => {
     const { begun, offer } = gated();
-    const agent = await w.join('busy', offer, { concurrency: 2, drain });
+    const agent = await w.join('busy', offer, { concurrency: 2, fetchMode });
     const first = performance.now();
     await backlog(BACKLOG);
-    figure(`${drain}: ${BACKLOG} tasks accepted and dispatched in ${Math.round(performance.now() - first)} ms`);
+    figure(`${fetchMode}: ${BACKLOG} tasks accepted and dispatched in ${Math.round(performance.now() - first)} ms`);
     await begins(begun, 2);
 
     const urgent = await w.client.submit('work', {}, { priority: 'P0' });
     await w.until('task.dispatched', { task: urgent.id });
-    await delivered(0, drain);
+    await delivered(0, fetchMode);
     begun[0]!.finish();
     const started = await w.until('task.started', { task: urgent.id });
     expect(begun.map((task) => task.priority)).toEqual(['P2', 'P2', 'P0']);
-    figure(`${drain}: the P0 waited ${started.waited_ms} ms, and no other task began before it`);
+    figure(`${fetchMode}: the P0 waited ${started.waited_ms} ms, and no other task began before it`);
     await leave(agent, begun);
   },
   180_000,
@@ -85,15 +85,15 @@ it.each(['pull', 'push'] as const)(
 
 it.each(['pull', 'push'] as const)(
   'with a slot reserved for P0, one starts while all others are busy (%s)',
-  async (drain) => {
+  async (fetchMode) => {
     const { begun, offer } = gated();
-    const agent = await w.join('guarded', offer, { concurrency: 3, reserveP0: 1, drain });
+    const agent = await w.join('guarded', offer, { concurrency: 3, reserveP0: 1, fetchMode });
     await backlog(20);
     await begins(begun, 2);
     const urgent = await w.client.submit('work', {}, { priority: 'P0' });
     const { waited_ms } = await w.until('task.started', { task: urgent.id });
     expect(begun.map((task) => task.priority)).toEqual(['P2', 'P2', 'P0']);
-    figure(`${drain}: the P0 in its reserved slot waited ${waited_ms} ms`);
+    figure(`${fetchMode}: the P0 in its reserved slot waited ${waited_ms} ms`);
     begun[2]!.finish();
     await w.until('task.completed', { task: urgent.id });
     // The reserved slot is free again, and stays free although other tasks wait.
@@ -102,7 +102,7 @@ it.each(['pull', 'push'] as const)(
   },
 );
 
-it.each(['pull', 'push'] as const)('a P3 under constant P1 load is served within the bound (%s)', async (drain) => {
+it.each(['pull', 'push'] as const)('a P3 under constant P1 load is served within the bound (%s)', async (fetchMode) => {
   const bound = starvationBound(DEFAULT_WEIGHTS, 3);
   const begun: string[] = [];
   let open: () => void = () => {};
@@ -113,7 +113,7 @@ it.each(['pull', 'push'] as const)('a P3 under constant P1 load is served within
     if ((input as { first?: boolean }).first === true) await gate;
     else begun.push(context.priority);
   });
-  await w.join('steady', offer, { concurrency: 1, drain });
+  await w.join('steady', offer, { concurrency: 1, fetchMode });
   const first = await w.client.submit('work', { first: true }, { priority: 'P0' });
   await w.until('task.started', { task: first.id });
   // More P1 tasks than the bound, so that one is available at every pick.
@@ -124,7 +124,7 @@ it.each(['pull', 'push'] as const)('a P3 under constant P1 load is served within
     () => new Set(w.seen('task.dispatched').map(({ task }) => task)).size,
     (seen) => seen === 3 * bound + 2,
   );
-  await delivered(3, drain);
+  await delivered(3, fetchMode);
   open();
   await w.until('task.started', { task: low.id });
   await eventually(
@@ -132,5 +132,5 @@ it.each(['pull', 'push'] as const)('a P3 under constant P1 load is served within
     (at) => at >= 0,
   );
   expect(begun.indexOf('P3')).toBeLessThanOrEqual(bound);
-  figure(`${drain}: ${begun.indexOf('P3')} P1 went past the P3 (bound ${bound})`);
+  figure(`${fetchMode}: ${begun.indexOf('P3')} P1 went past the P3 (bound ${bound})`);
 });

@@ -176,12 +176,12 @@ it('does not wait for an unresponsive queue before each task', async () => {
   expect(fleet.started).toHaveLength(10);
 });
 
-describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
+describe.each(['pull', 'push'] as const)('in %s mode', (fetchMode) => {
   it('does not let P0 tasks in a reserved slot reset the wait of P3', async () => {
     const fleet = await new Fleet().open();
     const [low] = await fleet.submit([{ ms: 100, priority: 3 }]);
     await fleet.submit(times(200, { ms: 100 }));
-    await fleet.join('ann', { concurrency: 2, reserveP0: 1, drain });
+    await fleet.join('ann', { concurrency: 2, reserveP0: 1, fetchMode });
     while (fleet.started.length < 70) {
       await fleet.advance(1030);
       await fleet.submit([{ ms: 1, priority: 0 }]);
@@ -193,14 +193,14 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
     const fleet = await new Fleet().open();
     await fleet.submit(Array.from({ length: 80 }, (_, i) => ({ ms: 100 + 7 * i, priority: 0 })));
     const [usual] = await fleet.submit([{ ms: 100 }]);
-    await fleet.join('ann', { concurrency: 3, reserveP0: 1, drain });
+    await fleet.join('ann', { concurrency: 3, reserveP0: 1, fetchMode });
     while (fleet.started.length < 20) await fleet.advance(100);
     expect(fleet.started.map(({ id }) => id)).toContain(usual);
   });
 
   it('starts an addressed P0 task in a reserved slot, and no other addressed task', async () => {
     const fleet = await new Fleet().open();
-    await fleet.join('ann', { concurrency: 2, reserveP0: 1, drain });
+    await fleet.join('ann', { concurrency: 2, reserveP0: 1, fetchMode });
     await fleet.submit([{ ms: 5000 }]);
     await fleet.advance(200);
     const urgent = await fleet.submit(times(2, { ms: 10, priority: 0, to: 'ann' }));
@@ -217,7 +217,7 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
   /** The breaker of c1 is open, and a task of c1 waits. */
   async function openBreaker(): Promise<{ fleet: Fleet; agent: RunningAgent; probe: string }> {
     const fleet = await new Fleet(2).open();
-    const agent = await fleet.join('ann', { concurrency: 1, drain });
+    const agent = await fleet.join('ann', { concurrency: 1, fetchMode });
     await fleet.submit(times(2, { ms: 10, capability: 1, fails: true }));
     await fleet.advance(500);
     const [probe] = await fleet.submit([{ ms: 3000, capability: 1 }]);
@@ -254,7 +254,7 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
     await fleet.submit(times(20, { ms: 60_000 }));
     const ann = await fleet.join('ann', { concurrency: 20 });
     await fleet.advance(200);
-    await fleet.join('bob', { concurrency: 2, drain });
+    await fleet.join('bob', { concurrency: 2, fetchMode });
     fleet.world.broker.disconnect(ann.instance.ports.bus);
     await fleet.submit(times(10, { ms: 100 }));
     await fleet.advance(2000);
@@ -264,7 +264,7 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
 
   it('declares a queue again that was deleted during a drain', async () => {
     const fleet = await new Fleet().open();
-    const agent = await fleet.join('ann', { concurrency: 1, drain });
+    const agent = await fleet.join('ann', { concurrency: 1, fetchMode });
     await fleet.until(agent.drain());
     fleet.world.broker.removeQueue('intake.task.c0.p2');
     agent.resume();
@@ -285,7 +285,7 @@ describe('a task whose grant is still on its way to the agent', () => {
       return { id: id!, agent };
     },
     async settlement(fleet: Fleet): Promise<{ id: string; agent: RunningAgent }> {
-      const agent = await fleet.join('ann', { concurrency: 1, drain: 'push' });
+      const agent = await fleet.join('ann', { concurrency: 1, fetchMode: 'push' });
       const [first] = await fleet.submit([{ ms: 5000 }]);
       await fleet.advance(100);
       const { id } = await fleet.until(fleet.client.submit('c0', { ms: 60_000 }, { after: [first!] }));
@@ -335,10 +335,10 @@ describe('a task whose grant is still on its way to the agent', () => {
 
 it.each(['pull', 'auto'] as const)(
   'does not hold a task back from other agents because P0 tasks turn over in its reserved slots (%s)',
-  async (drain) => {
+  async (fetchMode) => {
     const fleet = await new Fleet().open();
     await fleet.submit([{ ms: 600_000 }]);
-    await fleet.join('ann', { concurrency: 3, reserveP0: 2, drain });
+    await fleet.join('ann', { concurrency: 3, reserveP0: 2, fetchMode });
     const urgentFor = async (ms: number): Promise<void> => {
       for (let passed = 0; passed < ms; passed += 50) {
         await fleet.submit([{ ms: 10, priority: 0, to: 'ann' }]);
@@ -362,7 +362,7 @@ it('does not hoard long tasks because short P0 tasks in its many reserved slots 
     await fleet.submit(times(30, { ms: 1, priority: 0 }));
     await fleet.advance(100);
   }
-  await fleet.join('bob', { concurrency: 180, drain: 'pull' });
+  await fleet.join('bob', { concurrency: 180, fetchMode: 'pull' });
   await fleet.advance(2000);
   expect(fleet.started).toHaveLength(180 + 15 * 30);
 });
@@ -370,7 +370,7 @@ it('does not hoard long tasks because short P0 tasks in its many reserved slots 
 it('does not return a message until it reaches the delivery limit, however often it is paused', async () => {
   const fleet = await new Fleet().open();
   const [, waiting] = await fleet.submit([{ ms: 5000 }, { ms: 10 }]);
-  const { instance } = await fleet.join('ann', { concurrency: 1, drain: 'push' });
+  const { instance } = await fleet.join('ann', { concurrency: 1, fetchMode: 'push' });
   for (let i = 0; i < 50; i++) {
     await fleet.advance(20);
     await instance.ports.agents.setPaused('c0', i % 2 === 0);
@@ -394,7 +394,7 @@ it('recovers a task within a second after a reconnect if its assignment was lost
 
 it('starts a burst in order if it arrives while the agent polls for a slot that has just become free', async () => {
   const fleet = await new Fleet().open();
-  await fleet.join('ann', { concurrency: 1, drain: 'pull' });
+  await fleet.join('ann', { concurrency: 1, fetchMode: 'pull' });
   await fleet.advance(200);
   await fleet.submit([{ ms: 1000 }]);
   await fleet.advance(100);
@@ -430,7 +430,7 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
   const options = fc.record({
     concurrency: fc.constantFrom(2, 3, 8),
     reserveP0: fc.nat(1),
-    drain: fc.constantFrom('pull', 'push', 'auto'),
+    fetchMode: fc.constantFrom('pull', 'push', 'auto'),
   });
   const steps = fc.array(step, { minLength: 2, maxLength: 8, size: 'max' });
 
@@ -467,9 +467,9 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
       const active = NAMES.filter((name) => !stopped.has(name));
       /** Push mode keeps the messages that an agent has received, and 'auto' may stay in it while its slots turn over. */
       const mayKeepMessages = (name: (typeof NAMES)[number]): boolean => {
-        const { drain } = settings[name];
+        const { fetchMode } = settings[name];
         const isTurningOver = fleet.started.some(({ agent, at }) => agent === name && now - at < TURNOVER_MS);
-        return drain === 'push' || (drain === 'auto' && isTurningOver);
+        return fetchMode === 'push' || (fetchMode === 'auto' && isTurningOver);
       };
       const isOverdue = (id: string): boolean => {
         const { capability, priority, to, limit } = jobs.get(id)!;

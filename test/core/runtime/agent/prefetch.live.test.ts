@@ -3,7 +3,6 @@
 import { keysFor } from '../../../../src/app/catalog.js';
 import { systemClock } from '../../../../src/base/time/clock.js';
 import { setPaused } from '../../../../src/core/queue/tasks/views/queues.js';
-import type { AgentOptions } from '../../../../src/core/runtime/agent/agent-options.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
@@ -44,7 +43,7 @@ const submitShort = (count: number) => Promise.all(Array.from({ length: count },
 it('returns the tasks that it claimed from a paused queue', async () => {
   const { work, ran, finish } = gated();
   stopClock();
-  await w.join('ann', work(), { concurrency: 1, drain: 'push' }, { MUSTER_ASSIGN: 'off' });
+  await w.join('ann', work(), { concurrency: 1, fetchMode: 'push' }, { MUSTER_ASSIGN: 'off' });
   for (const task of await submitShort(10)) await w.client.result(task);
   const long = await w.client.submit('work', { long: true });
   const short = await submitShort(3);
@@ -63,7 +62,7 @@ it('returns the tasks that it claimed from a paused queue', async () => {
 it('starts no task that was submitted after a pause', async () => {
   const { work, ran } = gated();
   const other = capability('other').handle(() => 'done');
-  await w.join('ann', [work(), other], { concurrency: 2, drain: 'push' });
+  await w.join('ann', [work(), other], { concurrency: 2, fetchMode: 'push' });
   // The broker may still deliver tasks while it cancels the consumers, as it did in a third of the rounds.
   for (let round = 0; round < 10; round += 1) {
     for (const task of await submitShort(3)) await w.client.result(task);
@@ -80,7 +79,7 @@ it('starts no task that was submitted after a pause', async () => {
 it('does not count prefetched tasks as load, which would exclude it from load-based routing', async () => {
   const { work, finish } = gated();
   stopClock();
-  await w.join('ann', work(), { concurrency: 1, drain: 'push' }, { MUSTER_ASSIGN: 'off' });
+  await w.join('ann', work(), { concurrency: 1, fetchMode: 'push' }, { MUSTER_ASSIGN: 'off' });
   for (const task of await submitShort(10)) await w.client.result(task);
   await w.client.submit('work', { long: true });
   const short = await submitShort(3);
@@ -96,7 +95,7 @@ it('does not claim a task with a limit before it has a slot, so a pause in betwe
   const { work, finish } = gated();
   stopClock();
   await w.spawnManager();
-  await w.join('ann', work(), { concurrency: 1, drain: 'push' }, { MUSTER_ASSIGN: 'off' });
+  await w.join('ann', work(), { concurrency: 1, fetchMode: 'push' }, { MUSTER_ASSIGN: 'off' });
   for (const task of await submitShort(10)) await w.client.result(task);
   await w.client.submit('work', { long: true });
   const { id } = await w.client.submit('work', {}, { limits: ['model'] });
@@ -144,21 +143,18 @@ it('returns tasks that wait behind a long one, and another agent runs them', asy
   expect(await w.client.result(long)).toBe('ann');
 });
 
-it.each<AgentOptions>([{ fetchMode: 'push' }, { drain: 'push' }, { fetchMode: 'push', drain: 'pull' }])(
-  'claims tasks ahead of its slots with the options %j',
-  async (options) => {
-    const { work, finish } = gated();
-    stopClock();
-    await w.join('ann', work(), { ...options, concurrency: 1 }, { MUSTER_ASSIGN: 'off' });
-    for (const task of await submitShort(10)) await w.client.result(task);
-    const long = await w.client.submit('work', { long: true });
-    const ahead = await w.client.submit('work', {});
-    await eventually(
-      () => w.client.task(ahead.id),
-      (task) => task?.status === 'running',
-    );
-    expect((await w.client.task(long.id))?.status).toBe('running');
-    finish();
-    await w.client.result(ahead);
-  },
-);
+it("claims tasks ahead of its slots with the fetchMode 'push'", async () => {
+  const { work, finish } = gated();
+  stopClock();
+  await w.join('ann', work(), { fetchMode: 'push', concurrency: 1 }, { MUSTER_ASSIGN: 'off' });
+  for (const task of await submitShort(10)) await w.client.result(task);
+  const long = await w.client.submit('work', { long: true });
+  const ahead = await w.client.submit('work', {});
+  await eventually(
+    () => w.client.task(ahead.id),
+    (task) => task?.status === 'running',
+  );
+  expect((await w.client.task(long.id))?.status).toBe('running');
+  finish();
+  await w.client.result(ahead);
+});

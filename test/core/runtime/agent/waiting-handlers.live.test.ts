@@ -63,10 +63,13 @@ it('all finish however many wait, and concurrency never exceeds the slots', asyn
   expect(listeners).toBe(1);
 });
 
-it.each(['pull', 'push'] as const)('tasks wait for tasks of their own capability, to any depth (%s)', async (drain) => {
-  await start('worker', [fib], { concurrency: 1, drain });
-  expect(await client.result(await client.submit('fib', { n: 9 }))).toBe(34);
-});
+it.each(['pull', 'push'] as const)(
+  'tasks wait for tasks of their own capability, to any depth (%s)',
+  async (fetchMode) => {
+    await start('worker', [fib], { concurrency: 1, fetchMode });
+    expect(await client.result(await client.submit('fib', { n: 9 }))).toBe(34);
+  },
+);
 
 it('agents wait for each other alternately', async () => {
   const bounce = (name: string, other: string) =>

@@ -191,7 +191,7 @@ describe('in a fleet', () => {
     await Promise.all([w.manager(), w.manager()]);
     const options = { concurrency: 8 };
     await Promise.all([
-      w.spawnAgent('ann', { can: ['work', 'more'], options: { ...options, drain: 'push' } }),
+      w.spawnAgent('ann', { can: ['work', 'more'], options: { ...options, fetchMode: 'push' } }),
       w.spawnAgent('ben', { can: ['work'], options }),
     ]);
     let stopped = false;
