@@ -44,7 +44,7 @@ def check_defaults(name: str, value: object) -> None:
     if value not in (None, "", "0.3"):
         raise InvalidConfig(
             f"`{name}` is {value!r}, but Muster has only the defaults '0.3'. Next: remove the setting, and see "
-            '"Upgrading" in CHANGELOG.md.'
+            '"Upgrading from level 0.2" in CHANGELOG.md.'
         )
 
 

@@ -42,6 +42,10 @@ class Work(Protocol):
     def is_budgeted(self) -> bool:
         """Whether the root of its task has a budget."""
 
+    @property
+    def began_at_0_2(self) -> bool:
+        """See Attempt."""
+
     async def read_untrusted(self, mark: Mark) -> None:
         """Await it before the handler gets untrusted data."""
 
@@ -76,7 +80,8 @@ def _refuse_if_late() -> None:
 def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
     """Raises if the call starts work that would not draw on the budget of the handler's tree."""
     work = current_work.get()
-    if work is None or work.has_ended or not work.is_budgeted:
+    # Defaults 0.2 allowed such a call, and a refusal would fail the task and start its compensation.
+    if work is None or work.has_ended or not work.is_budgeted or work.began_at_0_2:
         return
     if _STARTS_WORK.fullmatch(path) and not stated.get("parent") and not stated.get("budget"):
         raise MusterError(
@@ -94,6 +99,7 @@ class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
 
     is_budgeted = False
+    began_at_0_2 = False
 
     def __init__(self, record: Mapping[str, Any]) -> None:
         self.has_ended = False
