@@ -159,8 +159,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);
-      if (usesPython(suite))
-        killPython = await spawnPythonAgent('current', http.api.url, levelOf(suite), onEffect);
+      if (usesPython(suite)) killPython = await spawnPythonAgent('current', http.api.url, levelOf(suite), onEffect);
     });
     afterAll(async () => {
       await killPython?.();
