@@ -1,6 +1,6 @@
-// The public surface stays backward compatible: commands, HTTP operations, settings, errors, metrics, Redis keys, queues,
-// chart values and types. Each kind is compared with the recording of every release. Additions pass; a failure names what
-// was removed or changed. Message fields are compared in versions.test.ts.
+// The public surface changes only with an upgrade step (breaks.ts): commands, HTTP operations, settings, errors, metrics,
+// chart values and types since the latest release, and Redis keys and queues since every release. Additions pass; a failure
+// names what was removed or changed. Message fields are compared in versions.test.ts.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -28,6 +28,8 @@ const RECORDERS = {
 
 /** A release without this path lacks the features of the fixture. */
 const REQUIRED_SOURCES = {
+  'scenarios-defaults-0.2': 'src/integrations/ai/defaults-0.2',
+  'scenarios-python-defaults-0.2': 'src/integrations/ai/defaults-0.2',
   'scenarios-defaults-0.3': 'src/base/defaults.ts',
   'scenarios-delivery': 'src/core/queue/releases',
 };

@@ -1,0 +1,17 @@
+// The intended changes of the surface since the latest release, by the name under which the changelog gives their upgrade step.
+export const BREAKS: Readonly<Record<string, RegExp>> = {
+  '0.2':
+    /MUSTER_DEFAULTS (does not take|is undefined by default, and was) "0\.2"|DefaultsLevel can no longer be "0\.2"/,
+  MUSTER_PACK: /\bMUSTER_PACK is gone/,
+  packs: /plan\.packs is gone/,
+  'strict=False': /Agent\.workflow, parameters, strict, default was "False"/,
+  changedPrompt: /ModelOptions\.changedPrompt is gone/,
+  changed_prompt: /parameters, changed_prompt is gone/,
+  hasRival: /ModelRecord\.prompt\.hasRival is gone/,
+  drain: /AgentOptions\.drain is gone/,
+  // A union that contains Client is then compared with its other members.
+  'client.instance':
+    /Client\.instance is gone|ChatHandlerOptions\.client is no longer|WorkflowCode\.(id|offers|start) is gone/,
+  // They expire within an hour.
+  unplaced: /muster:unplaced:\S+ is gone/,
+};
