@@ -56,7 +56,8 @@ export class FollowedTasks {
   #updating: Promise<unknown> = Promise.resolve();
 
   /** `owner`: when the task was submitted, since its id and tokens are used again after a loss of Redis. */
-  static of({ id, token, client: { instance } }: Host, owner: number | undefined): FollowedTasks {
+  static of({ id, token, client }: Host, owner: number | undefined): FollowedTasks {
+    const { instance } = client;
     const attempt = `${owner} ${token} ${id}`;
     const known = caches.get(instance)?.get(attempt) ?? suspended.get(instance)?.get(attempt);
     return known ?? new FollowedTasks(instance, id, attempt);
