@@ -2,6 +2,7 @@
 // Muster's only behaviour.
 import { z } from 'zod';
 
+/** The only value of the option `defaults`. */
 export type DefaultsLevel = '0.3';
 
 export const defaultsOption = z.literal('0.3', {

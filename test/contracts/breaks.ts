@@ -1,7 +1,8 @@
 // The intended changes of the surface since the latest release, by the name under which the changelog gives their upgrade step.
 export const BREAKS: Readonly<Record<string, RegExp>> = {
   '0.2':
-    /MUSTER_DEFAULTS (does not take|is undefined by default, and was) "0\.2"|DefaultsLevel can no longer be "0\.2"/,
+    /(MUSTER_DEFAULTS|\/defaults) (does not take|is undefined by default, and was) "0\.2"|DefaultsLevel can no longer be "0\.2"/,
+  agents_without_level: /\/agents_without_level is gone/,
   MUSTER_PACK: /\bMUSTER_PACK is gone/,
   packs: /plan\.packs is gone/,
   'strict=False': /Agent\.workflow, parameters, strict, default was "False"/,

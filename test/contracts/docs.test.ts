@@ -43,13 +43,16 @@ it('docs mention no unknown setting', () => {
   // The Python package reads three of these, and src/interfaces/local/install.ts the last.
   const others = ['MUSTER_API_URL', 'MUSTER_API_KEY', 'MUSTER_PROGRAM', 'MUSTER_INSTALL'];
   const known = new Set([...Object.keys(settings.shape), ...SHARED_NAMES.map((name) => `MUSTER_${name}`), ...others]);
-  const wrong = pages().flatMap((page) =>
-    [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
-      .map((match) => match[0])
-      // The password of an installation's pool or publisher is not a setting of the code.
-      .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|SECRET_|(POOL_\w+|APP)_PASSWORD$)/.test(name))
-      .map((name) => `${page}: ${name}`),
-  );
+  // The changelog names the settings that were removed.
+  const wrong = pages()
+    .filter((page) => page !== 'CHANGELOG.md')
+    .flatMap((page) =>
+      [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
+        .map((match) => match[0])
+        // The password of an installation's pool or publisher is not a setting of the code.
+        .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|SECRET_|(POOL_\w+|APP)_PASSWORD$)/.test(name))
+        .map((name) => `${page}: ${name}`),
+    );
   expect(wrong).toEqual([]);
 });
 

@@ -24,8 +24,7 @@ const FILES = {
   'src/modules/database/a.ts': "import type { A } from '../../app/instance.js';",
   'src/core/queue/locks/rules.ts':
     "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
-  'src/integrations/ai/a.ts':
-    "import '../../core/runtime/agent/a.js';\nimport '../../core/runtime/adapter/trials.js';\nclient.callerContext.defaults;",
+  'src/integrations/ai/a.ts': "import '../../core/runtime/agent/a.js';\nimport '../../core/runtime/adapter/trials.js';",
   'src/integrations/chat/conversations/a.ts':
     "import type { A } from '../../../app/instance.js';\nclient.instance;\nconst { instance } = context.client;",
   'src/core/ports/client.ts': "import type { A } from '../../app/client/client.js';",
@@ -88,7 +87,6 @@ it.each([
   ['module may not import', ['modules/database/a.ts -> app/instance.ts']],
   ['memory task store', ['unknown/a.ts']],
   ['from the runtime only', ['ai/a.ts -> core/runtime/agent/a.ts', 'ai/a.ts -> core/runtime/adapter/trials.ts']],
-  ['only in its strategies', ['ai/a.ts: callerContext.defaults']],
   ['local servers', ['unknown/a.ts']],
   ['in a cycle', ['_a _c sub/_b is not listed']],
   ['must be pure', ['node:fs', 'await']],

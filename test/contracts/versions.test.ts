@@ -315,7 +315,9 @@ describe.each(RELEASES)('release %s', (release) => {
 
     it('has no value that this version refuses', () => {
       const removed = readers === undefined ? [] : ['/type does not take "task.started"'];
-      expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual(removed);
+      const changes = schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent');
+      // A card with level 0.2 is refused with its upgrade step.
+      expect(changes.filter((change) => !/^(\/agent)?\/defaults does not take "0\.2"$/.test(change))).toEqual(removed);
     });
 
     it('is read by this version', () => {
