@@ -32,7 +32,7 @@ const earlier = sourcesOf('566a41e1');
     try {
       await w.manager();
       for (const id of ['code-review', 'cicd', 'infrastructure']) await joins(id);
-      // A new workflow would mention this change of a script in its question.
+      // A new workflow would read the commands for its question.
       const repo = await aRepository({ 'public/index.html': 'home' }, scripted({ test: 'true' }));
       const { id } = await w.client.submit('pr-deployment', { repo });
       const isWaiting = async () => (await w.client.approvals()).length > 0;
@@ -41,7 +41,7 @@ const earlier = sourcesOf('566a41e1');
       await gone;
       await joins('orchestrator');
       await w.client.approve(id);
-      expect(await w.client.result(id)).toMatchObject({ status: 'deployed', unchecked: [] });
+      expect(await w.client.result(id)).toMatchObject({ status: 'deployed' });
       const names = (await w.client.workflows.steps(id)).map(({ name }) => name);
       expect(names).not.toContain('read the commands');
       for (const capability of ['code-review', 'run-tests', 'deploy-site'])

@@ -134,12 +134,13 @@ class NotApproved extends Error {
   }
 }
 
-/** What an approver's data has that the input does not, as JSON. That includes unknown fields. */
-function editsOf(input: unknown, data: unknown): string | undefined {
-  if (data === undefined || data === null) return undefined;
+/** What an approver's data has that the input does not, as JSON. An approval of level 0.2 may have unrelated data. */
+function editsOf(input: unknown, data: unknown, { beganAtLevel02 }: Steps): string | undefined {
+  if (data === undefined || data === null || (beganAtLevel02 && !isPlain(data))) return undefined;
   if (!isPlain(data)) return fingerprintOf(data) === fingerprintOf(input) ? undefined : JSON.stringify(data);
   const given = new Map(Object.entries(Object(input)).map(([name, value]) => [name, fingerprintOf(value)]));
-  const edits = Object.entries(data).filter(([name, value]) => given.get(name) !== fingerprintOf(value));
+  const stated = Object.entries(data).filter(([name]) => !beganAtLevel02 || given.has(name));
+  const edits = stated.filter(([name, value]) => given.get(name) !== fingerprintOf(value));
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
@@ -323,7 +324,7 @@ export class ToolRun {
         });
     await this.#reportApproval(decision.outcome);
     if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
-    const edits = isPast ? undefined : editsOf(input, decision.data);
+    const edits = isPast ? undefined : editsOf(input, decision.data, steps);
     if (edits !== undefined) throw new NotApproved(decision, edits);
   }
 

@@ -208,14 +208,10 @@ export class Questions {
     const options = { question: textOf(question), ...(schema && { schema }) };
     const recorded = this.#asRecorded(question);
     const history = await this.#steps.open();
-    // Level 0.2 passed a recorded refusal to the node, which has continued since.
-    const hasReceivedRefusal =
-      this.#beganAtLevel02 &&
-      history.progress.steps.has(ownNameOf(recorded)) &&
-      !this.#saver.notes.has(REFUSED + question.id);
     for (;;) {
       const decision = await history.decision(ownNameOf(recorded), keyOf(recorded), options);
-      if (!decision.approved && !hasReceivedRefusal && !expectsRefusal(question))
+      // At level 0.2, a recorded refusal is the answer false.
+      if (!decision.approved && !this.#beganAtLevel02 && !expectsRefusal(question))
         return { question, value: false, refusal: decision.comment ?? decision.outcome };
       const answer = answerOf(question, decision);
       if ('value' in answer) return { question, value: answer.value };

@@ -116,7 +116,7 @@ export class GraphRun {
       if (isGraphDrained(error)) taskOf(context).handBack(error);
       await this.#suspects.onFailure(error, this.#refusals?.questionsOfFailedNodes() ?? []);
       if (this.#isRefused) throw refusal(concurrentQuestions());
-      throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
+      throw isEndless(error) ? refusal(Object.assign(error, { retryable: false })) : error;
     } finally {
       off();
       await this.#log.flush();

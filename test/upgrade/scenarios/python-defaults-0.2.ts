@@ -223,8 +223,10 @@ const refusals: Scenario[] = [
     arrange: (s) => s.startUntilSuspended('python_publish'),
     async check(s) {
       await s.client.refuse(s.id, { reason: 'too early' });
-      await expect(s.result()).rejects.toThrow('was not approved');
-      expect(s.effects).toEqual([]);
+      await s.completes({ scenario: s.scenario, log: ['first done', false, 'notify done', 'last done'] }, [
+        'notify',
+        'last',
+      ]);
     },
   },
 ];

@@ -1,3 +1,4 @@
+// Redis keys for the agent registry.
 import { key } from '../../../base/redis/keys.js';
 
 /** The name under which the task store withholds the tasks of a paused capability. */

@@ -1,3 +1,6 @@
+// The trees of a schedule's earlier tasks, to which its overlap policy applies. Detached subtrees do not count, because
+// a cancellation does not reach them either.
+
 import type { CoreStores } from '../../stores.js';
 import { isArchived } from '../tasks/archived.js';
 import { membersOf } from '../tasks/cancellation/members.js';

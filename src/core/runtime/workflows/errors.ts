@@ -23,7 +23,7 @@ export const WorkflowHeld = defineError(
   'WORKFLOW_HELD',
   { status: 409, retryable: true },
   (type: string, step: string, next?: string, isApproval?: boolean) =>
-    `The code of workflow '${type}' has changed: step '${step}' ${isApproval === true ? 'asks another question' : 'is new'}, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${next}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.`,
+    `The code of workflow '${type}' has changed: step '${step}' ${isApproval === true ? 'asks another question' : 'is new'}, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${next}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.${isApproval === true ? ' If the question varies between runs, set strict: false, and it is asked again.' : ''}`,
 );
 export const StepInterrupted = defineError(
   'STEP_INTERRUPTED',

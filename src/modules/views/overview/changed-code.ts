@@ -60,7 +60,9 @@ function mismatchNeed({ type, count: workflows, example, steps, at }: Mismatched
 function heldNeed({ capability, count: tasks, example, error }: DeferredGroup, isMore: boolean): Need {
   // A plain handler can call a model too.
   const isPrompt = error.code === 'PROMPT_CHANGED';
-  const remedy = isPrompt ? '' : ", guard the change with flow.patched(), or keep the old code in 'previous'";
+  const remedy = isPrompt
+    ? ', or pass the key that the error names'
+    : ", guard the change with flow.patched(), or keep the old code in 'previous'";
   return {
     kind: 'workflow_held',
     title: `${amount(tasks, isPrompt ? 'task' : 'workflow', isMore)} of ${capability} ${tasks === 1 ? 'is' : 'are'} held because the code has changed: ${error.code}`,

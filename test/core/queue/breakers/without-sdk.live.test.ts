@@ -1,3 +1,5 @@
+// A capability fails on agents that do not use the SDK: HTTP agents, whose attempts any API server or manager settles,
+// and bus-only agents. Their failures count like any other, and breakers withhold tasks from them where possible.
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { startAmqpAgent } from '../../../support/amqp-agent.js';
 import { eventually } from '../../../support/eventually.js';

@@ -1,3 +1,4 @@
+// A spent budget starts no task, and reservations keep concurrent tasks within it.
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../../src/core/runtime/agent/workflow/workflow.js';
 import { Handoffs } from '../../../../src/modules/collaboration/handoffs/client.js';

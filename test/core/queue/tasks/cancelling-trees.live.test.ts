@@ -1,3 +1,4 @@
+// Cancelled trees on Redis: the scripts agree with the model, and Redis users of an earlier version keep working.
 import type { TaskModel } from '../../../../src/core/queue/tasks/memory/model.js';
 import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { play } from '../../../support/both-stores.js';

@@ -1,7 +1,12 @@
 // The option `defaults`, and the rules for work that began at level 0.2. test/upgrade/ finishes recordings of such work.
-import { Annotation, interrupt, START, StateGraph } from '@langchain/langgraph';
+
+import { Annotation, END, interrupt, START, StateGraph } from '@langchain/langgraph';
+import { generateText, stepCountIs, tool } from 'ai';
 import { agent, type Client, capability, connect, type Offer, workflow } from 'muster';
+import { durable } from 'muster/ai';
 import { graphCapability } from 'muster/langgraph';
+import { scriptedModel } from 'muster/testing';
+import { z } from 'zod';
 import { agentCard } from '../../../../src/core/queue/registry/contract.js';
 import { DeployedWorld } from '../../../support/deployed-world.js';
 import { eventually } from '../../../support/eventually.js';
@@ -67,6 +72,14 @@ const untilSuspended = (id: string) =>
     (task) => task?.status === 'suspended',
   );
 
+/** Resolves to the key of the approval that continues a held task. */
+async function heldBy(id: string, earlier?: string): Promise<string> {
+  const find = async () => (await client.approvals()).find(({ task }) => task === id)?.approvals[0];
+  const key = await eventually(find, (found) => found?.startsWith('#') === true && found !== earlier);
+  await untilSuspended(id);
+  return key!;
+}
+
 describe('work that began at level 0.2', () => {
   it('is held at a renamed step, which does not run again', async () => {
     const ran: string[] = [];
@@ -87,14 +100,65 @@ describe('work that began at level 0.2', () => {
     await client.cancel(id);
   });
 
-  it('ends at a refusal that its graph receives after the upgrade', async () => {
+  it('passes a refusal to its graph as false', async () => {
     const paid: unknown[] = [];
     const graph = new StateGraph(Annotation.Root({ note: Annotation<string>() }))
       .addNode('pay', () => ({ note: String(paid.push(interrupt('Pay?'))) }))
       .addEdge(START, 'pay');
     const { id } = await suspendedAtLevel02(graphCapability('desk', graph.compile()));
     await client.refuse(id, { reason: 'No' });
-    expect([(await client.outcome(id)).error?.code, paid]).toEqual(['QUESTION_REFUSED', []]);
+    await client.result(id);
+    expect(paid).toEqual([false]);
+  });
+
+  it('runs a tool whose approval has unrelated data', async () => {
+    const refund = jest.fn(() => 'refunded');
+    const model = scriptedModel(({ toolResults }) =>
+      toolResults.length > 0 ? 'Done' : { toolCalls: [{ name: 'refund', input: { usd: 5 } }] },
+    );
+    const support = workflow('support', async (_, flow) => {
+      const ai = durable(flow);
+      const tools = ai.tools(
+        { refund: tool({ inputSchema: z.object({ usd: z.number() }), execute: refund }) },
+        { approve: ['refund'] },
+      );
+      return (await generateText({ model: ai.model(model), tools, prompt: 'Refund it', stopWhen: stepCountIs(3) }))
+        .text;
+    });
+    const { id } = await suspendedAtLevel02(support);
+    await client.approve(id, { data: { ticket: 7 } });
+    expect([await client.result(id), refund.mock.calls.length]).toEqual(['Done', 1]);
+  });
+
+  it('is held when a graph reaches its recursionLimit, and then gets as many steps again', async () => {
+    const graph = new StateGraph(Annotation.Root({ count: Annotation<number>() }))
+      .addNode('ask', () => ({ count: Number(interrupt('Count?')) }))
+      .addNode('add', ({ count }) => ({ count: count + 1 }))
+      .addEdge(START, 'ask')
+      .addEdge('ask', 'add')
+      .addConditionalEdges('add', ({ count }) => (count < 7 ? 'add' : END));
+    const { id } = await suspendedAtLevel02(
+      graphCapability('counter', graph.compile(), { config: { recursionLimit: 5 } }),
+    );
+    await client.approve(id);
+    await client.approve(id, { key: await heldBy(id) });
+    expect(await client.result(id)).toEqual({ count: 7 });
+  });
+
+  it('is held when its own reservation leaves no room for a model call', async () => {
+    let reserves = true;
+    const writer = capability('writer').handle(async (_, context) => {
+      await context.approval('write');
+      const own = reserves ? await context.reserve({ tokens: 1000 }) : undefined;
+      const model = durable(context).model(scriptedModel(() => 'Done'));
+      return (await generateText({ model, prompt: 'Write', maxOutputTokens: 100 }).finally(own?.release)).text;
+    });
+    const { id } = await suspendedAtLevel02(writer, { budget: { tokens: 1000 } });
+    await client.approve(id);
+    const key = await heldBy(id);
+    reserves = false;
+    await client.approve(id, { key });
+    expect(await client.result(id)).toBe('Done');
   });
 
   it('waits for a person when a safe rule refuses it, although its code catches the error', async () => {
@@ -107,17 +171,11 @@ describe('work that began at level 0.2', () => {
     });
     const { id } = await suspendedAtLevel02(sale, { budget: { usd: 1 } });
     await client.approve(id);
-    const heldBy = async (earlier?: string) => {
-      const find = async () => (await client.approvals()).find(({ task }) => task === id)?.approvals[0];
-      const key = await eventually(find, (found) => found?.startsWith('#') === true && found !== earlier);
-      await untilSuspended(id);
-      return key!;
-    };
-    const key = await heldBy();
+    const key = await heldBy(id);
     // A program that approves whatever its task asks does not end the hold.
     expect([await client.approve(id), ran]).toEqual([false, ['try']]);
     await client.approve(id, { key });
-    await heldBy(key);
+    await heldBy(id, key);
     expect(ran).toEqual(['try', 'try']);
   });
 });

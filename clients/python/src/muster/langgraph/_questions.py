@@ -60,15 +60,7 @@ class Questions:
         self._validated: list[Interrupt] = []
         """The questions whose latest answers LangGraph checks against a schema."""
         self._expired: set[str] = set()
-        self._delivered: set[str] = set()
-        """The decisions that nodes have received at defaults 0.2, where a refusal was the answer False."""
         saver.before_next_question = self._forget
-
-    async def load(self) -> None:
-        """Call this before the attempt's first step."""
-        if self._steps.attempt.began_at_0_2:
-            outline = await self._steps.attempt.call("outline", {})
-            self._delivered = {step["name"] for step in outline["steps"] if step["has_ended"]}
 
     async def ask(self, questions: Sequence[Interrupt], changed: Collection[str]) -> None:
         """`changed`: the ids of those that differ from the questions that were answered."""
@@ -152,7 +144,9 @@ class Questions:
         finally:
             for wait in waits:
                 wait.cancel()
-        await self._require_no_refusal([each for each in decided if self._name_of(each[0]) not in self._delivered])
+        # At defaults 0.2, a recorded refusal is the answer False.
+        if not self._steps.attempt.began_at_0_2:
+            await self._require_no_refusal(decided)
         return decided
 
     async def _require_no_refusal(self, decided: list[tuple[Interrupt, Any]]) -> None:

@@ -138,7 +138,6 @@ class GraphRun:
 
         steps.skip_replay(is_working)
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
-        await questions.load()
         await questions.reopen(self._deaths)
         while True:
             answers = await questions.answers()

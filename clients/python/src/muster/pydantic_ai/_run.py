@@ -361,8 +361,8 @@ class Run:
         if data is None or data == {} or (recorded and recorded["has_ended"]):
             return True
         arguments, edits = call.args_as_dict(), data if isinstance(data, dict) else {}
-        # At defaults 0.2, the tool has started without the data that are not its arguments.
-        if recorded and self._steps.attempt.began_at_0_2:
+        # At defaults 0.2, an approval may have data that are not the tool's arguments.
+        if self._steps.attempt.began_at_0_2:
             known = self._parameters.get(call.tool_name, {}).keys() | arguments.keys()
             edits = {name: value for name, value in edits.items() if name in known}
             if not edits:

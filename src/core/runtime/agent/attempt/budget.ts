@@ -1,4 +1,5 @@
 // The reports and reservations of an SDK attempt. BudgetPolicy decides which of them stop the handler.
+
 import { ContextVariable } from '../../../../base/async/context-variable.js';
 import { untilStored } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
@@ -6,6 +7,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { sleep } from '../../../../base/time/clock.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
+import { refusal } from '../../../context/running-work.js';
 import type { CoreInstance } from '../../../instance.js';
 import { type Amounts, amounts, type ReserveOptions } from '../../../queue/budgets/contract.js';
 import { type Reservation, releaseInAll } from '../../../queue/budgets/reservations.js';
@@ -17,6 +19,7 @@ import { BudgetPolicy, type BudgetPolicyDeps, type BudgetStop } from '../../../q
 import type { BudgetedAttempt } from '../../../queue/tasks/budget/question.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import type { Lineage } from '../../../queue/tasks/lineage.js';
+import { hasUndoKey } from '../../../queue/tasks/rules/of-workflow.js';
 import type { Suspension, WorkGuard } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
 import type { GraphNodes } from './recorded-calls.js';
@@ -172,7 +175,12 @@ export class AttemptBudget {
       return this.#granted(id, estimate.id, answer.granted);
     }
     this.#stored.delete(id);
-    if ('stop' in answer) throw this.#stopWith(answer.stop);
+    if ('stop' in answer) {
+      const error = this.#stopWith(answer.stop);
+      // Level 0.2 did not limit a model call of compensation, or one for which its handler had reserved.
+      const isNewLimit = most !== undefined && (this.#held > 0 || hasUndoKey(attempt.id));
+      throw isNewLimit ? refusal(error) : error;
+    }
     this.#checkRunning();
     throw stalledError(answer.blockedBy, stallMs());
   }

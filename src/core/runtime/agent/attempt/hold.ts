@@ -15,7 +15,7 @@ export function askToContinue(host: Host, refusal: Error, keepsLocks: boolean): 
   const { id, token } = host;
   const { instance } = host.client;
   const key = `${HISTORY_APPROVAL}level-0.2-${token}`;
-  const question = `This task began at defaults 0.2, and is held. ${refusal.message} Approve to continue it once that change is deployed, or cancel it.`;
+  const question = `This task began at defaults 0.2, and is held. ${refusal.message} See "Upgrading from level 0.2" in CHANGELOG.md. After the change, approve to continue the task.`;
   const end = { kind: 'suspended', for: [`${APPROVAL}:${key}`], keepsLocks } as const;
   const asked = instance.ports.tasks.observe({ id, token, approvals: [{ key, question }] }).then(
     (): AttemptEnd => end,
