@@ -44,6 +44,7 @@ const figures = {
   ...require('./figures/steps.cjs'),
   ...require('./figures/histories.cjs'),
   ...require('./figures/partitions.cjs'),
+  ...require('./figures/memory.cjs'),
 };
 
 const { values: flags } = parseArgs({

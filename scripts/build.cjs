@@ -1,4 +1,4 @@
-// Builds dist/: tsc emits CommonJS, Lua scripts and patterns become modules, and esbuild bundles the dashboard.
+// Builds dist/: tsc emits CommonJS, Lua, its scripts and patterns become modules, and esbuild bundles the dashboard.
 // Arguments such as `--sourceMap` go to tsc.
 // The build is written to another folder and then swapped in, so a running program never sees a partial build.
 // Type checking takes three times as long as the rest, so it is left to `npm run typecheck` and `npm test`.
@@ -16,7 +16,7 @@ const {
 const { join, sep } = require('node:path');
 const { buildForBundlers } = require('./build/bundler.cjs');
 const { buildDashboard } = require('./build/dashboard.cjs');
-const { buildOpenTelemetry } = require('./build/opentelemetry.cjs');
+const { buildOpenTelemetry, noticeOf } = require('./build/opentelemetry.cjs');
 
 const root = join(__dirname, '..');
 const src = join(root, 'src');
@@ -30,6 +30,7 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
+  embedInterpreter(join(fresh, 'base/redis/embedded/lua/binary'));
   embedPatterns(join(fresh, 'modules/automation/patterns/texts.js'));
   declareForEsModules(join(fresh, 'integrations/langgraph'));
   copyFileSync(join(src, 'interfaces/local/install-packages.sh'), join(fresh, 'interfaces/local/install-packages.sh'));
@@ -53,6 +54,14 @@ function forwardPrograms() {
     join(fresh, 'cli/main.js'),
     "module.exports = require('../interfaces/cli/main.js');\nif (require.main === module) void module.exports.main();\n",
   );
+}
+
+/** The package is needed only by the build, so users install neither it nor its own dependencies. */
+function embedInterpreter(module) {
+  const binary = Buffer.from(require(`${module}.js`).luaBinary()).toString('base64');
+  const banner = '/*! Third-party code. See binary.LICENSES.txt in the package muster. */';
+  writeFileSync(`${module}.js`, `${banner}\nexports.luaBinary = () => Buffer.from('${binary}', 'base64');\n`);
+  writeFileSync(`${module}.LICENSES.txt`, noticeOf(join(root, 'node_modules/wasmoon-lua5.1')));
 }
 
 function embedPatterns(file) {

@@ -44,3 +44,5 @@ function noticeOf(folder) {
   if (files.length === 0) throw new Error(`${name} has no licence file, so it cannot be bundled`);
   return [`===== ${name} ${version} (${license}) =====`, ...files.map(read)].join('\n\n');
 }
+
+exports.noticeOf = noticeOf;

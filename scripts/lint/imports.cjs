@@ -18,11 +18,11 @@ const LAYERS = [
     'pending-work permissions ledger journal blobs values events breakers releases routes registry access requests locks',
   ),
   ...below('core/queue', 'costs budgets relays'),
-  // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
+  // One layer: a script that changes a task also updates its limits or its schedule.
   // A script that stores chunks marks their task.
   // The caller's context reads the marks of tasks, and new tasks inherit from it.
   ['core/context', ...below('core/queue', 'tasks admission backlog limits schedules output')],
-  below('core/queue/releases', 'memory-store.ts redis-store.ts'),
+  'core/queue/releases/redis-store.ts',
   ...below('core/queue', 'formats subscriptions dead-letters'),
   ...below('core/runtime', 'artifacts workflows mismatches outages outcomes'),
   below('core', 'stores.ts instance.ts'),
@@ -100,8 +100,6 @@ const COMPOSITION_TYPES = /^core\/(instance|stores)\.ts$/;
 const FEATURE = /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|graphs|conversations)\/)/;
 /** These files of a feature only declare names and schemas, and belong to the layer of their catalog. */
 const DECLARATION = /\/(contract|errors|events|metrics|keys)\.ts$/;
-const MEMORY_TASKS = /^core\/queue\/(tasks|admission)\/memory\//;
-const MEMORY_USER = /^interfaces\/testing\/|\/memory-stores?\.ts$/;
 
 /** All that an integration may import from the runtime, each file with the integrations that may. */
 const ADAPTER_ENTRIES = {
@@ -192,9 +190,6 @@ module.exports = function lintImports(tree) {
     'An integration may import from the runtime only the entries of core/runtime/adapter/':
       importsWhere(bypassesAdapter),
     'An integration may not import the instance or all stores. Declare what it needs': importsWhere(importsInstance),
-    'Only memory implementations and muster/testing may import the memory task store': importsWhere(
-      ({ file, target }) => MEMORY_TASKS.test(target) && !MEMORY_TASKS.test(file) && !MEMORY_USER.test(file),
-    ),
     'Only the CLI may import the local servers': importsWhere(
       ({ file, target }) => target.startsWith('interfaces/local/') && !/^interfaces\/(local|cli)\//.test(file),
     ),

@@ -1,9 +1,9 @@
 // Rules for src/ that neither the types nor Biome enforce. The lists of exempt paths are relative to src/.
 const { posix } = require('node:path');
 
-/** Rules and the store model must be deterministic for the simulator and for replays. */
+/** Rules must be deterministic for the simulator and for replays. */
 const PURE =
-  /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)((.+\/)?(rules|model|contract)([/.-]|$)|queue\/tasks\/memory\/(?!store|views))/;
+  /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)(.+\/)?(rules|model|contract)([/.-]|$)/;
 /** Runs in a browser, without the modules of the other folders. */
 const DASHBOARD = 'interfaces/dashboard/';
 const CLOCKS = [
@@ -59,8 +59,6 @@ const BARE_ERRORS = [
   // The same two, for the steps of HTTP agents.
   'interfaces/http-agents/steps/commands.ts',
   'interfaces/http-agents/steps/completions.ts',
-  // A broken invariant of the model: a bug in the model itself.
-  'core/queue/tasks/memory/moves.ts',
   // Thrown by a handler. Muster's own errors would not count for the capability's breakers.
   'integrations/a2a/errors.ts',
   // Failures of other programs, shown in a terminal or stored in a task's record.

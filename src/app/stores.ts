@@ -1,5 +1,5 @@
 // The stores of all features. A new feature adds its store to `Stores`. The type checker then requires it in
-// redisStores() and memoryStores(), and the simulator injects faults into it without further changes.
+// commonStores(), from which it also runs in memory and in the simulator.
 
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
@@ -8,7 +8,7 @@ import type { Config } from '../base/process/config.js';
 import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
-import { systemClock } from '../base/time/clock.js';
+import { type Clock, type Random, systemClock, systemRandom } from '../base/time/clock.js';
 import type { RetentionPolicy, RetentionStore } from '../core/ports/retention/store.js';
 import { RedisBreakerStore } from '../core/queue/breakers/redis-store.js';
 import { RedisFormatStore } from '../core/queue/formats/redis-store.js';
@@ -118,7 +118,9 @@ export interface StoreConnections {
   /** Default: 0. */
   readonly partition?: number;
   /** A thread is archived after this long without a message. */
-  readonly threadIdleMs?: number;
+  readonly threadIdleMs?: number | undefined;
+  readonly clock?: Clock;
+  readonly random?: Random;
 }
 
 /** Loads a store on first use. Most processes use few stores, and each takes a few ms to load. */
@@ -150,7 +152,18 @@ export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnect
 export function redisStores(connections: StoreConnections): Stores {
   const { redis, keys, postgres, partition = 0 } = connections;
   const database = new InstallationDatabase(redis, keys, postgres, partition);
-  const stores = { ...storesOn(connections), database, permissions: redisPermissions(redis, keys) };
+  const common = commonStores(connections);
+  const tenantData = atFirstUse(() => {
+    const { RedisTenantData } =
+      require('../modules/tenancy/tenants/data/redis-store.js') as typeof import('../modules/tenancy/tenants/data/redis-store.js');
+    const options = {
+      retention: common.retention,
+      hasPostgres: postgres !== undefined,
+      journal: journalOf(connections),
+    };
+    return new RedisTenantData(redis, keys, options);
+  });
+  const stores = { ...common, tenantData: [tenantData], database, permissions: redisPermissions(redis, keys) };
   if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
   const { withArchive } =
     require('../modules/storage/archive/read-through.js') as typeof import('../modules/storage/archive/read-through.js');
@@ -163,13 +176,14 @@ export function redisStores(connections: StoreConnections): Stores {
   return withArchive({ ...stores, tasks, recoveries: [recovery] }, { redis, keys, postgres, partition, recovery });
 }
 
-function storesOn(connections: StoreConnections): Stores {
+/** @internal The stores that a real and an embedded server both have. */
+export function commonStores(connections: StoreConnections): Stores {
   const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
-  const { outboxes = [] } = connections;
+  const { outboxes = [], clock = systemClock, random = systemRandom } = connections;
   const hasPostgres = postgres !== undefined;
-  const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
+  const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy, clock);
   const options = following(retention, { idleMs: threadIdleMs });
-  const poll = new KeyPoll(redis, systemClock, WORK_POLL_MS);
+  const poll = new KeyPoll(redis, clock, WORK_POLL_MS);
   const indexes = {
     ...workIndexes(keys),
     replays: [keys.replays],
@@ -180,13 +194,6 @@ function storesOn(connections: StoreConnections): Stores {
     pendingWork: { until: (kind, signal) => poll.untilAny(indexes[kind], signal) },
     retention,
     tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
-    tenantData: [
-      atFirstUse(() => {
-        const { RedisTenantData } =
-          require('../modules/tenancy/tenants/data/redis-store.js') as typeof import('../modules/tenancy/tenants/data/redis-store.js');
-        return new RedisTenantData(redis, keys, { retention, hasPostgres, journal: journalOf(connections) });
-      }),
-    ],
     schedules: atFirstUse(() => {
       const { RedisScheduleStore } =
         require('../core/queue/schedules/redis-store.js') as typeof import('../core/queue/schedules/redis-store.js');
@@ -197,8 +204,8 @@ function storesOn(connections: StoreConnections): Stores {
         require('../core/queue/limits/redis-store.js') as typeof import('../core/queue/limits/redis-store.js');
       return new RedisLimitStore(redis, keys);
     }),
-    agents: new RedisAgentStore(redis, subscriber, keys),
-    formats: new RedisFormatStore(redis, subscriber, keys),
+    agents: new RedisAgentStore(redis, subscriber, keys, { clock, random }),
+    formats: new RedisFormatStore(redis, subscriber, keys, clock),
     audits: atFirstUse(() => {
       const { RedisAuditStore } =
         require('../modules/views/audit/redis-store.js') as typeof import('../modules/views/audit/redis-store.js');
@@ -272,7 +279,7 @@ function storesOn(connections: StoreConnections): Stores {
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } =
         require('../core/queue/budgets/redis-store.js') as typeof import('../core/queue/budgets/redis-store.js');
-      return new RedisBudgetStore(redis, keys, { hasPostgres });
+      return new RedisBudgetStore(redis, keys, { hasPostgres, clock });
     }),
     costs: atFirstUse(() => {
       const { RedisCostStore } =
@@ -348,7 +355,7 @@ function storesOn(connections: StoreConnections): Stores {
     throughput: atFirstUse(() => {
       const { RedisThroughputStore } =
         require('../modules/views/throughput/redis-store.js') as typeof import('../modules/views/throughput/redis-store.js');
-      return new RedisThroughputStore(redis, keys);
+      return new RedisThroughputStore(redis, keys, clock);
     }),
     autonomy: atFirstUse(() => {
       const { RedisAutonomyStore } =

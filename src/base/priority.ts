@@ -7,6 +7,7 @@ export const PRIORITIES = ['P0', 'P1', 'P2', 'P3'] as const;
 export type Priority = (typeof PRIORITIES)[number];
 /** 0 is P0, the most urgent. Used in queue names (`p0`), Redis keys and arithmetic. */
 export type PriorityClass = 0 | 1 | 2 | 3;
+export const PRIORITY_CLASSES: readonly PriorityClass[] = [0, 1, 2, 3];
 
 const WORDS: Readonly<Record<string, Priority>> = { critical: 'P0', high: 'P1', medium: 'P2', low: 'P3' };
 

@@ -1,13 +1,14 @@
 // Journal search returns exactly what filtering the whole journal returns, on Redis and in memory.
+
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { openRedis } from '../../src/base/redis/client.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { MemoryJournal } from '../../src/core/queue/journal/memory-store.js';
 import { RedisJournal } from '../../src/core/queue/journal/redis-store.js';
 import { entriesAfter, type JournalFilter, lastEntries } from '../../src/core/queue/journal/search.js';
 import type { Journal, JournalEntry } from '../../src/core/queue/journal/store.js';
 import { json, muster } from '../interfaces/cli/terminal.js';
+import { newStores } from '../support/embedded.js';
 import { sharedRedisUrl } from '../support/shared-servers.js';
 import { testKeys } from '../support/test-keys.js';
 import { world } from '../support/world.js';
@@ -83,7 +84,7 @@ describe('journal search', () => {
 
   it('matches a full scan in memory', async () => {
     const clock = new ManualClock();
-    const journal = new MemoryJournal(clock);
+    const journal = newStores(clock).journal;
     await check(journal, await fill(journal, () => clock.advance(3)), 60);
   });
 

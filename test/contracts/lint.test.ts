@@ -19,7 +19,7 @@ const IMPORTS = [
 
 const FILES = {
   ...Object.fromEntries(IMPORTS.map((text, i) => [`src/interfaces/api/import-${i}.ts`, text])),
-  'src/unknown/a.ts': "import '../interfaces/local/a.js';\nimport '../core/queue/tasks/memory/a.js';",
+  'src/unknown/a.ts': "import '../interfaces/local/a.js';",
   'src/modules/unknown/a.ts': 'export default new Error(process.env.A + Date.now());',
   'src/modules/database/a.ts': "import type { A } from '../../app/instance.js';",
   'src/core/queue/locks/rules.ts':
@@ -85,7 +85,6 @@ it.each([
   ['use client.instance', ['a.ts: .instance', 'a.ts: { instance } = context.client']],
   ['close a cycle', ['core/ports/client.ts -> app/client/client.ts']],
   ['module may not import', ['modules/database/a.ts -> app/instance.ts']],
-  ['memory task store', ['unknown/a.ts']],
   ['from the runtime only', ['ai/a.ts -> core/runtime/agent/a.ts', 'ai/a.ts -> core/runtime/adapter/trials.ts']],
   ['local servers', ['unknown/a.ts']],
   ['in a cycle', ['_a _c sub/_b is not listed']],

@@ -1,5 +1,6 @@
 // Store operations that take effect but whose response is lost, as when the connection breaks after a script has run.
 // In memory, on a manual clock, so each test covers 30 seconds in milliseconds.
+
 import { RunningAgent } from '../../src/app/agent/agent.js';
 import { Client } from '../../src/app/client/client.js';
 import { Instance } from '../../src/app/instance.js';
@@ -11,6 +12,7 @@ import { ManualClock } from '../../src/base/time/manual-clock.js';
 import type { AgentStore } from '../../src/core/queue/registry/store.js';
 import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
+import { takeStoreDown } from '../support/embedded.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'lost' }, '/');
 
@@ -193,11 +195,11 @@ it('an outage longer than the lease leaves no task behind', async () => {
   const task = await pass(client.submit('slow'));
   await pass(started);
   away = true;
-  world.tasks.outage = 'Redis is away';
+  const restoreStore = takeStoreDown(world);
   clock.advance(config.MUSTER_LEASE_MS * 2);
   await pass(new Promise<void>((resolve) => clock.after(2000, resolve)));
   away = false;
-  world.tasks.outage = undefined;
+  restoreStore();
   expect(await pass(client.outcome(task))).toMatchObject({ status: 'completed', output: 2 });
   expect(await client.task(task.id)).toMatchObject({ failed_attempts: 0 });
   await pass(other.stop());

@@ -93,7 +93,7 @@ describe('a connection', () => {
     const source = `#!lua
       redis.call('INCR', ARGV[1] .. ':there')
       return redis.call('INCR', ARGV[1] .. ':' .. ARGV[2])`;
-    const script: Script = { name: 'two-steps', source, digest: await digestOf(redis, source) };
+    const script: Script = { name: 'two-steps', path: 'two-steps', source, digest: await digestOf(redis, source) };
     expect(await runScript(redis, script, [keys, 'first'])).toBe(1);
     await cluster.move(prefix, cluster.ports[1]!, {
       before: async () => {

@@ -1,10 +1,11 @@
 // Admission under random combinations of its features, on virtual time. MUSTER_TEST_SCENARIOS=500 runs more of them.
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
 import { judge, type Rule } from './admission/judge.js';
 import { type Action, drawScenario, type Job, type Scenario } from './admission/scenario.js';
 import { simulated } from './admission/simulated.js';
+import { inSubmissions } from './tampering.js';
 
 it.each(testSeeds(Number(process.env.MUSTER_TEST_SCENARIOS ?? caseCount(12))))(
   'keeps every rule (seed %i)',
@@ -55,15 +56,10 @@ it('lets a task pass one of another tenant that has the same order key', async (
 });
 
 describe('the rules detect a store that', () => {
-  type Submitted = Extract<Command, { do: 'submit' }>['task'];
-  const altering = (change: (task: Submitted) => Partial<Submitted>): Tampering => ({
-    store: (carryOut) => (command) =>
-      carryOut(command.do === 'submit' ? { ...command, task: { ...command.task, ...change(command.task) } } : command),
-  });
   const oneSlot: Action = { at: 300, do: 'set', key: 'model', terms: { concurrency: 1 } };
   const slowRate: Action = { ...oneSlot, terms: { perSecond: 5, burst: 2 } };
   const pause: Action = { at: 400, do: 'pause limit', target: 'model', ms: 1000 };
-  const noLimit = altering(() => ({ limit: undefined }));
+  const noLimit = inSubmissions({ limit: undefined });
   const late = { name: 'late', at: 600 };
 
   it.each<[string, Rule, Scenario, Tampering]>([
@@ -73,45 +69,45 @@ describe('the rules detect a store that', () => {
       'ignores weights',
       'rate',
       scenario([slowRate], jobs(2, { limits: { model: 2 } })),
-      altering(() => ({ limit: 'model' })),
+      inSubmissions({ limit: 'model' }),
     ],
     ['ignores a pause', 'stop', scenario([pause], jobs(1)), noLimit],
-    ['ignores locks', 'exclusion', scenario([], jobs(2, { lock: 'db:a' })), altering(() => ({ locks: undefined }))],
+    ['ignores locks', 'exclusion', scenario([], jobs(2, { lock: 'db:a' })), inSubmissions({ locks: undefined })],
     [
       'ignores order keys',
       'exclusion',
       scenario([], jobs(2, { orderKey: 'a' })),
-      altering(() => ({ orderKey: undefined })),
+      inSubmissions({ orderKey: undefined }),
     ],
     [
       'holds tasks at a limit that they do not name',
       'idle',
       scenario([oneSlot], jobs(30, { limits: {} })),
-      altering(() => ({ limit: 'model' })),
+      inSubmissions({ limit: 'model' }),
     ],
     [
       'wastes tokens',
       'idle',
       scenario([slowRate], jobs(2)),
-      altering(() => ({ limit: 'model', notBefore: Date.UTC(2026, 0, 1, 0, 0, 4) })),
+      inSubmissions({ limit: 'model', notBefore: Date.UTC(2026, 0, 1, 0, 0, 4) }),
     ],
     [
       'ignores tenants',
       'starvation',
       scenario([oneSlot], jobs(30), jobs(1, { ...late, tenant: 'bits' })),
-      altering(() => ({ tenant: undefined })),
+      inSubmissions({ tenant: undefined }),
     ],
     [
       'ignores classes',
       'starvation',
       scenario([oneSlot], jobs(30), jobs(1, { ...late, priority: 0 })),
-      altering(() => ({ priority: 2 })),
+      inSubmissions({ priority: 2 }),
     ],
     [
       'sends a task where no agent takes it',
       'unfinished',
       scenario([], jobs(1)),
-      altering(() => ({ assignedTo: 'nobody' })),
+      inSubmissions({ assignedTo: 'nobody' }),
     ],
   ])('%s', async (_, rule, played, tampering) => {
     expect(judge(await simulated(played))).toEqual([]);

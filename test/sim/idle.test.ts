@@ -1,9 +1,11 @@
 // Simulators that do nothing, or omit one thing, pass the checker. The minimum counts in work.ts must catch them.
+
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { capability } from '../../src/index.js';
 import { FAULT_KINDS, type FaultKind } from '../../src/interfaces/testing/simulation/faults.js';
 import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
 import { type SimulationReport, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
+import { withMethods } from '../support/embedded.js';
 import { CAPABILITIES } from './handlers.js';
 import { OPERATION_KINDS } from './operations.js';
 import { type DrawnPlan, planOf } from './plan.js';
@@ -25,11 +27,13 @@ interface Idle {
   readonly none: readonly string[];
 }
 
+const refuse = () => Promise.reject(StoreUnavailable('it takes nothing'));
 const refusing: Tampering = {
-  store: (carryOut) => (command) => {
-    if (['submit', 'submitRun', 'fireSchedule'].includes(command.do)) throw StoreUnavailable('it takes nothing');
-    return carryOut(command);
-  },
+  ports: (ports) => ({
+    ...ports,
+    tasks: withMethods(ports.tasks, { submit: refuse, submitRun: refuse }),
+    schedules: withMethods(ports.schedules, { fire: refuse }),
+  }),
 };
 
 const IDLE: readonly Idle[] = [

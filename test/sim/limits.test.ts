@@ -1,14 +1,15 @@
 // Limits under faults, on virtual time. While agents, managers and the store fail and return, a limit is never exceeded
 // and never leaks a slot.
+
 import type { Client } from '../../src/app/client/client.js';
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
 import { capability } from '../../src/index.js';
 import { violationsOf } from '../../src/interfaces/testing/simulation/check.js';
 import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import type { Entry, History } from '../../src/interfaces/testing/simulation/history.js';
-import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
+import { type SimulationPlan, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
+import { inLua, inSubmissions } from './tampering.js';
 
 const MOST = 3;
 const work = (self: Self) => [
@@ -87,27 +88,16 @@ it.each(testSeeds(caseCount(5)))('is never exceeded, and all its tasks end (seed
 });
 
 describe('[describe] the check detects', () => {
-  const store = (change: (command: Command) => Command): Tampering => ({
-    store: (carryOut) => (command) => carryOut(change(command)),
-  });
-
   it('a limit that admits every task', async () => {
-    const tampering = store((command) => {
-      if (command.do !== 'submit') return command;
-      const { limit: _, ...task } = command.task;
-      return { ...command, task };
-    });
+    const tampering = inSubmissions({ limit: undefined });
     expect(mostAtOnce((await simulate(plan(1), tampering)).history)).toBeGreaterThan(MOST);
   });
 
   it('a leaked slot', async () => {
-    const tampering: Tampering = {
-      store: (carryOut, model) => (command) => {
-        const answer = carryOut(command);
-        if (command.do === 'settle') for (const n of [1, 2, 3]) model.using.get('gpu')?.add(`leaked-${n}`);
-        return answer;
-      },
-    };
+    const tampering = inLua('settle', [
+      "return 'settled'",
+      "redis.call('SADD', KEY.using('gpu'), 1, 2, 3) return 'settled'",
+    ]);
     const { violations } = await simulate(plan(1), tampering);
     expect(violations.map(({ rule }) => rule)).toContain('every task ends');
   });

@@ -11,7 +11,9 @@ it.each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))(
   async (_, { breaks, tampering, where, seed: first = 1 }) => {
     for (const seed of [first, ...Array.from({ length: MAX_SEEDS }, (_, i) => i + 1)]) {
       const plan = planOf(seed, where);
-      const { violations } = await simulate(plan, tampering());
+      const { violations, history } = await simulate(plan, tampering());
+      // An edit that breaks a script would be caught without testing the checker.
+      expect(history.residue.filter((left) => /@user_script|does not contain/.test(left))).toEqual([]);
       if (violations.some(({ rule }) => breaks.includes(rule))) return;
     }
     throw new Error(`It lived through ${MAX_SEEDS} seeds.`);

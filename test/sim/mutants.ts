@@ -1,19 +1,14 @@
-// Mutants: the product with one injected bug each, through its ports or store commands. The checker must catch all of
+// Mutants: the product with one injected bug each, through its ports or the text of its Lua scripts. The checker must catch all of
 // them, which shows that it can fail. They exist only here; no product flag enables one.
 
 import type { Ports } from '../../src/app/instance.js';
-import type { Bus, Delivery } from '../../src/base/bus/port.js';
+import type { Delivery } from '../../src/base/bus/port.js';
 import type { Clock } from '../../src/base/time/clock.js';
-import { hasWaiting } from '../../src/core/queue/admission/memory/capacity.js';
-import type { BreakerStore } from '../../src/core/queue/breakers/store.js';
 import { ASSIGNED } from '../../src/core/queue/tasks/dispatch/assigned/message.js';
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
-import type { SettleAnswer } from '../../src/core/queue/tasks/store-types.js';
-import type { CarryOut } from '../../src/interfaces/testing/simulation/recorded-store.js';
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
+import { withMethods } from '../support/embedded.js';
 import type { PlanChoice } from './plan.js';
+import { inLua, inTaskStore } from './tampering.js';
 
 export interface Mutant {
   readonly name: string;
@@ -26,21 +21,12 @@ export interface Mutant {
   readonly tampering: () => Tampering;
 }
 
-type Of<Name extends Command['do']> = Extract<Command, { do: Name }>;
+const lua =
+  (...edit: Parameters<typeof inLua>) =>
+  () =>
+    inLua(...edit);
 
-/** Alters how a command is executed. */
-function store<Name extends Command['do']>(
-  name: Name,
-  instead: (command: Of<Name>, carryOut: CarryOut, model: TaskModel) => unknown,
-): () => Tampering {
-  return () => ({
-    store: (carryOut, model) => (command) =>
-      command.do === name ? instead(command as Of<Name>, carryOut, model) : carryOut(command),
-  });
-}
-
-const tasks = (change: (tasks: TaskStore) => Partial<TaskStore>): (() => Tampering) =>
-  ports(({ tasks: store }) => ({ tasks: { ...store, ...change(store) } }));
+const tasks = (change: Parameters<typeof inTaskStore>[0]) => () => inTaskStore(change);
 
 function ports(change: (ports: Ports) => Partial<Ports>): () => Tampering {
   return () => ({ ports: (given) => ({ ...given, ...change(given) }) });
@@ -49,7 +35,7 @@ function ports(change: (ports: Ports) => Partial<Ports>): () => Tampering {
 /** Alters the deliveries of every consumer and get. */
 function deliveries(change: (delivery: Delivery, clock: Clock) => Delivery): () => Tampering {
   return ports(({ bus, clock }) => ({
-    bus: over(bus, {
+    bus: withMethods(bus, {
       consume: (queue, options, onDelivery) =>
         bus.consume(queue, options, (delivery) => onDelivery(change(delivery, clock))),
       async get(queue) {
@@ -58,16 +44,6 @@ function deliveries(change: (delivery: Delivery, clock: Clock) => Delivery): () 
       },
     }),
   }));
-}
-
-/** A link with some of its methods replaced. */
-function over(bus: Bus, change: Partial<Bus>): Bus {
-  return new Proxy(bus, {
-    get(target, name) {
-      const value = change[name as keyof Bus] ?? target[name as keyof Bus];
-      return typeof value === 'function' && !(name in change) ? value.bind(target) : value;
-    },
-  });
 }
 
 /** Alters only how a delivery is settled. */
@@ -82,12 +58,42 @@ const settledBy = (delivery: Delivery, ack: () => 'sent' | 'stale'): Delivery =>
   },
 });
 
+const TOKEN_DIFFERS = 'task.token ~= settlement.token';
+const IS_READY = "local is_ready = task.state == 'ready'";
+
+const makeReady = (id: string): string => `
+  redis.call('HSET', KEY.task(${id}), TASK.state, 'ready', TASK.attempt, 0)
+  redis.call('ZADD', KEY.ready(redis.call('HGET', KEY.task(${id}), TASK.priority)), now, ${id})`;
+
+/** A counter replaces the set of open dependencies, so it is unknown which were counted. */
+const COUNT_AGAIN = `
+  local run, key = split(id)
+  for _, member in ipairs(verdict == 'complete' and redis.call('LRANGE', KEY.members(run), 0, -1) or {}) do
+    local child = run .. '.' .. member
+    for _, edge in ipairs(redis.call('LRANGE', KEY.after(child), 0, -1)) do
+      local counts = string.sub(edge, 3) == key and redis.call('HGET', KEY.task(child), TASK.state) == 'blocked'
+      if counts and redis.call('SPOP', KEY.open(child)) and redis.call('EXISTS', KEY.open(child)) == 0 then
+        ${makeReady('child')}
+      end
+    end
+  end`;
+
+const RELEASE_AGAIN = `
+  for _, other in ipairs(redis.call('SMEMBERS', KEY.held(task.holder))) do
+    local is_first = redis.call('HGET', KEY.task(other), TASK.state) == 'running'
+      and redis.call('HGET', KEY.task(other), TASK.attempt) == '1'
+    if is_first and redis.call('EXISTS', KEY.after(other)) == 1 then
+      redis.call('SREM', KEY.held(task.holder), other)
+      ${makeReady('other')}
+    end
+  end`;
+
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no outbox: what was stored and not published is never published',
     seed: 13,
     breaks: ['every task ends', 'clients hear the end'],
-    tampering: store('due', () => []),
+    tampering: lua('due', [`'-inf', now, 'WITHSCORES', 'LIMIT'`, `'-inf', 0, 'WITHSCORES', 'LIMIT'`]),
   },
   {
     name: 'no fence: a settlement counts whatever its token is',
@@ -95,13 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     breaks: ['no stale write'],
     // A zombie must resume while the next attempt is running.
     where: { kinds: ['pause', 'part_store'], faults: 30, workMs: [8000], only: ['submit'] },
-    tampering: store('settle', (command, carryOut, model) => {
-      const current = command.settlements.map((settlement) => ({
-        ...settlement,
-        token: model.tasks.get(settlement.id)?.token ?? settlement.token,
-      }));
-      return carryOut({ ...command, settlements: current });
-    }),
+    tampering: lua('settle', [TOKEN_DIFFERS, `false`]),
   },
   {
     name: 'no check at the claim: what runs is granted again',
@@ -114,37 +114,27 @@ export const MUTANTS: readonly Mutant[] = [
       'every task ends',
       'nothing is left',
     ],
-    tampering: store('claim', (command, carryOut, model) => {
-      const record = model.tasks.get(command.id);
-      if (record?.state === 'running') {
-        model.held.get(record.holder!)?.delete(command.id);
-        record.state = 'ready';
-      }
-      return carryOut(command);
-    }),
+    tampering: lua('claim', [
+      IS_READY,
+      `if task.state == 'running' then
+         redis.call('SREM', KEY.held(task.holder), id)
+         task.state = 'ready'
+       end
+       ${IS_READY}`,
+    ]),
   },
   {
     name: 'no check at the claim: what has ended is granted again',
     seed: 11,
     breaks: ['one end'],
-    tampering: store('claim', (command, carryOut, model) => {
-      const record = model.tasks.get(command.id);
-      if (record?.state === 'completed') record.state = 'ready';
-      return carryOut(command);
-    }),
+    tampering: lua('claim', [IS_READY, `if task.state == 'completed' then task.state = 'ready' end ${IS_READY}`]),
   },
   {
     name: 'plain counters as tokens: a store that was rewound gives one twice',
     seed: 28,
     breaks: ['tokens grow', 'one run per attempt'],
     where: { rewind: true },
-    tampering: store('claim', (command, carryOut, model) => {
-      const before = model.tasks.get(command.id)?.token ?? 0;
-      const answer = carryOut(command) as { outcome: string; token?: number };
-      if (answer.outcome !== 'granted') return answer;
-      model.tasks.get(command.id)!.token = before + 1;
-      return { ...answer, token: before + 1 };
-    }),
+    tampering: lua('*', [`math.max((tonumber(task.token) or 0) + 1, now_us)`, `(tonumber(task.token) or 0) + 1`]),
   },
   {
     name: 'ack before commit: the message is gone before the attempt is recorded',
@@ -158,7 +148,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'no rescue: what a lost agent ran stays with it',
     seed: 7,
     breaks: ['every task ends', 'clients hear the end'],
-    tampering: store('rescue', () => ({ rescued: [], ended: [], more: false })),
+    tampering: lua('rescue', [`(lease_ms and pop_unlisted or pop_any)()`, `{}, false`]),
   },
   {
     name: 'no reconcile: what is held and runs nowhere is not looked for',
@@ -178,40 +168,20 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'release without compare: the first parent to end releases',
     seed: 3,
     breaks: ['dependencies first'],
-    tampering: store('settle', (command, carryOut, model) => {
-      for (const { id, verdict } of command.settlements) {
-        if (verdict.do !== 'complete') continue;
-        const run = id.split('.')[0];
-        for (const { key } of model.dependents.get(id) ?? []) {
-          const open = model.tasks.get(`${run}.${key}`)?.open;
-          for (const other of [...(open ?? [])])
-            if (`${run}.${other}` !== id && !other.startsWith('#')) open!.delete(other);
-        }
-      }
-      return carryOut(command);
-    }),
+    tampering: lua('*', [`open_count[child] and open_count[child] - removed or redis.call('SCARD', open)`, `0`]),
   },
   {
     name: 'fan-in by a counter: a settlement that comes twice counts twice',
     seed: 21,
     breaks: ['dependencies first'],
     where: { kinds: ['lose_answers', 'cut_store'], faults: 60, only: ['run'], workMs: [100] },
-    tampering: counted,
+    tampering: lua('settle', [`then return 'stale' end`, `then ${COUNT_AGAIN} return 'stale' end`]),
   },
   {
     name: 'dependents released twice: whoever releases does not look who did',
     seed: 3,
     breaks: ['released once', 'one run per attempt', 'no stale write', 'attempts are bounded'],
-    tampering: store('release', (command, carryOut, model) => {
-      const answer = carryOut(command) as SettleAnswer;
-      for (const record of model.tasks.values()) {
-        if (record.state !== 'running' || record.attempt !== 1 || record.task.dependencies.length === 0) continue;
-        model.held.get(record.holder!)?.delete(record.task.id);
-        Object.assign(record, { state: 'ready', attempt: 0 });
-        model.ready[record.task.priority].set(record.task.id, model.now);
-      }
-      return answer;
-    }),
+    tampering: lua('settle', [`return 'settled'`, `${RELEASE_AGAIN} return 'settled'`]),
   },
   {
     name: 'requeue loop: what is not needed any more goes back to its queue',
@@ -230,10 +200,11 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 4,
     breaks: ['clients hear the end'],
     where: { kinds: ['lose_notices', 'store_away', 'cut_store', 'part_store'] },
-    tampering: store('watch', (command, carryOut) => {
-      const answer = carryOut(command);
-      return answer === 'unknown' ? answer : 'pending';
-    }),
+    tampering: lua(
+      'watch',
+      [`if outcome then return { 'final', outcome } end`, ``],
+      [`if state == 'completed' or state == 'failed' then`, `if false then`],
+    ),
   },
   {
     name: 'leases never end: an agent whose host is gone keeps its tasks',
@@ -241,11 +212,10 @@ export const MUTANTS: readonly Mutant[] = [
     breaks: ['every task ends', 'clients hear the end'],
     where: { kinds: ['gone'] },
     tampering: ports(({ agents }) => ({
-      agents: {
-        ...agents,
+      agents: withMethods(agents, {
         silent: async () => (await agents.silent()).filter(({ cause }) => cause !== 'lease_expired'),
         forget: async () => undefined,
-      },
+      }),
     })),
   },
   {
@@ -254,7 +224,7 @@ export const MUTANTS: readonly Mutant[] = [
     breaks: ['every task ends', 'clients hear the end'],
     where: { kinds: ['lose_publishes', 'part_broker', 'broker_away', 'alarm'] },
     tampering: ports(({ bus }) => ({
-      bus: over(bus, {
+      bus: withMethods(bus, {
         async publish(message) {
           void bus.publish(message).catch(() => undefined);
           if (bus.state !== 'ready') return;
@@ -268,7 +238,7 @@ export const MUTANTS: readonly Mutant[] = [
     breaks: ['every task ends', 'clients hear the end'],
     where: { kinds: ['kill', 'alarm', 'broker_away'] },
     tampering: ports(({ bus }) => ({
-      bus: over(bus, {
+      bus: withMethods(bus, {
         publish: async (message) => (bus.state === 'ready' ? bus.publish(message) : undefined),
       }),
     })),
@@ -277,40 +247,24 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'no limit of attempts: what fails is tried for ever',
     seed: 24,
     breaks: ['attempts are bounded'],
-    tampering: store('settle', (command, carryOut) => {
-      const settlements = command.settlements.map((settlement) =>
-        settlement.verdict.do === 'die'
-          ? { ...settlement, verdict: { do: 'retry' as const, afterMs: 10, error: settlement.verdict.error } }
-          : settlement,
-      );
-      return carryOut({ ...command, settlements });
-    }),
+    tampering: lua('settle', [
+      `local carry_out =`,
+      `if verdict == 'die' then verdict, settlement.delay_ms = 'retry', 10 end local carry_out =`,
+    ]),
   },
   {
     name: 'retries are forgotten: no timer is ever due',
     seed: 13,
     breaks: ['every task ends', 'clients hear the end', 'nothing is left'],
-    tampering: store('release', (command, carryOut, model) => {
-      const timers = new Map(model.timers);
-      model.timers.clear();
-      const answer = carryOut(command);
-      for (const [id, at] of timers) model.timers.set(id, at);
-      return answer;
-    }),
+    tampering: lua('release', [`timers, '-inf', now, 'LIMIT'`, `timers, '-inf', 0, 'LIMIT'`]),
   },
   {
     name: 'deadlines are not looked at',
     seed: 32,
     breaks: ['no start past the deadline', 'every task ends'],
     tampering: () => ({
-      store: (carryOut, model) => (command) => {
-        if (command.do === 'overdue') return [];
-        for (const record of model.tasks.values()) {
-          const { deadlineAt: _, ...task } = record.task;
-          if (command.do === 'claim') record.task = task;
-        }
-        return carryOut(command);
-      },
+      ...inLua('*', ['return deadline and tonumber(deadline) <= now', 'return false']),
+      ...inTaskStore(() => ({ overdue: async () => [] })),
     }),
   },
   {
@@ -318,87 +272,56 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 5,
     where: { kinds: ['slow', 'lose_notices', 'part_store'], only: ['submit', 'cancel'], workMs: [1500] },
     breaks: ['one end', 'no stale write'],
-    tampering: store('settle', (command, carryOut, model) => {
-      for (const { id, holder } of command.settlements) {
-        const record = model.tasks.get(id);
-        if (record?.state !== 'cancelled' || record.token === 0) continue;
-        record.state = 'running';
-        record.holder = holder;
-      }
-      return carryOut(command);
-    }),
+    tampering: lua('settle', [
+      `if task.state ~= 'running' or task.token`,
+      `if task.state ~= 'running' and task.state ~= 'cancelled' or task.token`,
+    ]),
   },
   {
     name: 'the dead are not buried',
     breaks: ['the dead have a letter', 'nothing is left'],
-    tampering: store('reserveDeadLetters', (command, carryOut, model) => {
-      carryOut(command);
-      model.burying.clear();
-      return [];
-    }),
+    tampering: lua('reserve-dead-letters', [`if task.state == 'dead' then`, `if false then`]),
   },
   {
     name: 'an idempotency key is not looked at',
     seed: 16,
     where: { only: ['resubmit'] },
     breaks: ['stored once', 'one run per attempt', 'tokens grow', 'one end'],
-    tampering: store('submit', (command, carryOut, model) => {
-      const known = model.tasks.get(command.task.id);
-      if (known !== undefined && command.digest !== 'adopted') {
-        for (const index of [...model.ready, model.timers, model.deadlines]) index.delete(command.task.id);
-        if (known.holder !== undefined) model.held.get(known.holder)?.delete(command.task.id);
-        model.tasks.delete(command.task.id);
-      }
-      return carryOut(command);
-    }),
+    tampering: lua('submit', [
+      `redis.call('SET', KEY.body(id), submission.body, 'NX')`,
+      `(redis.call('DEL', KEY.task(id), KEY.outcome(id)) and redis.call('SET', KEY.body(id), submission.body))`,
+    ]),
   },
   {
     name: 'a slot leaks: a task that completes while nobody waits keeps it',
     where: { only: ['limit', 'limited'] },
     breaks: ['nothing is left'],
-    tampering: store('settle', (command, carryOut, model) => {
-      const ending = command.settlements.flatMap(({ id, verdict }) => {
-        const { task } = model.tasks.get(id) ?? {};
-        const holds = task?.limit !== undefined && model.using.get(task.limit)?.has(id) === true;
-        return holds && verdict.do === 'complete' && !hasWaiting(model, task.limit) ? [task] : [];
-      });
-      const answer = carryOut(command);
-      for (const { id, limit } of ending) {
-        if (model.tasks.get(id)?.state !== 'completed') continue;
-        model.using.set(limit!, (model.using.get(limit!) ?? new Set<string>()).add(id));
-      }
-      return answer;
-    }),
+    tampering: lua('settle', [
+      `if redis.call('SREM', KEY.using(key), id) == 0 then`,
+      `if redis.call('EXISTS', KEY.turns(2, key)) == 0 or redis.call('SREM', KEY.using(key), id) == 0 then`,
+    ]),
   },
   {
     name: 'a letter of an earlier death counts: of a later one none is published',
     where: { only: ['submit', 'redrive'] },
     breaks: ['the dead have a letter'],
-    tampering: store('reserveDeadLetters', (command, carryOut, model) => {
-      for (const id of [...model.burying.keys()]) if (model.tasks.get(id)!.deaths > 1) model.burying.delete(id);
-      return carryOut(command);
-    }),
+    tampering: lua('reserve-dead-letters', [
+      `if task.state == 'dead' then`,
+      `if task.state == 'dead' and task.deaths == '1' then`,
+    ]),
   },
   {
     name: 'slots are not counted: a limit lets everybody past',
     seed: 4,
     where: { only: ['limit', 'limited'], workMs: [1500] },
     breaks: ['limits hold'],
-    tampering: store('submit', (command, carryOut, model) => {
-      model.using.clear();
-      return carryOut(command);
-    }),
+    tampering: lua('*', [`limit.concurrency - slots_used[key]`, `limit.concurrency`]),
   },
   {
     name: 'a moment of a schedule is passed over and not counted',
     where: { only: ['schedule'] },
     breaks: ['no moment is lost'],
-    tampering: store('fireSchedule', (command: Fire, carryOut) => {
-      const { nextAt } = command.step;
-      return carryOut(
-        nextAt === undefined ? command : { ...command, step: { ...command.step, nextAt: nextAt + 3000 } },
-      );
-    }),
+    tampering: lua('schedule-fire', [`key, SCHEDULE.next_at, next_at)`, `key, SCHEDULE.next_at, next_at + 3000)`]),
   },
   {
     name: 'a moment of a schedule is fired, and owed once more',
@@ -411,7 +334,7 @@ export const MUTANTS: readonly Mutant[] = [
     breaks: ['every task ends', 'clients hear the end'],
     tampering: ports(({ tasks, bus }) => ({
       tasks: { ...tasks, held: async () => [] },
-      bus: over(bus, {
+      bus: withMethods(bus, {
         send: (message, onSent) => (message.type === ASSIGNED ? onSent?.() : bus.send(message, onSent)),
       }),
     })),
@@ -420,7 +343,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a task is declined twice, the second time when another agent has it',
     seed: 5,
     breaks: ['no stale write', 'one run per attempt'],
-    tampering: () => declinedTwice(),
+    tampering: declinedTwice,
   },
   {
     name: 'an assigned task begins although it was given back',
@@ -433,59 +356,43 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 4,
     where: { only: ['ask'], kinds: ['slow'] },
     breaks: ['one probe'],
-    tampering: () => ({
-      breakers: (store) =>
-        new Proxy(store, {
-          get(target, name) {
-            const value = target[name as keyof BreakerStore] as unknown;
-            if (name !== 'probe') return typeof value === 'function' ? value.bind(target) : value;
-            return async (...args: Parameters<BreakerStore['probe']>) => {
-              const answer = await target.probe(...args);
-              return answer.outcome === 'refused' ? { ...answer, outcome: 'granted' as const } : answer;
-            };
-          },
-        }),
-    }),
+    tampering: lua('probe', [`if not is_mine and not (free and now >= free) then`, `if false then`]),
   },
 ];
 
 /** The repetition comes later, and the store does not check who holds the task by then. */
-const declinedTwice = (): Tampering => ({
-  store: (carryOut, model) => (command) => {
-    if (command.do !== 'settle') return carryOut(command);
-    const settlements = command.settlements.map((settlement) => {
-      const token = model.tasks.get(settlement.id)?.token ?? settlement.token;
-      return settlement.verdict.do === 'decline' ? { ...settlement, token } : settlement;
-    });
-    return carryOut({ ...command, settlements });
-  },
-  ports: (given) => ({
-    ...given,
-    tasks: {
-      ...given.tasks,
-      settle(settlement) {
-        if (settlement.verdict.do === 'decline')
-          given.clock.after(300, () => void given.tasks.settle(settlement).catch(() => undefined));
-        return given.tasks.settle(settlement);
+function declinedTwice(): Tampering {
+  return {
+    ...inLua('settle', [TOKEN_DIFFERS, `verdict ~= 'decline' and ${TOKEN_DIFFERS}`]),
+    ports: (given) => ({
+      ...given,
+      tasks: {
+        ...given.tasks,
+        settle(settlement) {
+          if (settlement.verdict.do === 'decline')
+            given.clock.after(300, () => void given.tasks.settle(settlement).catch(() => undefined));
+          return given.tasks.settle(settlement);
+        },
       },
-    },
-  }),
-});
+    }),
+  };
+}
 
 /** Assignment messages arrive late, and the store confirms to each agent that it still holds its former tasks. */
 function begunAnyway(): Tampering {
   const tokens = new Map<string, number>();
   return {
-    store: (carryOut, model) => (command) => {
-      const answer = carryOut(command);
-      for (const [holder, ids] of model.held)
-        for (const id of ids) tokens.set(`${holder} ${id}`, model.tasks.get(id)!.token);
-      return answer;
-    },
     ports: (given) => ({
       ...given,
-      tasks: { ...given.tasks, token: async (id, holder) => tokens.get(`${holder} ${id}`) },
-      bus: over(given.bus, {
+      tasks: {
+        ...given.tasks,
+        settle(settlement) {
+          tokens.set(`${settlement.holder} ${settlement.id}`, settlement.token);
+          return given.tasks.settle(settlement);
+        },
+        token: async (id, holder) => tokens.get(`${holder} ${id}`) ?? given.tasks.token(id, holder),
+      },
+      bus: withMethods(given.bus, {
         send(message, onSent) {
           if (message.type !== ASSIGNED) return given.bus.send(message, onSent);
           given.clock.after(12_000, () => given.bus.state === 'ready' && given.bus.send(message));
@@ -496,60 +403,19 @@ function begunAnyway(): Tampering {
   };
 }
 
-type Fire = Of<'fireSchedule'>;
-
 /** The schedule does not advance, and the same occurrence gets a different task id. */
 function owedTwice(): Tampering {
-  return {
-    store: (carryOut, model) => {
-      const fired = new Set<string>();
-      return (command) => {
-        if (command.do !== 'fireSchedule' || command.task === undefined) return carryOut(command);
-        const { name, moment, decidedOn } = command.step;
-        const isAgain = fired.has(`${name} ${moment}`);
-        const task = isAgain ? { ...command.task, id: `${command.task.id}-again` } : command.task;
-        const answer = carryOut({ ...command, task });
-        const record = model.schedules.get(name);
-        if (isAgain || record === undefined || decidedOn === undefined) return answer;
-        fired.add(`${name} ${moment}`);
-        record.nextAt = decidedOn;
-        delete record.lastTask;
-        model.scheduleTurns.set(name, model.now);
-        return answer;
-      };
-    },
-  };
-}
-
-/** A counter replaces the set of open dependencies, so it is unknown which were counted. */
-function counted(): Tampering {
-  return {
-    store: (carryOut, model) => {
-      const children = new Map<string, string[]>();
-      return (command) => {
-        for (const record of model.tasks.values()) {
-          for (const { key } of record.task.dependencies) {
-            const parent = `${record.run}.${key}`;
-            const known = children.get(parent) ?? [];
-            if (!known.includes(record.task.id)) children.set(parent, [...known, record.task.id]);
-          }
-        }
-        const answer = carryOut(command);
-        if (command.do !== 'settle') return answer;
-        command.settlements.forEach(({ id, verdict }, i) => {
-          if (verdict.do !== 'complete' || (answer as { outcome: string }[])[i]!.outcome !== 'stale') return;
-          for (const child of children.get(id) ?? []) {
-            const record = model.tasks.get(child);
-            const [any] = [...(record?.open ?? [])].filter((key) => !key.startsWith('#'));
-            if (record?.state !== 'blocked' || any === undefined) continue;
-            record.open.delete(any);
-            if (record.open.size > 0) continue;
-            record.state = 'ready';
-            model.ready[record.task.priority].set(child, model.now);
-          }
-        });
-        return answer;
-      };
-    },
-  };
+  const accept = 'local outcome = accept(';
+  const advance = "advance(skipped)\n  return { 'fired', outcome }";
+  return inLua(
+    'schedule-fire',
+    [
+      accept,
+      `local is_again = redis.call('HGET', key, SCHEDULE.last_at) == moment if is_again then ARGV[15] = id .. '-again' end ${accept}`,
+    ],
+    [
+      advance,
+      `if is_again then advance(skipped) else redis.call('HDEL', key, SCHEDULE.last_task) end return { 'fired', outcome }`,
+    ],
+  );
 }

@@ -1,12 +1,14 @@
 // Order keys and debounce under faults, on virtual time. While agents, managers, the broker and the store fail and
 // return, no task starts before the earlier tasks of its key have ended.
+
 import type { Client } from '../../src/app/client/client.js';
 import { capability } from '../../src/index.js';
 import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import type { History } from '../../src/interfaces/testing/simulation/history.js';
-import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
+import { type SimulationPlan, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
+import { inSubmissions } from './tampering.js';
 
 const KEYS = 4;
 const work = (self: Self) =>
@@ -84,10 +86,7 @@ it.each(testSeeds(caseCount(5)))('no task overtakes another of its key, and all 
 });
 
 it('the check detects a store that ignores order keys', async () => {
-  const tampering: Tampering = {
-    store: (carryOut) => (command) =>
-      carryOut(command.do === 'submit' ? { ...command, task: { ...command.task, orderKey: undefined } } : command),
-  };
+  const tampering = inSubmissions({ orderKey: undefined });
   expect(overtakers((await simulate(plan(1), tampering)).history)).not.toEqual([]);
 });
 

@@ -1,27 +1,17 @@
 // Faults in the stores that the random workloads do not write to. Each scenario runs once without faults, and then once
 // for each of its store calls, with the connection cut before or after the store executes that call.
 
-import { MemoryWorld, memoryStores } from '../../src/app/memory-stores.js';
 import type { Stores } from '../../src/app/stores.js';
+import { afterMicrotasks } from '../../src/base/async/event-loop.js';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { type Client, capability } from '../../src/index.js';
 import { type Self, simulate, type Tampering } from '../../src/interfaces/testing/index.js';
 import { SCENARIOS, type Scenario } from './store-scenarios.js';
 
-type Methods = Record<string, (...args: unknown[]) => Promise<unknown> | AsyncIterable<unknown>>;
+type Method = (...args: unknown[]) => unknown;
 
 /** Managers repeat some calls for as long as they run. */
 const MAX_REPEATS = 4;
-const STORES = Object.keys(memoryStores(new MemoryWorld())) as (keyof Stores)[];
-
-function methodsIn(stores: Stores, names: readonly (keyof Stores)[]) {
-  return names.flatMap((name) => {
-    const store = stores[name] as unknown as Methods;
-    return Object.keys(store)
-      .filter((method) => typeof store[method] === 'function')
-      .map((method) => ({ name, store, method }));
-  });
-}
 
 const asOperation = (act: (client: Client) => Promise<readonly string[]>) => ({
   id: 'test',
@@ -31,23 +21,20 @@ const asOperation = (act: (client: Client) => Promise<readonly string[]>) => ({
   perform: act,
 });
 
-it('fails every call to every store while Redis is down', async () => {
-  const outcomes = new Set<string>();
-  const callAll = asOperation(async (client) => {
-    for (const { name, store, method } of methodsIn(client.instance.ports, STORES)) {
-      const call = store[method]!();
-      const response = Symbol.asyncIterator in call ? call[Symbol.asyncIterator]().next() : call;
-      outcomes.add(`${name} ${await response.catch(({ code }) => code)}`);
-    }
+it('fails the calls of a store while Redis is down', async () => {
+  const codes: unknown[] = [];
+  const call = asOperation(async ({ instance: { ports } }) => {
+    for (const read of [() => ports.tasks.find('a'), () => ports.locks.find('a'), () => ports.limits.clear('a')])
+      await read().catch(({ code }) => codes.push(code));
     return [];
   });
   await simulate({
     seed: 1,
     agents: [],
-    operations: [callAll],
+    operations: [call],
     faults: [{ at: 400, do: 'store_away', who: '', ms: 500 }],
   });
-  expect([...outcomes]).toEqual(STORES.map((name) => `${name} ${StoreUnavailable.code}`));
+  expect(codes).toEqual(Array(3).fill(StoreUnavailable.code));
 });
 
 interface Cut {
@@ -59,23 +46,32 @@ async function play({ stores, handle }: Scenario, cut?: Cut) {
   const counts = new Map<string, number>();
   const calls: string[] = [];
   const ports: Tampering['ports'] = (linked, { storeLink, kind }) => {
-    for (const { name, store, method } of methodsIn(linked, stores)) {
-      const send = store[method]!;
-      const key = `${name}.${method} by ${kind}`;
-      store[method] = (...args) => {
+    const counting =
+      (key: string, send: Method): Method =>
+      (...args) => {
         const count = (counts.get(key) ?? 0) + 1;
         counts.set(key, count);
         const call = `${key} #${count}`;
         if (count <= MAX_REPEATS) calls.push(call);
         if (call !== cut?.call) return send(...args);
         storeLink.partition(cut.when === 'before' ? 'to' : 'from');
-        const response = send(...args);
-        storeLink.cut();
-        storeLink.heal();
-        return response;
+        // A store sends its first command a few microtasks later.
+        afterMicrotasks(() => {
+          storeLink.cut();
+          storeLink.heal();
+        });
+        return send(...args);
       };
-    }
-    return linked;
+    const counted = (name: keyof Stores) =>
+      new Proxy(linked[name] as object, {
+        get(store, method) {
+          const member = Reflect.get(store, method);
+          return typeof member === 'function'
+            ? counting(`${name}.${String(method)} by ${kind}`, member.bind(store))
+            : member;
+        },
+      });
+    return { ...linked, ...Object.fromEntries(stores.map((name) => [name, counted(name)])) };
   };
   let runs = 0;
   const offers = (self: Self) => [

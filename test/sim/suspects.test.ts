@@ -1,8 +1,10 @@
 // Tasks that crash their agents, among healthy ones, on virtual time. MUSTER_TEST_SCENARIOS=200 runs more scenarios.
+
 import { type Client, capability, type SubmitOptions } from 'muster';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
+import { inTaskStore } from './tampering.js';
 
 const CAPABILITIES = ['read', 'write'];
 
@@ -80,13 +82,13 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
       })),
       drainMs: 1_200_000,
     },
-    {
-      store: (carryOut) => (command) => {
-        const answer = carryOut(command);
-        if (command.do === 'claim' && (answer as { outcome: string }).outcome === 'obsolete') refusedClaims += 1;
+    inTaskStore((tasks) => ({
+      async claim(request) {
+        const answer = await tasks.claim(request);
+        if (answer.outcome === 'obsolete') refusedClaims += 1;
         return answer;
       },
-    },
+    })),
   );
   expect(violations).toEqual([]);
   const moves = history.entries.flatMap((entry) => (entry.what === 'moved' ? [entry] : []));

@@ -1,6 +1,6 @@
-// The commands of a repair by filter, for the tests that compare Redis with its model.
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+// The commands of a repair by filter, for the tests that compare the embedded server with Redis.
+import type { Command } from './store-commands.js';
+import type { TaskModel } from './task-model.js';
 
 /** `draw`: from 0 to 3. */
 export function backlogCommand(model: TaskModel, id: string, draw: number): Command {

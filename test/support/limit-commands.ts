@@ -1,12 +1,12 @@
-// Random commands that keep limits crowded, for the comparison of the scripts with the model. The general generator
+// Random commands that keep limits crowded, for the comparison of the embedded server with Redis. The general generator
 // rarely builds the backlogs in which windows, side lines, the order of classes and lent slots matter.
 
 import type { PriorityClass } from '../../src/base/priority.js';
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
 import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
 import { backlogCommand } from './backlog-commands.js';
+import type { Command } from './store-commands.js';
 import type { Chance, Step } from './task-commands.js';
+import type { TaskModel } from './task-model.js';
 import { aContext, aTask, CANCEL, COMPLETE, retry } from './task-stage.js';
 
 const NEEDS = ['api', 'api', 'api=2', 'api,customer:a', 'customer:b,api', 'customer:a'];

@@ -1,9 +1,8 @@
-// Task stores on the shared Redis, each with its own prefix and a manual clock. close() deletes all keys under the
+// Task stores on the server of store-server.ts, each with its own prefix and a manual clock. close() deletes all keys under the
 // prefix.
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../src/app/catalog.js';
 import { agentOf } from '../../src/base/instances.js';
-import { openRedis } from '../../src/base/redis/client.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 import { RedisLimitStore } from '../../src/core/queue/limits/redis-store.js';
 import { RedisLockStore } from '../../src/core/queue/locks/redis-store.js';
@@ -11,7 +10,7 @@ import { RedisScheduleStore } from '../../src/core/queue/schedules/redis-store.j
 import { redisTaskStore } from '../../src/core/queue/tasks/redis/store.js';
 import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { deleteKeys } from './delete-keys.js';
-import { sharedRedisUrl } from './shared-servers.js';
+import { openStoreRedis } from './store-server.js';
 import { testKeys } from './test-keys.js';
 
 export interface LiveTasks {
@@ -35,13 +34,14 @@ export interface LiveTasks {
   close(): Promise<void>;
 }
 
-export async function liveTasks(options: { readonly retentionMs?: number } = {}): Promise<LiveTasks> {
-  const url = sharedRedisUrl();
-  const keys = testKeys();
+export async function liveTasks(
+  { keys = testKeys(), ...options }: { readonly retentionMs?: number; readonly keys?: Keys } = {},
+  open = openStoreRedis,
+): Promise<LiveTasks> {
   const clock = new ManualClock();
   const connections: Redis[] = [];
   const connect = async (name: string): Promise<Redis> => {
-    const redis = await openRedis({ url, name });
+    const redis = await open(name);
     connections.push(redis);
     return redis;
   };

@@ -1,9 +1,7 @@
-// Injects drift for each audit rule, in both the model and Redis. Each case needs its own task in a specific state.
+// Injects drift for each audit rule. Each case needs its own task in a specific state.
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../src/app/catalog.js';
-import { addTask } from '../../src/core/queue/limits/rules.js';
 import type { LimitStore } from '../../src/core/queue/limits/store.js';
-import { removeFrom, type TaskModel } from '../../src/core/queue/tasks/memory/model.js';
 import type { RuleName } from '../../src/modules/views/audit/rules/invariants.js';
 import { retry, type Stage } from './task-stage.js';
 
@@ -12,8 +10,6 @@ export interface Planted {
   readonly what: string;
   /** The task that receives the drift, which is also the subject of the finding. */
   readonly subject: string;
-  /** undefined: the model cannot be in such a state. */
-  readonly model?: (model: TaskModel) => void;
   readonly redis: (redis: Redis, keys: Keys) => Promise<unknown>;
   /** Drift is repaired where that is safe. */
   readonly mended: boolean;
@@ -52,7 +48,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a ready task dropped from its ready set',
     subject: S.ready,
     mended: true,
-    model: (m) => m.ready[2].delete(S.ready),
     redis: (r, k) => r.zrem(k.ready(2), S.ready),
   },
   {
@@ -60,7 +55,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a retrying task dropped from the timers',
     subject: S.retrying,
     mended: true,
-    model: (m) => m.timers.delete(S.retrying),
     redis: (r, k) => r.zrem(k.timers, S.retrying),
   },
   {
@@ -68,7 +62,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a scheduled task with another time',
     subject: S.scheduled,
     mended: true,
-    model: (m) => m.timers.set(S.scheduled, far),
     redis: (r, k) => r.zadd(k.timers, far, S.scheduled),
   },
   {
@@ -76,7 +69,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a running task its holder does not hold',
     subject: S.running,
     mended: true,
-    model: (m) => removeFrom(m.held, 'ann-1', S.running),
     redis: (r, k) => r.srem(k.held('ann-1'), S.running),
   },
   {
@@ -84,7 +76,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a blocked task that waits for nothing',
     subject: `${S.run}.b`,
     mended: true,
-    model: (m) => m.tasks.get(`${S.run}.b`)!.open.clear(),
     redis: (r, k) => r.del(k.open(`${S.run}.b`)),
   },
   {
@@ -92,7 +83,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a task that lost the approval it waits for',
     subject: S.approval,
     mended: true,
-    model: (m) => m.tasks.get(S.approval)!.open.clear(),
     redis: (r, k) => r.del(k.open(S.approval)),
   },
   {
@@ -100,11 +90,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a dependent whose release was lost',
     subject: `${S.half}.b`,
     mended: true,
-    model: (m) => {
-      const record = m.tasks.get(`${S.half}.b`)!;
-      record.state = 'blocked';
-      m.ready[2].delete(`${S.half}.b`);
-    },
     redis: async (r, k) => {
       await r.hset(k.task(`${S.half}.b`), 's', 'blocked');
       await r.zrem(k.ready(2), `${S.half}.b`);
@@ -115,7 +100,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a running task in the ready set',
     subject: S.running,
     mended: true,
-    model: (m) => m.ready[2].set(S.running, m.now),
     redis: (r, k) => r.zadd(k.ready(2), Date.now(), S.running),
   },
   {
@@ -123,7 +107,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a ready task in the set of another class too',
     subject: S.ready,
     mended: true,
-    model: (m) => m.ready[0].set(S.ready, far),
     redis: (r, k) => r.zadd(k.ready(0), far, S.ready),
   },
   {
@@ -131,7 +114,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a running task that another holds too',
     subject: S.running,
     mended: true,
-    model: (m) => m.held.set('ben-1', new Set([S.running])),
     redis: (r, k) => r.sadd(k.held('ben-1'), S.running),
   },
   {
@@ -139,7 +121,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a completed task that waits for its time',
     subject: S.completed,
     mended: true,
-    model: (m) => m.timers.set(S.completed, far),
     redis: (r, k) => r.zadd(k.timers, far, S.completed),
   },
   {
@@ -147,7 +128,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a deadline of nobody',
     subject: 'nobody-1',
     mended: true,
-    model: (m) => m.deadlines.set('nobody-1', far),
     redis: (r, k) => r.zadd(k.deadlines, far, 'nobody-1'),
   },
   {
@@ -155,10 +135,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a record that vanished',
     subject: `${S.run}.c`,
     mended: false,
-    model: (m) => {
-      m.tasks.delete(`${S.run}.c`);
-      removeFrom(m.held, 'ann-1', `${S.run}.c`);
-    },
     redis: (r, k) => r.del(k.task(`${S.run}.c`)),
   },
   {
@@ -173,7 +149,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a ready task put off for ever',
     subject: S.ready,
     mended: true,
-    model: (m) => m.ready[2].set(S.ready, far),
     redis: (r, k) => r.zadd(k.ready(2), far, S.ready),
   },
   {
@@ -181,7 +156,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a dependent forgotten by what it waits for',
     subject: `${S.run}.b`,
     mended: true,
-    model: (m) => m.dependents.delete(`${S.run}.c`),
     redis: (r, k) => r.del(k.dependents(`${S.run}.c`)),
   },
   {
@@ -189,7 +163,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a dependency that is not stored',
     subject: `${S.run}.b`,
     mended: false,
-    model: (m) => m.tasks.get(`${S.run}.b`)!.open.add('zz'),
     redis: (r, k) => r.sadd(k.open(`${S.run}.b`), 'zz'),
   },
   {
@@ -204,7 +177,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a deadline dropped',
     subject: S.deadlined,
     mended: true,
-    model: (m) => m.deadlines.delete(S.deadlined),
     redis: (r, k) => r.zrem(k.deadlines, S.deadlined),
   },
   {
@@ -212,7 +184,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a deadline of a task that has none',
     subject: S.ready,
     mended: true,
-    model: (m) => m.deadlines.set(S.ready, far),
     redis: (r, k) => r.zadd(k.deadlines, far, S.ready),
   },
   {
@@ -220,7 +191,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'an outcome that vanished',
     subject: S.completed,
     mended: false,
-    model: (m) => delete m.tasks.get(S.completed)!.outcome,
     redis: (r, k) => r.del(k.outcome(S.completed)),
   },
   {
@@ -228,7 +198,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a release that nobody goes on with',
     subject: `${S.run}.a`,
     mended: true,
-    model: (m) => m.dependents.set(`${S.run}.a`, [{ key: 'b', rule: 'fail' }]),
     redis: (r, k) => r.rpush(k.dependents(`${S.run}.a`), 'f:b'),
   },
   {
@@ -236,7 +205,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a live task that is about to be deleted',
     subject: S.ready,
     mended: true,
-    model: (m) => m.retention.set(S.ready, far),
     redis: (r, k) => r.zadd(k.retention, far, S.ready),
   },
   {
@@ -244,7 +212,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a final task that is never deleted',
     subject: S.completed,
     mended: true,
-    model: (m) => m.retention.delete(S.completed),
     redis: (r, k) => r.zrem(k.retention, S.completed),
   },
   {
@@ -252,7 +219,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a live run that is about to be deleted',
     subject: S.run,
     mended: true,
-    model: (m) => m.retention.set(S.run, far),
     redis: (r, k) => r.zadd(k.retention, far, S.run),
   },
   {
@@ -260,7 +226,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a task no list has',
     subject: S.ready,
     mended: true,
-    model: (m) => m.submitted.delete(S.ready),
     redis: (r, k) => r.zrem(k.runs, S.ready),
   },
   {
@@ -268,7 +233,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a run no list has',
     subject: S.run,
     mended: true,
-    model: (m) => m.submitted.delete(S.run),
     redis: (r, k) => r.zrem(k.runs, S.run),
   },
   {
@@ -283,7 +247,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a dead letter of a task that lives',
     subject: S.ready,
     mended: true,
-    model: (m) => m.burying.set(S.ready, far),
     redis: (r, k) => r.zadd(k.burying, far, S.ready),
   },
   {
@@ -291,7 +254,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a finished task at the head of its order key',
     subject: S.wasHead,
     mended: true,
-    model: (m) => m.order.queues.get('k')!.unshift({ id: S.wasHead, position: 1 }),
     redis: (r, k) => r.zadd(k.orderQueue('k'), 1, S.wasHead),
   },
   {
@@ -299,7 +261,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a blocked task dropped from its order key',
     subject: S.behind,
     mended: true,
-    model: (m) => m.order.queues.get('k')!.pop(),
     redis: (r, k) => r.zrem(k.orderQueue('k'), S.behind),
   },
   {
@@ -307,7 +268,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'an order key whose head is not stored',
     subject: S.behind,
     mended: true,
-    model: (m) => m.order.queues.get('k')!.unshift({ id: 'gone-1', position: 1 }),
     redis: (r, k) => r.zadd(k.orderQueue('k'), 1, 'gone-1'),
   },
   {
@@ -315,7 +275,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a unique key of a task that is over',
     subject: S.completed,
     mended: true,
-    model: (m) => m.uniques.set('digest-1', S.completed),
     redis: (r, k) => r.hset(k.uniques, 'digest-1', S.completed),
   },
   {
@@ -323,7 +282,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a unique key of nobody',
     subject: 'nobody-1',
     mended: true,
-    model: (m) => m.uniques.set('digest-1', 'nobody-1'),
     redis: (r, k) => r.hset(k.uniques, 'digest-1', 'nobody-1'),
   },
   {
@@ -331,7 +289,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a limited task in no line',
     subject: S.limited,
     mended: true,
-    model: (m) => m.limits.get('one')!.classes[2].lines.get('')!.waiting.clear(),
     redis: (r, k) => r.del(k.waiting(2, 'one', 'acme')),
   },
   {
@@ -339,7 +296,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a running task in a line',
     subject: S.slotted,
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.classes[2], 'acme', S.slotted, far),
     redis: (r, k) => r.zadd(k.waiting(2, 'one', 'acme'), far, S.slotted),
   },
   {
@@ -347,7 +303,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a limited task in the line of another tenant too',
     subject: S.limited,
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.classes[1], 'bits', S.limited, far),
     redis: async (r, k) => {
       await r.zadd(k.waiting(1, 'one', 'bits'), far, S.limited);
       await r.zadd(k.turns(1, 'one'), 1, 'bits');
@@ -358,7 +313,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a place in a line of nobody',
     subject: 'nobody-1',
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.classes[2], 'acme', 'nobody-1', far),
     redis: (r, k) => r.zadd(k.waiting(2, 'one', 'acme'), far, 'nobody-1'),
   },
   {
@@ -366,10 +320,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a running task without its slot',
     subject: S.slotted,
     mended: true,
-    model: (m) => {
-      removeFrom(m.using, 'one', S.slotted);
-      m.using.set('one', new Set(['another-1']));
-    },
     redis: (r, k) => r.srem(k.using('one'), S.slotted),
   },
   {
@@ -377,7 +327,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a slot of a task that is over',
     subject: S.completed,
     mended: true,
-    model: (m) => m.using.get('one')!.add(S.completed),
     redis: (r, k) => r.sadd(k.using('one'), S.completed),
   },
   {
@@ -385,7 +334,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a slot of nobody',
     subject: 'nobody-1',
     mended: true,
-    model: (m) => m.using.get('one')!.add('nobody-1'),
     redis: (r, k) => r.sadd(k.using('one'), 'nobody-1'),
   },
   {
@@ -393,7 +341,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a tenant that waits without a turn',
     subject: S.limited,
     mended: true,
-    model: (m) => m.limits.get('one')!.classes[2].lines.get('')!.turns.delete('acme'),
     redis: (r, k) => r.zrem(k.turns(2, 'one'), 'acme'),
   },
   {
@@ -401,9 +348,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a limit with room that nobody looks at',
     subject: S.limited,
     mended: true,
-    model: (m) => {
-      m.limits.get('one')!.definition = { concurrency: 2 };
-    },
     redis: (r, k) => r.hset(k.limit('one'), 'co', 2),
   },
   {
@@ -411,9 +355,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a run that counts one too many',
     subject: S.run,
     mended: true,
-    model: (m) => {
-      m.runs.get(S.run)!.done += 1;
-    },
     redis: (r, k) => r.hincrby(k.run(S.run), 'done', 1),
   },
   {
@@ -421,10 +362,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a run that does not know that it is over',
     subject: S.over,
     mended: true,
-    model: (m) => {
-      m.runs.get(S.over)!.state = 'running';
-      m.retention.delete(S.over);
-    },
     redis: async (r, k) => {
       await r.hset(k.run(S.over), 's', 'running');
       await r.zrem(k.retention, S.over);
@@ -435,7 +372,6 @@ export const PLANTED: readonly Planted[] = [
     what: 'a member that is not stored',
     subject: S.run,
     mended: false,
-    model: (m) => void m.runs.get(S.run)!.members.push('zz'),
     redis: (r, k) => r.rpush(k.members(S.run), 'zz'),
   },
 ];

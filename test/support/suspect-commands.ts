@@ -1,10 +1,10 @@
-// Random commands that lose agents often and keep several locks contended, for the comparison of the scripts with the
-// model. The general generator rarely makes a suspect or a reservation, and its agents offer nothing.
+// Random commands that lose agents often and keep several locks contended, for the comparison of the embedded server
+// with Redis. The general generator rarely makes a suspect or a reservation, and its agents offer nothing.
 import type { PriorityClass } from '../../src/base/priority.js';
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
 import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
+import type { Command } from './store-commands.js';
 import type { Chance, Step } from './task-commands.js';
+import type { TaskModel } from './task-model.js';
 import { aContext, aTask, COMPLETE, retry } from './task-stage.js';
 
 export const OFFERS = [

@@ -1,17 +1,17 @@
-// Generates random task store commands from a seed, guided by the model's state so that most of them have an effect.
-// Used to test the model's invariants, and to compare the scripts with the model.
+// Generates random task store commands from a seed, guided by the store's state so that most of them have an effect.
+// Used to test the scripts' invariants, and to compare the embedded server with Redis.
 
 import type { PriorityClass } from '../../src/base/priority.js';
 import { writeUses } from '../../src/core/queue/limits/uses.js';
 import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
-import { backlogOf } from '../../src/core/queue/tasks/memory/backlog.js';
-import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
-import type { RunPart } from '../../src/core/queue/tasks/memory/submit-run.js';
 import { DEFERRED_MS, MAX_CHECKS } from '../../src/core/queue/tasks/rules/outbox.js';
 import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
 import type { NewRun, NewTask, Settlement, SubmitContext, TaskDeath } from '../../src/core/queue/tasks/store-types.js';
 import { backlogCommand } from './backlog-commands.js';
+import type { Command, RunPart } from './store-commands.js';
+import { carryOut, RETENTION_MS } from './store-commands.js';
+import type { TaskModel } from './task-model.js';
+import { type EmbeddedTasks, embeddedTasks } from './task-model.js';
 
 /** A seeded pseudorandom number generator (mulberry32). */
 export class Chance {
@@ -80,6 +80,33 @@ export function resolve(command: Command | CurrentSettle, model: TaskModel): Com
     return { ...settlement, token };
   });
   return { do: 'settle', settlements };
+}
+
+/** Runs random steps on a new embedded server. `look` gets the state after each command, and the one before it. */
+export async function playRandom(
+  seed: number,
+  steps: number,
+  look?: (model: TaskModel, before: TaskModel, command: Command, tasks: EmbeddedTasks) => unknown,
+): Promise<EmbeddedTasks> {
+  const chance = new Chance(seed);
+  const tasks = await embeddedTasks({ retentionMs: RETENTION_MS });
+  let model = await tasks.model();
+  for (let i = 0; i < steps; i++) {
+    const step = randomStep(chance, model);
+    if ('pass' in step) {
+      tasks.clock.advance(step.pass);
+      model = { ...model, now: tasks.clock.now() };
+      continue;
+    }
+    for (const given of step.commands) {
+      const before = model;
+      const command = resolve(given, before);
+      await carryOut(tasks, command);
+      model = await tasks.model();
+      await look?.(model, before, command, tasks);
+    }
+  }
+  return tasks;
 }
 
 export function randomStep(chance: Chance, model: TaskModel): Step {
@@ -180,7 +207,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.87) return commands(() => randomDispatched(chance, model));
   if (draw < 0.875)
     return commands(() => {
-      const group = chance.one(['none 0 ready', ...backlogOf(model).groups.map(({ name }) => name)]);
+      const group = chance.one(['none 0 ready', ...model.backlogGroups]);
       return { do: 'restoreChecks', group, from: chance.one([0, 0, 1]), limit: chance.one([1, 100]) };
     });
   if (draw < 0.9) return commands(() => ({ do: 'due', limit: chance.one([1, 3, 100]) }));
@@ -211,7 +238,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
 
 function randomReview(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.2)) return { do: 'review' };
-  const drained = chance.hit(0.5) ? [...model.leftovers.keys()] : [];
+  const drained = chance.hit(0.5) ? model.leftovers : [];
   return { do: 'review', purge: { before: model.now - chance.one([-1, 0, 1000]), dryRun: chance.hit(0.3), drained } };
 }
 
@@ -521,7 +548,7 @@ function randomRedrive(chance: Chance, model: TaskModel): Command {
   const id = anyTask(chance, model, 'dead', ...(chance.hit(0.2) ? (['cancelled'] as const) : []));
   if (chance.hit(0.15)) return { do: 'retire', id, workflow: chance.one(['w1', 'w2']) };
   const { unique } = model.tasks.get(id)?.task ?? {};
-  const takesKey = unique !== undefined && unique.debounce === undefined;
+  const takesKey = unique !== undefined && unique.digest !== 'debounced';
   return {
     do: 'redrive',
     id,

@@ -1,6 +1,6 @@
 // The tests that guard each guarantee and promise of docs/operations/guarantees.md, in the notation of files.cjs. CI runs
 // all of them, and never reruns one. guarded.test.ts checks that, and `npm run test:planted` that they find a bug.
-const TASK_STORE = ['core/queue/tasks/redis-store.live.test.ts', 'core/queue/tasks/scripts-and-model.live.test.ts'];
+const TASK_STORE = ['core/queue/tasks/redis-store.live.test.ts', 'core/queue/tasks/both-servers.live.test.ts'];
 const PROMISE_SAMPLE = 'promises/sample.test.ts';
 
 const GUARANTEES = {

@@ -13,6 +13,9 @@ interface PendingCall<I, O> {
  */
 const MAX_CONCURRENT_BATCHES = 4;
 
+/** setImmediate runs after the poll phase, so everything that arrived in one socket read shares a batch. */
+const afterSocketReads = (flush: () => void): void => void setImmediate(flush);
+
 /**
  * Sends calls in order, in batches of up to `maxSize`. If a batch fails, each of its calls rejects with the same error.
  */
@@ -20,6 +23,7 @@ export function batched<I, O>(
   maxSize: number,
   send: (items: readonly I[]) => Promise<readonly O[]>,
   concurrency = MAX_CONCURRENT_BATCHES,
+  defer = afterSocketReads,
 ): (item: I) => Promise<O> {
   const waiting: PendingCall<I, O>[] = [];
   let scheduled = false;
@@ -28,8 +32,7 @@ export function batched<I, O>(
   const schedule = (): void => {
     if (scheduled || waiting.length === 0 || inFlight >= concurrency) return;
     scheduled = true;
-    // setImmediate runs after the poll phase, so everything that arrived in one socket read shares a batch.
-    setImmediate(flush);
+    defer(flush);
   };
   const flush = (): void => {
     scheduled = false;

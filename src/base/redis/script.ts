@@ -1,13 +1,14 @@
 // Loads Lua scripts from the .lua files beside their store, and runs them by digest (EVALSHA).
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { isInProcess } from './in-process.js';
 import { assemble, resolveLua } from './includes.js';
 import { link } from './link.js';
 import { luaText } from './lua.js';
 import { slotKey } from './slot.js';
 import { rejectsWrites, storeError, withStoreErrors } from './store-errors.js';
 
-const NO_WRITES = '#!lua flags=no-writes\n';
+export const NO_WRITES = '#!lua flags=no-writes\n';
 const ALLOW_OOM = '#!lua flags=allow-oom\n';
 
 export type Reply = string | number | null | Reply[];
@@ -15,6 +16,8 @@ export type Argument = string | number | Buffer;
 
 export interface Script {
   readonly name: string;
+  /** Of its file in src/, without the extension. */
+  readonly path: string;
   readonly source: string;
   readonly digest: string;
   /** The same script without writes, for a Redis that rejects writes. */
@@ -44,10 +47,12 @@ function scriptOf(folder: string, name: string, first = '', shebang?: string): S
   // Built when the script is first run.
   let source: string | undefined;
   let digest: string | undefined;
+  const path = resolveLua(folder, name);
   return {
     name,
+    path,
     get source() {
-      source ??= scriptSource(resolveLua(folder, name), first, shebang);
+      source ??= scriptSource(path, first, shebang);
       return source;
     },
     get digest() {
@@ -100,6 +105,7 @@ export async function runScript(redis: Redis, script: Script, args: readonly Arg
 const MAX_SPREAD = 50_000;
 
 async function evalScript(redis: Redis, script: Script, args: readonly Argument[]): Promise<Reply> {
+  if (isInProcess(redis)) return withStoreErrors(() => redis.evaluate(script, args), script.name);
   const slot = slotKey(args[0]);
   const keys = slot === undefined ? [] : [slot];
   if (args.length > MAX_SPREAD) {

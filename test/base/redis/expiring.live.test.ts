@@ -1,12 +1,16 @@
 // The contract of the ExpiringStore, in memory and on Redis.
-import { type ExpiringStore, MemoryExpiringStore } from '../../../src/base/expiring.js';
+
+import type { ExpiringStore } from '../../../src/base/expiring.js';
 import { redisExpiringStore } from '../../../src/base/redis/expiring.js';
-import { systemClock } from '../../../src/base/time/clock.js';
+import { embeddedRedis } from '../../support/embedded.js';
 import { eventually } from '../../support/eventually.js';
 import { liveTasks } from '../../support/live-tasks.js';
 
 const STORES = {
-  memory: async () => ({ store: new MemoryExpiringStore<object>(systemClock), close: async () => undefined }),
+  memory: async () => ({
+    store: redisExpiringStore<object>(embeddedRedis(), 'test', (id) => `test:${id}`, 'records'),
+    close: async () => undefined,
+  }),
   async Redis() {
     const { redis, keys, close } = await liveTasks();
     return { store: redisExpiringStore<object>(redis, keys.prefix, keys.streamToken, 'records'), close };

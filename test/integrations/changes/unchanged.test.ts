@@ -8,6 +8,7 @@ import { generate } from '../../core/runtime/agent/equivalence/generate.js';
 import { programOffers, Recording } from '../../core/runtime/agent/equivalence/offers.js';
 import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
 import { type Fault, simulate, type Tamper } from '../../core/runtime/agent/equivalence/simulate.js';
+import { withMethods } from '../../support/embedded.js';
 import { caseCount } from '../../support/seeds.js';
 
 it('accepts every state of random workflows, and runs none of their steps', async () => {
@@ -29,7 +30,7 @@ it('accepts every state of random workflows, and runs none of their steps', asyn
         records.push({ ...about, id: `seed-${seed}-${records.length}`, state, doing, entries });
         return written;
       };
-      return { ...ports, workflows: { ...workflows, write } };
+      return { ...ports, workflows: withMethods(workflows, { write }) };
     };
     const chance = Chance.of(seed, 'faults');
     const fault = (): Fault => ({

@@ -4,6 +4,7 @@ import type { MemoryPorts } from '../../../src/app/memory-stores.js';
 import { agent, capability, NonRetryableError, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
+import { loseKeys } from '../../support/embedded.js';
 
 let world: ManualWorld;
 let desk: DeadLetters;
@@ -125,8 +126,8 @@ describe('after the retention period', () => {
     await outliveRetention();
     // Without an entry in the index, the run is deleted as by an earlier version.
     const { letters, world: stored } = world.client.instance.ports as MemoryPorts;
-    stored.letters.letters.clear();
-    stored.tasks.model.retention.set('r', 0);
+    loseKeys(stored, stored.keys.letter);
+    stored.server.execute(['ZADD', stored.keys.retention, '0', 'r']);
     await world.advance(6000);
     await letters.keep([letter!]);
     error = undefined;

@@ -1,6 +1,8 @@
 // Each dead letter is replayed independently: handling of store responses and of unreadable bodies.
+
 import { connect } from '../../../src/app/client/connect.js';
 import type { MemoryPorts } from '../../../src/app/memory-stores.js';
+import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { resultOfRedrive } from '../../../src/modules/dead-letters/replay-one.js';
 import { eventually } from '../../support/eventually.js';
@@ -142,14 +144,14 @@ it('searches the whole body of a task, and the start of other bodies', async () 
 it('discards dead letters page by page, and journals the count if interrupted', async () => {
   const client = await connect({ memory: true, settings: { ...settings, MUSTER_PREFIX: 'redeem-pages' } });
   const desk = await DeadLetters.of(client.instance, 'ann');
-  const { letters, journal, world } = client.instance.ports as MemoryPorts;
+  const { letters, journal } = client.instance.ports as MemoryPorts;
   await letters.keep(Array.from({ length: 1000 }, (_, n) => aLetter(`aside-${n}`)));
   const off = client.instance.emitter.on(({ event }) => {
-    if (event === 'letter.discarded') world.tasks.outage = 'it is away';
+    if (event === 'letter.discarded') jest.spyOn(letters, 'settle').mockRejectedValue(StoreUnavailable('it is away'));
   });
   await expect(desk.discard({}, 'nonsense')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
   off();
-  world.tasks.outage = undefined;
+  jest.restoreAllMocks();
   const left = await letters.count();
   expect(left).toBeGreaterThan(0);
   const [entry] = await journal.read({ limit: 1 });

@@ -9,10 +9,10 @@ import { systemNames } from '../../../src/base/time/clock.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../src/core/emitter.js';
 import { readLetter } from '../../../src/core/queue/dead-letters/letter.js';
-import { MemoryDeadLetterStore } from '../../../src/core/queue/dead-letters/memory-store.js';
 import { DeadLetterPublisher } from '../../../src/core/queue/dead-letters/publisher.js';
 import { type DeadLetterStore, keyOf } from '../../../src/core/queue/dead-letters/store.js';
 import { IndexSync } from '../../../src/modules/dead-letters/sync-index.js';
+import { loseKeys, storesOf } from '../../support/embedded.js';
 import { aContext, aTask } from '../../support/task-stage.js';
 
 const PREFIX = 'keep';
@@ -27,8 +27,7 @@ async function stage() {
   const bus = world.broker.connect();
   await bus.declare(baseTopology(PREFIX));
   await bus.declare(capabilityTopology(PREFIX, 'build'));
-  const tasks = world.tasks.store();
-  const stored = new MemoryDeadLetterStore(world.letters);
+  const { tasks, letters: stored } = storesOf(world);
   const emitter = createEmitter('m-1', clock);
   const told: EventRecord[] = [];
   emitter.on((record) => told.push(record));
@@ -130,7 +129,7 @@ it('removes the message of a settled dead letter that a killed process left behi
 it('restores entries that the index lost', async () => {
   const { die, look, letters, told, world } = await stage();
   await die('t-1');
-  world.letters.letters.clear();
+  loseKeys(world, world.keys.letter);
   told.length = 0;
   await look(TWICE);
   expect(await letters.find('t-1:1')).toMatchObject({ task: 't-1', death: 1 });
@@ -260,7 +259,7 @@ it('stop polling a removed queue until the index has a dead letter in it', async
   await bus.declare(capabilityTopology(PREFIX, 'build'));
   await die('t-1');
   await look();
-  world.letters.letters.clear();
+  loseKeys(world, world.keys.letter);
   await look(TWICE);
   expect(await letters.count()).toBe(1);
 });

@@ -1,5 +1,5 @@
 -- Decides whether an agent may take a task, and ranks those that may (docs/internals/adr/0032). A lazy module, used as
--- lazy.agents; registry/agent-rules.ts is its model.
+-- lazy.agents.
 --
 -- Invariant: every grant and reservation passes refusal(), and the store selects an agent only with choose(). Slots and
 -- the order of classes belong to the agent's scheduler.

@@ -1,7 +1,6 @@
 -- Gates: a paused capability ('paused:deploy'), the fleet-wide breaker of a capability ('capability:deploy'), and that
 -- of a tenant ('tenant:deploy:acme'). A release has its own breakers ('capability:deploy/v2').
--- Suspects wait at a gate of their own (suspects.lua). A lazy module;
--- memory/gates.ts is its model.
+-- Suspects wait at a gate of their own (suspects.lua). A lazy module.
 --
 -- A task behind a closed gate is withheld. It stays ready, but has no message and holds no lock or limit capacity.
 -- It is listed under the gate, and goes through make_ready again when the gate opens.

@@ -1,5 +1,5 @@
 -- A cancelled task keeps its locks and its order key while its handler may still be running: until its agent reports
--- the end, or the grace period is over. limits.lua does the same for slots. A lazy module; the model is memory/grace.ts.
+-- the end, or the grace period is over. limits.lua does the same for slots. A lazy module.
 --
 -- Retention and purges wait for the end of the period, because a new task with the same id would inherit the tickets.
 -- An entry includes the order key, because the task may still be archived or erased.

@@ -1,5 +1,5 @@
 -- Runs suspects apart, so that a task that crashes its process takes no other task with it to the limit of losses. A lazy
--- module, used as lazy.suspects; memory/suspects.ts is its model.
+-- module, used as lazy.suspects.
 --
 -- A suspect has lost several agents (is_suspect in common.lua). It starts only in a process in which no other suspect has
 -- its turn. Its own running ancestors do not count, since they may be waiting for it. A turn lasts for a limited time, so

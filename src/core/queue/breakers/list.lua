@@ -1,5 +1,5 @@
 -- Lists the breakers that are open or were open in the last day, and deletes older ones. Closes the breakers that
--- may never get a probe: see closedAsIdle in rules.ts.
+-- may never get a probe.
 --
 -- Reply: ms now; then, per breaker: name, state JSON
 

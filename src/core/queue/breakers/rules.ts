@@ -1,20 +1,17 @@
-// The state machine of circuit breakers. Pure functions. The Lua scripts in this folder implement the same rules. The
-// in-memory store calls these functions, as does any process while Redis is unavailable.
+// The state machine of circuit breakers. Pure functions, which a process uses while Redis is unavailable. The Lua
+// scripts in this folder implement the same rules for the fleet.
 //   closed --(enough outcomes, enough of them failures)--> open --(time is up, one probe in the fleet)--> half_open
 //     ^------------------------(the probe succeeds)------------------------------------------------------------'
 //                                                     open, twice as long <--(the probe fails)-----------------'
 
 import { exponentialMs } from '../../../base/async/backoff.js';
 import type { BreakerRules } from '../../../base/process/config.js';
-import { tenantOf } from './contract.js';
 import type { BreakerError, BreakerPhase, BreakerReport, BreakerState, ProbeAnswer } from './store.js';
 
 /** The maximum fraction added at random to the open duration, so that breakers do not all probe together. */
 export const JITTER = 0.2;
 /** After a probe without a result, the next one may start after this time. */
 export const RELEASED_MS = 1000;
-/** A breaker that may never get a probe closes if one has been due for this long. */
-const UNPROBED_MS = 300_000;
 /** Bounds the exponent of the backoff. Even the shortest openMs has grown to over 14 hours by then. */
 const MAX_DOUBLINGS = 20;
 
@@ -25,38 +22,6 @@ export function openFor(rules: BreakerRules, trips: number, random: number): num
 
 function spanOf(rules: BreakerRules, trips: number): number {
   return exponentialMs(rules.openMs, rules.maxOpenMs, Math.min(trips - 1, MAX_DOUBLINGS));
-}
-
-/** Whether the results of a window open a breaker. */
-export function fails(window: { readonly succeeded: number; readonly failed: number }, rules: BreakerRules): boolean {
-  const total = window.succeeded + window.failed;
-  return window.failed > 0 && total >= rules.volume && window.failed * 100 >= rules.percent * total;
-}
-
-/**
- * Whether most agents that reported within the window are failing. True if none reported. A single reporter cannot
- * decide while other agents offer the capability, or an agent that fails quickly would block agents whose tasks take
- * longer. For the same reason each agent contributes at most half of `volume`, so a second agent's first failure is not
- * decisive.
- */
-export function majorityFails(
-  reporters: Iterable<{ readonly at: number; readonly failing: boolean; readonly outcomes: number }>,
-  since: number,
-  offering: number,
-  volume: number,
-): boolean {
-  const max = Math.ceil(volume / 2);
-  let count = 0;
-  let failing = 0;
-  let total = 0;
-  for (const reporter of reporters) {
-    if (reporter.at <= since) continue;
-    count += 1;
-    total += Math.min(max, reporter.outcomes);
-    if (reporter.failing) failing += 1;
-  }
-  if (count === 1 && offering > 1) return false;
-  return count === 0 || (failing * 2 > count && (count === 1 || total >= volume));
 }
 
 /**
@@ -91,7 +56,7 @@ export function opened(
 }
 
 /** When a breaker that is not closed allows a probe; undefined if an operator opened it indefinitely. */
-export function probeAt(state: BreakerState): number | undefined {
+function probeAt(state: BreakerState): number | undefined {
   return state.state === 'open' ? state.tryAt : state.probe?.until;
 }
 
@@ -175,60 +140,6 @@ export function probed(
         },
       };
   }
-}
-
-/** The state after an operator has opened it, which overrides the counts. */
-export function heldOpen(
-  before: BreakerState | undefined,
-  now: number,
-  order: { readonly by: string; readonly reason: string; readonly rules: BreakerRules; readonly forMs?: number },
-): BreakerState {
-  return {
-    state: 'open',
-    version: next(before),
-    since: now,
-    trips: Math.max(1, before?.trips ?? 0),
-    ...(order.forMs === undefined ? {} : { tryAt: now + order.forMs }),
-    by: order.by,
-    reason: order.reason,
-    rules: before?.rules ?? order.rules,
-  };
-}
-
-/** The state after an operator has closed it, with all counts reset. undefined: it is closed already. */
-export function releasedBy(
-  before: BreakerState | undefined,
-  now: number,
-  order: { readonly by: string; readonly reason: string },
-): BreakerState | undefined {
-  if (before === undefined || before.state === 'closed') return undefined;
-  return {
-    state: 'closed',
-    version: next(before),
-    since: now,
-    trips: 0,
-    by: order.by,
-    reason: order.reason,
-    rules: before.rules,
-  };
-}
-
-/**
- * The state of a breaker whose probe has long been due and may never come, or undefined for any other. A tenant or a
- * release may get no further task, and an agent or a capability may be gone. `offering`: the agents that offer a capability.
- */
-export function closedAsIdle(
-  name: string,
-  before: BreakerState,
-  now: number,
-  offering: (capability: string) => readonly string[],
-): BreakerState | undefined {
-  if (admission(before, now - UNPROBED_MS) !== 'probe') return undefined;
-  const of = capabilityOf(name);
-  const isOrphaned =
-    of !== undefined && !offering(of.capability).some((id) => of.agent === undefined || id === of.agent);
-  if ((tenantOf(name) ?? releaseOfBreaker(name)) === undefined && !isOrphaned) return undefined;
-  return { state: 'closed', version: next(before), since: now, trips: 0, by: before.by, rules: before.rules };
 }
 
 /** Parses 'capability:deploy' (fleet-wide) or 'deploy@ann' (one agent). undefined for any other breaker. */

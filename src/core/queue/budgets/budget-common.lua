@@ -1,4 +1,4 @@
--- The prelude of the scripts that change a budget. keys.ts describes the fields, and memory-store.ts is the model.
+-- The prelude of the scripts that change a budget. keys.ts describes the fields.
 --
 -- ARGV[1..3], in every script: key prefix, root | '#tenant:<name> <the caller's day>', 1 with PostgreSQL | 0
 

@@ -1,9 +1,12 @@
 -- Records a charge by task, and without PostgreSQL also by day. Included by the script that adds
--- usage to a budget. memory-store.ts has the same rules, and rules.ts explains the constants.
+-- usage to a budget.
 
 -- @include tree-costs
 
+-- Each time a day grows by ROWS_PER_STAGE rows, its new rows omit one more dimension. After STAGES, they keep only their
+-- capability.
 local REPEAT_WINDOW_MS, ROWS_PER_STAGE, STAGES = 900000, 5000, 4
+-- MAX_SPLIT_DIMENSIONS: the splits of a day, besides that of the tenant.
 local SPLIT_BUCKETS, VALUES_PER_BUCKET, MAX_SPLIT_DIMENSIONS = 64, 1024, 64
 local DAY_TOTALS_MS = 91 * DAY_MS
 

@@ -1,4 +1,4 @@
-// Pure rules of cost records: what a charge is, and how it becomes a row that both stores sum under.
+// Pure rules of cost records: what a charge is, and how it becomes a row that Redis and PostgreSQL sum under.
 import { type Amounts, exact } from '../budgets/contract.js';
 
 export const DAY_MS = 86_400_000;
@@ -6,19 +6,11 @@ export const DAY_MS = 86_400_000;
 export const KEPT_DAYS = 90;
 /** A charge that is repeated within this time counts once. */
 export const REPEAT_WINDOW_MS = 15 * 60_000;
-/** Each time a day of a partition grows by this many rows, its new rows omit one more dimension. */
-export const ROWS_PER_STAGE = 5000;
-/** After this many stages, new rows keep only their capability. */
-export const STAGES = 4;
 /**
  * The values of an omitted dimension are summed apart from the rows, in a split. Each dimension has its own room, so none
  * displaces another. A split consists of buckets, so that no command reads much of it, and holds over 55,000 values.
  */
 export const SPLIT_BUCKETS = 64;
-export const VALUES_PER_BUCKET = 1024;
-/** The splits of a day, besides that of the tenant. */
-export const MAX_SPLIT_DIMENSIONS = 64;
-
 /** The task that reports usage, and the model that it has paid. */
 export interface Spender {
   readonly root: string;
@@ -136,20 +128,6 @@ export const isInSteps = ({ dimensions }: CostRow): boolean => dimensions.at(-1)
 
 /** The dimension with `stepLabel`, which only the rows of inner steps have. */
 export const STEP_LABEL = 'step_label';
-
-/** The row under which an inner step sums a charge. */
-export function stepRowOf(charge: Charge): CostRow {
-  const row = rowOf(charge);
-  return charge.stepLabel === undefined
-    ? row
-    : { ...row, dimensions: [...row.dimensions, [STEP_LABEL, charge.stepLabel]] };
-}
-
-/** The row under which a task sums a charge. */
-export function taskRowOf(charge: Charge): CostRow {
-  const row = rowOf(charge);
-  return charge.innerStep === undefined ? row : { ...row, dimensions: [...row.dimensions, IN_STEPS] };
-}
 
 export function rowOf({ at, capability, step, model, tenant, labels = {}, used, saved }: Charge): CostRow {
   const dimensions: Dimension[] = Object.keys(labels)

@@ -46,7 +46,7 @@ local function add(name, text)
 end
 
 -- Processes that share a name number their events independently, so a source has up to four series. `lasts` holds the
--- last number of each. Mirrors `followNumber` in core/queue/events/rules.ts.
+-- last number of each.
 -- -> the new `lasts`, whether the series is already past the number, and the number after which a gap starts | false
 local function follow(lasts, number)
   local nearest, distance

@@ -60,45 +60,9 @@ export function matchesTopic(pattern: string, topic: string): boolean {
   return fits[words.length]!;
 }
 
-/** The maximum distance from the last number of a series. Redeliveries stay within it, since the prefetch is 256. */
-const MAX_DISTANCE = 10_000;
-const MAX_SERIES = 4;
-/** A larger jump is implausible, and is not reported as a loss. */
-const MAX_LOSS = 1_000_000_000;
-
-export interface Followed {
-  /** The last number of each series of the source, the most recently active first. */
-  readonly lasts: readonly number[];
-  /** Whether the number is not above the last one of its series: a repeated event. */
-  readonly isBehind: boolean;
-  /** The events between this number and the current one are missing. */
-  readonly lostAfter?: number;
-}
-
-/**
- * Updates a source's series with a new number. A source has one series, but without broker users its name can be
- * forged. A distant number therefore starts another series, and the real one continues. append.lua does the same.
- */
-export function followNumber(lasts: readonly number[], number: number): Followed {
-  // The series in which it is the next number, or else the nearest.
-  const awayFrom = (last: number): number => Math.abs(number - last - 1);
-  const [last] = lasts.filter((each) => awayFrom(each) <= MAX_DISTANCE).sort((a, b) => awayFrom(a) - awayFrom(b));
-  if (last !== undefined && number <= last) return { lasts, isBehind: true };
-  const before = last ?? Math.max(0, ...lasts.filter((each) => each < number));
-  const others = lasts.filter((each) => each !== last);
-  const isLoss = before > 0 && number > before + 1 && number - before <= MAX_LOSS;
-  return {
-    lasts: [number, ...others].slice(0, MAX_SERIES),
-    isBehind: false,
-    ...(isLoss ? { lostAfter: before } : {}),
-  };
-}
-
 /** Identifies an event's source: the publishing user, if the broker verified one, and the instance name. */
 export const sourceOf = (user: string | undefined, instance: string): string =>
   user === undefined ? instance : `${user} ${instance}`;
-export const instanceOf = (source: string): string => source.slice(source.lastIndexOf(' ') + 1);
-
 export interface FeedSeen {
   /** Ids of the oldest and the newest entry; undefined if there is none. */
   readonly first?: string;
@@ -123,7 +87,3 @@ export function placeOf(seen: string, { first, last, there }: FeedSeen): FeedPla
   // A different id with the same seq also indicates a rollback.
   return seen.includes('-') && seen !== there ? rewound : { after: there };
 }
-
-/** What remains of the newest event after its retention period. */
-export const trimmedText = (seq: number): string =>
-  JSON.stringify({ event: GAP, reason: 'trimmed', from: seq, to: seq });

@@ -76,7 +76,7 @@ const MAX_WAITING = { maxItems: Number.POSITIVE_INFINITY, maxBytes: 64 * 1024 * 
 const OF_ONE_MESSAGE: readonly unknown[] = ['MESSAGE_REFUSED', 'BROKER_REFUSED', 'PAYLOAD_TOO_LARGE', 'INVALID_INPUT'];
 /**
  * These events and Muster's own take different channels, so they arrive in any order. The feed follows each as a series
- * of its own, because their numbers are far apart (followNumber in rules.ts).
+ * of its own, because their numbers are far apart (append.lua).
  */
 export const FIRST_NUMBER = 2 ** 40;
 

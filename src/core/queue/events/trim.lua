@@ -9,7 +9,6 @@
 local FEED, before, is_dry = KEY.feed, tonumber(ARGV[2]), ARGV[3] == '1'
 local function seq_of(entry) return tonumber(string.match(entry[1], '^%d+')) end
 local function is_old(entry) return tonumber(string.match(entry[1], '%d+$')) < before end
--- As trimmedText in rules.ts.
 local function trimmed(seq)
   return '{"event":"gap","reason":"trimmed","from":' .. digits(seq) .. ',"to":' .. digits(seq) .. '}'
 end

@@ -49,9 +49,6 @@ export const pendingDecision = z.object({
 });
 export type PendingDecision = z.infer<typeof pendingDecision>;
 
-/** How a memory store passes a decision to the journal. */
-export type RecordDecision = (decision: PendingDecision) => void;
-
 /** The person or program that decides. */
 export interface Decider {
   /** The actor that the journal records. */

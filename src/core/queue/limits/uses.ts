@@ -42,13 +42,6 @@ export function readUses(stored: string | undefined): LimitUse[] {
   });
 }
 
-/** Lists each key once, where it first occurs, with its largest weight. */
-export function mergeUses(uses: readonly LimitUse[]): LimitUse[] {
-  const weights = new Map<string, number>();
-  for (const { key, weight } of uses) weights.set(key, Math.max(weights.get(key) ?? 0, weight));
-  return [...weights].map(([key, weight]) => ({ key, weight }));
-}
-
 /** The fields `limits` and `weights` of a task's view. */
 export function viewUses(stored: string | undefined): { limits?: string[]; weights?: Record<string, number> } {
   if (stored === undefined) return {};

@@ -11,8 +11,3 @@ export interface WaitQueueName {
 export function waitQueueName({ priority, limit, line, tenant }: WaitQueueName): string {
   return `p${priority}:{${limit}${line}}:${tenant}`;
 }
-
-export function parseWaitQueueName(queue: string): WaitQueueName | undefined {
-  const [, priority, limit, line = '', tenant] = /^p([0-3]):\{([^#]+?)(#.+?)?\}:(.*)$/.exec(queue) ?? [];
-  return limit === undefined ? undefined : { priority: Number(priority), limit, line, tenant: tenant! };
-}

@@ -2,7 +2,7 @@
 --
 -- A waiting ticket waits for every holder of its lock: it conflicts with them, or with an earlier waiter that does. A
 -- held ticket is not released before its holder's nested requests (`lock-inner`) finish. A new wait therefore closes a
--- cycle if these edges lead from it to a ticket that its own caller holds. memory-store.ts does the same.
+-- cycle if these edges lead from it to a ticket that its own caller holds.
 
 -- @include locks
 -- @include lease

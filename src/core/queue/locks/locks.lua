@@ -18,7 +18,7 @@
 -- @include base/redis/digits
 -- @include core/queue/tasks/redis/lua/entry-codec
 
--- Grace period after a lock expires, so that its holder stops first. Equals EXPIRED_MS in store.ts.
+-- Grace period after a lock expires, so that its holder stops first.
 local EXPIRED_MS = 250
 -- Whether this call has added a task to KEY.unlocked, where it waits to be made ready.
 local has_unlocked = false

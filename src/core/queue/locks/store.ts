@@ -168,8 +168,6 @@ export type LockChoice =
 export const FORCED_MS = 1000;
 /** A disconnected process keeps its locks for this long after managers notice, because it may be reconnecting. */
 export const GONE_MS = 1000;
-/** Grace period after a lock expires, so that its holder stops first. */
-export const EXPIRED_MS = 250;
 /** A lock with a wait queue is checked for deadlocks at this interval. */
 export const CHECK_MS = 1000;
 

@@ -1,8 +1,8 @@
 // The OutputStore on Redis. The writes and reads of one tick share a script call.
 
 import type { Redis } from 'ioredis';
-import { batched } from '../../../base/async/batch.js';
 import { Channels } from '../../../base/redis/channels.js';
+import { batchedOn } from '../../../base/redis/in-process.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -40,6 +40,8 @@ const scripts = {
 const BATCH_SIZE = 100;
 
 export class RedisOutputStore implements OutputStore {
+  readonly write: OutputStore['write'];
+  readonly read: OutputStore['read'];
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #channels: Channels<string>;
@@ -51,9 +53,11 @@ export class RedisOutputStore implements OutputStore {
     this.#keys = keys;
     this.#channels = new Channels(subscriber, (text) => text.split(' '));
     this.#options = options;
+    this.write = batchedOn(redis, BATCH_SIZE, (writes) => this.#writeBatch(writes));
+    this.read = batchedOn(redis, BATCH_SIZE, (queries) => this.#readBatch(queries));
   }
 
-  readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
+  async #writeBatch(writes: readonly Write[]): Promise<Written[]> {
     const args: Argument[] = [this.#keys.prefix, MAX_LOG_LINES, DISCARDED_FACTOR];
     for (const write of writes) {
       const { channel, id, token, batch, maxBytes = '' } = write;
@@ -62,7 +66,7 @@ export class RedisOutputStore implements OutputStore {
       for (const change of changes) args.push(...change);
     }
     return (await runScript(this.#redis, scripts.write, args)) as Written[];
-  });
+  }
 
   async segments(id: string): Promise<readonly Segment[]> {
     const [state, born] = await withStoreErrors(() =>
@@ -80,12 +84,12 @@ export class RedisOutputStore implements OutputStore {
     });
   }
 
-  readonly read = batched(BATCH_SIZE, async (queries: readonly ReadQuery[]) => {
+  async #readBatch(queries: readonly ReadQuery[]) {
     const args: Argument[] = [this.#keys.prefix, PAGE_RECORDS, PAGE_BYTES];
     for (const { channel, id, root = '', after, since, ignoresGap } of queries)
       args.push(channel, id, root, after, since * 1000 - 1, ignoresGap ? 1 : 0);
     return ((await runScript(this.#redis, scripts.read, args)) as string[]).map(toPage);
-  });
+  }
 
   async takeUnmerged(ageMs: number): Promise<readonly Unmerged[]> {
     const replies = await runScript(this.#redis, scripts.unmerged, [this.#keys.prefix, ageMs]);

@@ -12,9 +12,6 @@ export const MAX_LOG_LINES = 1000;
 /** How often a manager checks output that it cannot delete yet, at least. */
 export const RECHECK_MS = 600_000;
 
-/** Whether the JSON of a chunk begins the answer of a model. */
-export const beginsAnswer = (json: string): boolean => json.includes('"type":"start-step"');
-
 export const sizeOf = (items: readonly string[]): number =>
   items.reduce((sum, item) => sum + Buffer.byteLength(item) + ITEM_OVERHEAD, 0);
 

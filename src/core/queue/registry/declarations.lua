@@ -1,5 +1,4 @@
--- The limits that agents declare on a capability, which the task scripts apply (admission/declared.lua). The model is
--- MemoryRegistryWorld.updateDeclared.
+-- The limits that agents declare on a capability, which the task scripts apply (admission/declared.lua).
 --
 -- In effect is the union of the declarations of the agents that offer the capability. It outlasts the last of them, so
 -- that tasks stay limited across a restart.

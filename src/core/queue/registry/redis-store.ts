@@ -1,10 +1,10 @@
 // The AgentStore on Redis: agents, their load, and expired leases. Each method calls a script in this folder.
 
 import type { Redis } from 'ioredis';
-import { batched } from '../../../base/async/batch.js';
 import { isAlive, keepsStoreConnection } from '../../../base/instances.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
+import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../../base/time/clock.js';
@@ -77,7 +77,7 @@ export class RedisAgentStore implements AgentStore {
     this.#clock = options.clock ?? systemClock;
     this.#random = options.random ?? systemRandom;
     this.#now = options.now;
-    const reserve = batched<Parameters<AgentStore['reserve']>, Choice>(TASKS_PER_RESERVE, (items) =>
+    const reserve = batchedOn<Parameters<AgentStore['reserve']>, Choice>(redis, TASKS_PER_RESERVE, (items) =>
       this.#reserveBatch(items),
     );
     this.reserve = (...request) => reserve(request);

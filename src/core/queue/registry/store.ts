@@ -1,4 +1,4 @@
-// The registry store interface: agents, their leases and their queues. Implemented on Redis and in memory.
+// The registry store interface: agents, their leases and their queues.
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
@@ -95,7 +95,7 @@ export interface AgentStore {
    */
   setLent(instance: string, count: number): Promise<void>;
   /**
-   * Atomically reserves a slot for a task at the best agent that may take it (agent-rules.ts), in place of an
+   * Atomically reserves a slot for a task at the best agent that may take it (admission/agents.lua), in place of an
    * earlier reservation. With `isLost`, the earlier agent is not blamed for the missing claim.
    * A task with a route that gets no slot is 'listed': it waits in the route's
    * pick list, and needs no further call.

@@ -1,5 +1,4 @@
--- Decides which release runs a task. docs/guides/releases.md states the rules, and tasks/memory/choice.ts is the
--- model. Part of lazy.pins.
+-- Decides which release runs a task. docs/guides/releases.md states the rules. Part of lazy.pins.
 
 -- @include core/queue/tasks/redis/lua/common
 -- @include run-choices

@@ -1,4 +1,4 @@
--- Pins tasks to releases. A lazy module of the task scripts, used as lazy.pins; tasks/memory/pins.ts is its model.
+-- Pins tasks to releases. A lazy module of the task scripts, used as lazy.pins.
 
 -- @include core/queue/tasks/redis/lua/common
 -- @include choice

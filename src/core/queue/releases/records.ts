@@ -5,7 +5,7 @@
 import type { ReleaseRecord } from './store.js';
 
 /** Follows a capability in the offers, once another agent could take its work after a rollback. */
-export const RELIEVED = '?#relieved';
+const RELIEVED = '?#relieved';
 
 export interface Share {
   firstSeenAt: number;
@@ -37,13 +37,13 @@ export function parseRelease(text: string, offers: readonly string[]): StoredRel
   };
 }
 
-export const isRolledBack = ({ note }: Share): boolean => note.includes('"rolledBack":');
+const isRolledBack = ({ note }: Share): boolean => note.includes('"rolledBack":');
 
 /** undefined: the capability belongs to the first service, or to none. */
-export const serviceIn = ({ services }: StoredRelease, capability: string): StoredService | undefined =>
+const serviceIn = ({ services }: StoredRelease, capability: string): StoredService | undefined =>
   services.find(({ capabilities }) => Object.hasOwn(capabilities, capability));
 
-export const firstCapabilities = (release: StoredRelease): string[] =>
+const firstCapabilities = (release: StoredRelease): string[] =>
   [...release.offers].filter((offer) => !offer.includes('?') && serviceIn(release, offer) === undefined);
 
 /** One for each service. */

@@ -1,4 +1,4 @@
--- Writes the records of releases, and assigns capabilities to their services. registry/memory-fleet.ts is its model.
+-- Writes the records of releases, and assigns capabilities to their services.
 
 -- @include core/queue/registry/common
 -- @include records

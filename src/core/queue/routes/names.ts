@@ -38,13 +38,6 @@ export function writeTraits({ release, tags, capabilities }: AgentCard, kind: Ag
 /** The card of an HTTP agent may have any string as a version. */
 export const writeVersion = (version: string): string => writeTags([version]) || '%';
 
-/** Capability names cannot contain '?'. */
-export const isRoute = (pickList: string): boolean => pickList.includes('?');
-
-export function writeRoute({ capability, tags, release, isDrawn, version, rejectedBy, agent }: Needs): string {
-  return `${capability}?${[tags, `${isDrawn ? '~' : ''}${release ?? ''}`, version, rejectedBy, agent].join(';')}`;
-}
-
 /** The release that dispatch has chosen for the unpinned tasks of a pick list. */
 export const chosenRelease = (pickList: string | null | undefined): string | undefined =>
   /^[^;]*;~([^;]*)/.exec(pickList ?? '')?.[1];

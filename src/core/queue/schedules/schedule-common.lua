@@ -22,7 +22,6 @@ local function is_unfinished(id)
   return state and state ~= 'completed' and state ~= 'dead' and state ~= 'cancelled'
 end
 
--- Must match MAX_EARLIER_TASKS in tasks/memory/schedules.ts.
 local MAX_EARLIER_TASKS = 100
 
 -- Adds a task to those whose trees the next occurrence must not overlap. A full list drops its oldest finished task, or

@@ -1,4 +1,4 @@
-// Converts stored tasks and runs to the records that clients see. Shared by the Redis and in-memory stores.
+// Converts stored tasks and runs to the records that clients see.
 
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';

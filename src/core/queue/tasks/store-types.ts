@@ -670,7 +670,7 @@ export interface DueTask {
   readonly checks: number;
   /** Set if its queue has delivered a message that was published at least this much later than its own. */
   readonly overtakenByMs?: number;
-  /** It is unconfirmed, but has been ready for less than LATE_CONFIRM_MS. */
+  /** It is unconfirmed, but has been ready for less than LATE_CONFIRM_MS (due.lua). */
   readonly isRecent?: true;
   /** Its message was sent over REORDER_MS after it became ready, so it is queued behind younger tasks. */
   readonly isRequeued?: true;

@@ -1,10 +1,10 @@
 // The WorkflowStore on Redis. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
-import { batched } from '../../../base/async/batch.js';
 import { chronologicalKey } from '../../../base/paging.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
+import { batchedOn } from '../../../base/redis/in-process.js';
 import { scanHash, scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, counted, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -54,8 +54,8 @@ export class RedisWorkflowStore implements WorkflowStore {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;
-    this.#write = batched(BATCH, (changes) => this.#run('write', counted(changes)) as Promise<Reply[]>);
-    this.#find = batched(FIND_BATCH, (ids) => this.#findEach(ids), Number.POSITIVE_INFINITY);
+    this.#write = batchedOn(redis, BATCH, (changes) => this.#run('write', counted(changes)) as Promise<Reply[]>);
+    this.#find = batchedOn(redis, FIND_BATCH, (ids) => this.#findEach(ids), Number.POSITIVE_INFINITY);
   }
 
   #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {

@@ -7,11 +7,13 @@ import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { openAccess } from '../../../core/queue/access/open.js';
-import { MemoryAgentStore } from '../../../core/queue/registry/memory-store.js';
+import type { AgentCard } from '../../../core/queue/registry/contract.js';
+import type { AgentStore } from '../../../core/queue/registry/store.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import { notify } from '../../../core/queue/tasks/memory/moves.js';
 import { rescueAll } from '../../../core/queue/tasks/recovery/rescuer.js';
+import type { StoreNotice } from '../../../core/queue/tasks/store-types.js';
 import { startApi } from '../../api/api.js';
+import { StoredData } from '../stored-data.js';
 import { SkippingClock } from './skipping-clock.js';
 import { TimeSkipper } from './time-skipper.js';
 
@@ -26,17 +28,16 @@ const SETTINGS = {
   MUSTER_STREAM_RETENTION_MS: String(RETENTION_MS),
 };
 
-/** Registers a faked capability only for the agent that fakes it. */
-class FakingAgentStore extends MemoryAgentStore {
-  /** By capability: the agent that fakes it. */
-  readonly fakes = new Map<string, string>();
-
-  override join(...[card, ...rest]: Parameters<MemoryAgentStore['join']>): ReturnType<MemoryAgentStore['join']> {
-    const capabilities = card.capabilities.filter(
-      ({ name }) => (this.fakes.get(name) ?? card.agent_id) === card.agent_id,
-    );
-    return super.join({ ...card, capabilities }, ...rest);
-  }
+/** Makes the store register a faked capability only for the agent that fakes it. `fakes`: that agent, by capability. */
+function honourFakes(agents: AgentStore, fakes: ReadonlyMap<string, string>): void {
+  const allowed = (card: AgentCard): AgentCard => ({
+    ...card,
+    capabilities: card.capabilities.filter(({ name }) => (fakes.get(name) ?? card.agent_id) === card.agent_id),
+  });
+  const join = agents.join.bind(agents);
+  const joinIfFree = agents.joinIfFree.bind(agents);
+  agents.join = (card, ...rest) => join(allowed(card), ...rest);
+  agents.joinIfFree = (card, ...rest) => joinIfFree(allowed(card), ...rest);
 }
 
 export interface ServedWorld {
@@ -58,23 +59,25 @@ export async function serveWorld(onFailure: (message: string) => void): Promise<
   const clock = new SkippingClock();
   const world = new MemoryWorld({ clock, retentionMs: RETENTION_MS });
   const time = new TimeSkipper(clock, world);
-  const agents = new FakingAgentStore(world.agents, world.random);
+  const data = new StoredData(world);
+  const fakes = new Map<string, string>();
   const managerPorts = portsOf(world);
   const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
-  const ports = { ...portsOf(world), agents };
+  const ports = portsOf(world);
+  honourFakes(ports.agents, fakes);
   const instance = await Instance.open(ports, config, 'api');
   const client = new Client(instance, () => instance.close());
   const authenticator = openAccess(config, ports.apiKeys, clock, true);
   const api = await startApi(client, { host: '127.0.0.1', port: 0, authenticator });
 
   const crash = async (task: string): Promise<void> => {
-    const { model } = world.tasks;
-    const record = model.tasks.get(task);
-    if (record === undefined) throw TaskNotFound(task);
+    const record = data.task(task);
+    if (record.state === undefined) throw TaskNotFound(task);
     if (record.state !== 'running')
       throw InvalidInput('The crash', `task '${task}' is ${record.state}; wait until it runs, or crash after a step`);
     // Ends the agent's heartbeat, so that the next one lists its attempts. The task's id could abort the next attempt.
-    notify(model, record.holder!, { kind: 'cancel', id: '', reason: 'crash' });
+    const notice: StoreNotice = { kind: 'cancel', id: '', reason: 'crash' };
+    world.server.execute(['PUBLISH', data.keys.instanceChannel(record.holder!), JSON.stringify([notice])]);
     const { taskCommands, emitter } = instance;
     await rescueAll({ tasks: ports.tasks, taskCommands, emitter }, record.holder!, 'agent_gone', { own: true });
   };
@@ -96,12 +99,12 @@ export async function serveWorld(onFailure: (message: string) => void): Promise<
     crash,
     crashAfter: (step) => void crashPoints.push(step),
     fake(capability, agent) {
-      if (world.agents.offering(capability) > 0)
+      if (data.isOffered(capability))
         throw InvalidInput(
           `The fake of '${capability}'`,
           'a running agent offers it; fake it before that agent starts',
         );
-      agents.fakes.set(capability, agent);
+      fakes.set(capability, agent);
     },
     async close() {
       const stopped = api.stop();

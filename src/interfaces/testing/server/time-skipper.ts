@@ -5,7 +5,8 @@
 import type { MemoryWorld } from '../../../app/memory-stores.js';
 import { sleep, systemClock } from '../../../base/time/clock.js';
 import { TIMEOUT_GRACE_MS } from '../../../core/queue/tasks/recovery/rescuer.js';
-import { nextStoredDeadline } from '../simulation/fast-forward.js';
+import { StoredData } from '../stored-data.js';
+import { extendLeases, extendLocks, nextStoredDeadline, releaseDueRetries, renewedLocks } from '../stored-times.js';
 import type { SkippingClock } from './skipping-clock.js';
 
 /** One poll can leave work for another, so the world is idle only after several rounds without a change. */
@@ -23,13 +24,15 @@ export interface Activity {
 
 export class TimeSkipper {
   readonly #clock: SkippingClock;
-  readonly #world: MemoryWorld;
+  readonly #broker: MemoryWorld['broker'];
+  readonly #data: StoredData;
   /** By work: its phase, and since when it has been in it, in real time. */
   #seen = new Map<string, { readonly phase: string; readonly since: number }>();
 
   constructor(clock: SkippingClock, world: MemoryWorld) {
     this.#clock = clock;
-    this.#world = world;
+    this.#broker = world.broker;
+    this.#data = new StoredData(world);
   }
 
   /** Runs the background services for a few milliseconds, and reports what is left to do. */
@@ -37,10 +40,10 @@ export class TimeSkipper {
     const before = this.#taskStates();
     let isIdle = true;
     for (let round = 0; round < QUIET_ROUNDS && isIdle; round++) {
-      this.#releaseDueRetries();
+      releaseDueRetries(this.#data);
       this.#clock.hurry();
       await sleep(systemClock, ROUND_MS);
-      await this.#observeWork();
+      this.#observeWork();
       const now = systemClock.monotonic();
       isIdle =
         this.#taskStates() === before && [...this.#seen.values()].every(({ since }) => now - since >= patienceMs);
@@ -56,33 +59,27 @@ export class TimeSkipper {
   }
 
   skip(ms: number): void {
-    const { agents, locks } = this.#world;
-    agents.extendLeases(ms);
-    for (const ticket of this.#renewedLocks()) locks.endAt(ticket, ticket.endsAt! + ms);
+    extendLocks(this.#data, ms);
+    extendLeases(this.#data, ms);
     this.#clock.skip(ms);
   }
 
-  #renewedLocks() {
-    const { agents, locks } = this.#world;
-    return [...locks.tickets.values()].filter(
-      ({ endsAt, kept, instance }) => endsAt !== undefined && kept !== true && agents.alive(instance),
-    );
-  }
-
   #taskStates(): string {
-    return Array.from(this.#world.tasks.model.tasks.values(), ({ state, token }) => `${state} ${token}`).join();
+    return Array.from(this.#data.tasks().values(), ({ state, token }) => `${state} ${token}`).join();
   }
 
-  async #observeWork(): Promise<void> {
-    const { tasks, agents, votes, broker } = this.#world;
+  #observeWork(): void {
+    const data = this.#data;
+    const { keys } = data;
     const phases = new Map<string, string>();
-    for (const [id, { state, token, withheldBy, task }] of tasks.model.tasks) {
-      const isClaimable = state === 'ready' && withheldBy === undefined && agents.offering(task.capability) > 0;
+    for (const [id, { state, token, withheld_by, capability }] of data.tasks()) {
+      const isClaimable = state === 'ready' && withheld_by === undefined && data.isOffered(capability!);
       if (state === 'running' || isClaimable) phases.set(`task ${id}`, `${state} ${token}`);
     }
-    for (const { queue, unsettled } of broker.depths()) if (unsettled > 0) phases.set(`a message of ${queue}`, '');
-    for (const voter of agents.owners.values())
-      for (const { id } of await votes.list({ waitingFor: voter, limit: 100 })) phases.set(`vote ${id}`, voter);
+    for (const { queue, unsettled } of this.#broker.depths())
+      if (unsettled > 0) phases.set(`a message of ${queue}`, '');
+    for (const voter of Object.values(data.hash(keys.owners)))
+      for (const id of data.votesIn(keys.votesDue(voter))) phases.set(`vote ${id}`, voter);
     const since = systemClock.monotonic();
     this.#seen = new Map(
       Array.from(phases, ([work, phase]) => {
@@ -92,24 +89,14 @@ export class TimeSkipper {
     );
   }
 
-  /** A retry waits in a chain of delay queues, and a skip ends only the current link. The store's backstop takes over. */
-  #releaseDueRetries(): void {
-    const { timers, tasks } = this.#world.tasks.model;
-    for (const id of timers.keys()) {
-      const dueAt = tasks.get(id)?.dueAt;
-      if (dueAt !== undefined && dueAt <= this.#clock.now()) timers.set(id, dueAt);
-    }
-  }
-
   #nextDeadline(): number {
-    const { timers, tasks, deadlines } = this.#world.tasks.model;
+    const data = this.#data;
     const now = this.#clock.now();
-    const retries = Array.from(timers.keys(), (id) => tasks.get(id)?.dueAt ?? 0);
-    const timeouts = Array.from(deadlines.values(), (at) => at + TIMEOUT_GRACE_MS);
-    const renewed = new Set(this.#renewedLocks().map(({ ticket }) => ticket));
+    const retries = data.entries(data.keys.timers).map(({ member }) => data.task(member).due_at ?? 0);
+    const timeouts = data.entries(data.keys.deadlines).map(({ score }) => score + TIMEOUT_GRACE_MS);
     return [...retries, ...timeouts].reduce(
       (next, at) => (at > now ? Math.min(next, at) : next),
-      nextStoredDeadline(this.#world, renewed),
+      nextStoredDeadline(data, renewedLocks(data)),
     );
   }
 }

@@ -4,7 +4,6 @@ import { RunningAgent } from '../../../app/agent/agent.js';
 import { Client } from '../../../app/client/client.js';
 import { Instance, type Ports } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
-import type { Stores } from '../../../app/stores.js';
 import type { Bus } from '../../../base/bus/port.js';
 import { type Config, isolatedConfig } from '../../../base/process/config.js';
 import type { AgentOptions } from '../../../core/runtime/agent/agent-options.js';
@@ -40,8 +39,7 @@ export interface Member {
   process: SimulatedProcess;
   bus: Bus;
   busLink: BusLink;
-  /** Also has each store as a field, for `Tampering.ports`. */
-  storeLink: StoreLink & Stores;
+  storeLink: StoreLink;
   /** Set once it has started. */
   client?: Client;
   stop?: () => Promise<void>;
@@ -109,8 +107,7 @@ export class Fleet {
     const process = new SimulatedProcess(name, incarnation, world.time, chance, newSuffix);
     const bus = world.memory.broker.connect(String(process));
     const busLink = new BusLink(process, world, latency, bus);
-    const link = new StoreLink(process, world, latency, world.stores());
-    const storeLink = Object.assign(link, link.stores);
+    const storeLink = new StoreLink(process, world, latency);
     const kind = name.split('-')[0] as Member['kind'];
     const member: Member = { name, kind, process, bus, busLink, storeLink };
     this.members.set(name, member);
@@ -150,11 +147,10 @@ export class Fleet {
 
   #portsOf(member: Member): Ports {
     const { process, busLink, storeLink } = member;
-    const { memory } = this.#deps.world;
     const ports: Ports = {
       ...storeLink.stores,
       bus: busLink,
-      feed: memory.feed,
+      feed: this.#deps.world.feed,
       clock: process.clock,
       random: () => process.chance.next(),
       names: process.names,

@@ -10,6 +10,7 @@ import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
 import { refusePromise } from '../../../base/validation/promises.js';
 import { onWarning } from '../../../core/queue/tasks/attempts/warnings.js';
+import { StoredData } from '../stored-data.js';
 import { FastForward } from './fast-forward.js';
 import { type PendingApproval, pendingApproval } from './pending-approval.js';
 import { Chance } from './seeded-random.js';
@@ -34,7 +35,7 @@ export class ManualWorld {
   private constructor(clock: ManualClock, world: MemoryWorld, client: Client, close: () => Promise<void>) {
     this.clock = clock;
     this.client = client;
-    this.#time = new FastForward(clock, world);
+    this.#time = new FastForward(clock, new StoredData(world));
     this.#close = close;
     onWarning(client.instance.ports.tasks, (warning) => {
       this.warnings.push(warning);

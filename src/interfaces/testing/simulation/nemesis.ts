@@ -143,7 +143,7 @@ export class Nemesis {
   #planRewind(fault: Fault): void {
     const { world } = this.#scene;
     const byMs = Math.min(ms(fault), fault.at);
-    world.time.after(fault.at - byMs, () => world.time.after(byMs, world.remember()));
+    world.time.after(fault.at - byMs, () => world.time.after(byMs, world.server.save()));
   }
 
   #inject(fault: Fault, kind: Exclude<FaultKind, 'rewind'>): void {

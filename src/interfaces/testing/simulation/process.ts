@@ -11,8 +11,6 @@ export class SimulatedProcess {
   readonly clock: Clock;
   readonly names: Names;
   readonly chance: Chance;
-  /** The instances that it registered. */
-  readonly instances = new Set<string>();
   /** Its machine is lost, so its connections were not closed. */
   isVanished = false;
   /** The clock skew, in ms. */

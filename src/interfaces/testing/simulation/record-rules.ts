@@ -1,70 +1,74 @@
-// Builds the history entries for limits, schedules and circuit breakers from the model rather than from responses.
+// The history entries that a script causes, other than changes of tasks. Limits and schedules are read from the data
+// rather than from the reply, so that the history is correct even if the script has a bug.
 
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
-import type { Command } from '../../../core/queue/tasks/memory/machine.js';
-import type { TaskModel } from '../../../core/queue/tasks/memory/model.js';
+import type { Reply } from '../../../base/redis/embedded/replies.js';
+import { LIMIT } from '../../../core/queue/limits/keys.js';
+import type { ScheduleSpec } from '../../../core/queue/schedules/contract.js';
+import { SCHEDULE } from '../../../core/queue/schedules/keys.js';
+import type { StoredData } from '../stored-data.js';
 import type { Entry, EntryOf } from './history.js';
 
-type Unsigned<E> = E extends unknown ? Omit<E, 'at' | 'by'> : never;
-export type RuleEntry = Unsigned<EntryOf<'limit'> | EntryOf<'scheduled'>>;
+export type Unsigned<E = Entry> = E extends unknown ? Omit<E, 'at' | 'by'> : never;
 
-/** The entry for a command. undefined: it changed no limit and no schedule. */
-export function ruleEntryOf(command: Command, result: unknown, model: TaskModel): RuleEntry | undefined {
-  switch (command.do) {
-    case 'setLimit':
-    case 'clearLimit':
-      return limitSeen(model, command.key);
-    case 'putSchedule':
-      return result === 'stored' ? scheduleSeen(model, command.spec.name, 'put') : undefined;
-    case 'changeSchedule':
-      return result === true ? scheduleSeen(model, command.name, command.change) : undefined;
-    case 'fireSchedule': {
-      const { outcome } = result as { outcome: string };
-      if (outcome === 'stale' || outcome === 'waits' || outcome === 'overlaps') return undefined;
-      return { ...scheduleSeen(model, command.step.name, outcome), moment: command.step.moment };
+/** The arguments that all scripts of tasks, limits and schedules begin with. */
+const TASK_PREAMBLE = 3;
+const BREAKER_PREAMBLE = 2;
+/** The outcomes of schedule-fire.lua that leave the schedule as it was. */
+const UNCHANGED = ['stale', 'waits', 'overlaps'];
+
+/** The first comment of each script describes its arguments and its reply. */
+export function entriesOf(data: StoredData, path: string, args: readonly string[], reply: Reply): Unsigned[] {
+  const [subject, ...rest] = args.slice(TASK_PREAMBLE) as [string, ...string[]];
+  switch (path) {
+    case 'core/queue/tasks/redis/lua/settle':
+      return settlements(rest, reply as Reply[]);
+    case 'core/queue/limits/limit-set':
+    case 'core/queue/limits/limit-clear': {
+      const most = data.fields(LIMIT, data.keys.limit(subject)).concurrency;
+      return [{ what: 'limit', key: subject, ...(most !== undefined && { most }) }];
+    }
+    case 'core/queue/schedules/schedule-put':
+      return reply === 'stored' ? [scheduleSeen(data, subject, 'put')] : [];
+    case 'core/queue/schedules/schedule-change':
+      return reply === 1 ? [scheduleSeen(data, subject, rest[0]!)] : [];
+    case 'core/queue/schedules/schedule-fire': {
+      const outcome = outcomeOf(reply);
+      const [_revision, _kind, _decidedOn, moment] = rest;
+      return UNCHANGED.includes(outcome) ? [] : [{ ...scheduleSeen(data, subject, outcome), moment: Number(moment) }];
+    }
+    case 'core/queue/breakers/probe': {
+      const [breaker, holder, leaseMs] = args.slice(BREAKER_PREAMBLE) as [string, string, string];
+      return outcomeOf(reply) === 'granted' ? [{ what: 'probe', breaker, holder, leaseMs: Number(leaseMs) }] : [];
+    }
+    case 'core/queue/breakers/probed': {
+      const [breaker, holder] = args.slice(BREAKER_PREAMBLE) as [string, string];
+      return [{ what: 'probed', breaker, holder }];
     }
     default:
-      return undefined;
+      return [];
   }
 }
 
-function limitSeen(model: TaskModel, key: string): RuleEntry {
-  const most = model.limits.get(key)?.definition?.concurrency;
-  return { what: 'limit', key, ...(most === undefined ? {} : { most }) };
+const outcomeOf = (reply: Reply): string => (Array.isArray(reply) ? reply[0] : reply) as string;
+
+function settlements(args: readonly string[], replies: readonly Reply[]): Unsigned[] {
+  return replies.map((reply, i) => {
+    const [task, token, verdict] = args.slice((i * args.length) / replies.length) as [string, string, string];
+    return { what: 'settled', task, token: Number(token), verdict, outcome: outcomeOf(reply) };
+  });
 }
 
-function scheduleSeen(model: TaskModel, name: string, outcome: string): Unsigned<EntryOf<'scheduled'>> {
-  const record = model.schedules.get(name);
-  const { spec, nextAt, queuedAt, fired = 0, skipped = 0 } = record ?? {};
+function scheduleSeen(data: StoredData, name: string, outcome: string): Unsigned<EntryOf<'scheduled'>> {
+  const { spec, next_at: nextAt, queued_at, fired = 0, skipped = 0 } = data.fields(SCHEDULE, data.keys.schedule(name));
+  const everyMs = (spec as ScheduleSpec | undefined)?.every_ms;
   return {
     what: 'scheduled',
     name,
     outcome,
     fired,
     skipped,
-    queued: queuedAt !== undefined,
-    ...(spec?.every_ms === undefined ? {} : { everyMs: spec.every_ms }),
-    ...(nextAt === undefined ? {} : { nextAt }),
+    queued: queued_at !== undefined,
+    ...(everyMs !== undefined && { everyMs }),
+    ...(nextAt !== undefined && { nextAt }),
   };
-}
-
-/** A breaker store that also records the start and end of probes. */
-export function recordedBreakers(store: BreakerStore, record: (entry: Unsigned<Entry>) => void): BreakerStore {
-  const probe: BreakerStore['probe'] = async (breaker, holder, leaseMs) => {
-    const result = await store.probe(breaker, holder, leaseMs);
-    if (result.outcome === 'granted') record({ what: 'probe', breaker, holder, leaseMs });
-    return result;
-  };
-  const probed: BreakerStore['probed'] = async (breaker, holder, result, more) => {
-    record({ what: 'probed', breaker, holder });
-    return store.probed(breaker, holder, result, more);
-  };
-  return new Proxy(store, {
-    get(target, name) {
-      if (name === 'probe') return probe;
-      if (name === 'probed') return probed;
-      const value = target[name as keyof BreakerStore] as unknown;
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
 }

@@ -7,14 +7,12 @@ import type { Ports } from '../../../app/instance.js';
 import { nextTurn } from '../../../base/async/event-loop.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
 import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
 import { type Violation, violationsOf } from './check.js';
 import { type Fault, isEverywhere } from './faults.js';
 import { Fleet, type Member, type SimulatedAgent } from './fleet.js';
 import type { History } from './history.js';
 import { Nemesis } from './nemesis.js';
-import type { Tamper } from './recorded-store.js';
 import { Chance } from './seeded-random.js';
 import { drained } from './virtual-time.js';
 import type { Latency } from './wire.js';
@@ -63,12 +61,10 @@ export interface SimulationPlan {
 
 /** Plants bugs, to test that the checker finds them. */
 export interface Tampering {
-  /** Alters the task store. */
-  readonly store?: Tamper;
+  /** Edits the Lua scripts of the stores. `path` is that of a script in src/, without the extension. */
+  readonly scripts?: (source: string, path: string) => string;
   /** Alters the ports of a process. */
   readonly ports?: (ports: Ports, member: Member) => Ports;
-  /** Alters the store of the circuit breakers. */
-  readonly breakers?: (store: BreakerStore) => BreakerStore;
 }
 
 export interface SimulationReport {
@@ -97,7 +93,7 @@ export async function simulate(plan: SimulationPlan, tampering: Tampering = {}):
   if (lost !== undefined)
     throw InvalidInput('The plan', `operation '${lost.id}' is for client ${lost.client}, and there are ${clients}`);
   const chance = Chance.of(seed, 'world');
-  const world = new SimulatedWorld(() => chance.next(), tampering.store, tampering.breakers);
+  const world = new SimulatedWorld(() => chance.next(), tampering.scripts);
   const fleet = new Fleet({
     world,
     seed,
@@ -127,7 +123,7 @@ export async function simulate(plan: SimulationPlan, tampering: Tampering = {}):
   while (world.at < endMs) {
     await pass(world, Math.min(endMs, world.at + POLL_MS));
     workload.approveAll();
-    world.endSchedules();
+    await world.endSchedules();
     if (world.isOver(workload.waiting)) break;
   }
   const history = world.history(workload.waiting);
@@ -178,7 +174,7 @@ class Workload {
     if (member.client === undefined) return;
     const by = String(member.process);
     this.#world.record({ at: this.#world.at, by, what: 'asked', operation: id, text });
-    const client = member.client.onBehalfOf({ traceparent: this.#world.tasks.traceparentOf(id) });
+    const client = member.client.onBehalfOf({ traceparent: this.#world.server.traceparentOf(id) });
     try {
       const tasks = await operation.perform(client, (other) => this.#accepted.get(other) ?? []);
       this.#world.record({ at: this.#world.at, by, what: 'answered', operation: id, tasks });
@@ -206,8 +202,9 @@ class Workload {
   approveAll(): void {
     const client = this.#fleet.members.get('client-1')?.client;
     if (client === undefined) return;
-    for (const [id, { state, open }] of this.#world.tasks.model.tasks) {
-      if (state !== 'blocked' || !open.has(APPROVAL) || this.#approving.has(id)) continue;
+    const { server, data } = this.#world;
+    for (const id of server.tasksIn('blocked')) {
+      if (!data.members(data.keys.open(id)).includes(APPROVAL) || this.#approving.has(id)) continue;
       this.#approving.add(id);
       const done = () => void this.#approving.delete(id);
       client.approve(id).then(done, done);

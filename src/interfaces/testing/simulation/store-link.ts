@@ -1,9 +1,10 @@
 // A simulated process's connection to the store. It may be slow, lose messages, break or be partitioned, so the store
 // may execute a call whose response is lost, or whose caller has timed out.
 
-import { isGeneratorFunction } from 'node:util/types';
 import type { Stores } from '../../../app/stores.js';
-import { StoreUnavailable } from '../../../base/errors/errors.js';
+import { nextMicrotask } from '../../../base/async/event-loop.js';
+import type { Transport } from '../../../base/redis/embedded/connection.js';
+import type { Reply } from '../../../base/redis/embedded/replies.js';
 import type { SimulatedProcess } from './process.js';
 import { type Latency, Wire } from './wire.js';
 import type { SimulatedWorld } from './world.js';
@@ -17,9 +18,7 @@ interface Call {
   watch(): void;
 }
 
-type Method = (...args: unknown[]) => unknown;
-
-export class StoreLink {
+export class StoreLink implements Transport {
   /** Every store, as the process sees it through this connection. */
   readonly stores: Stores;
   /** The fractions of calls, responses and notifications that are lost, 0 to 1. */
@@ -32,7 +31,7 @@ export class StoreLink {
   readonly #calls = new Set<Call>();
   readonly #latency: Latency;
 
-  constructor(process: SimulatedProcess, world: SimulatedWorld, latency: Latency, stores: Stores) {
+  constructor(process: SimulatedProcess, world: SimulatedWorld, latency: Latency) {
     this.#process = process;
     this.#world = world;
     this.#latency = latency;
@@ -40,18 +39,13 @@ export class StoreLink {
     this.#to = wire();
     this.#from = wire();
     this.#notices = wire();
-    const linked = Object.entries(stores).map(([name, store]) => [name, this.#over(store)]);
-    this.stores = Object.fromEntries(linked);
-    const { agents } = this.stores;
-    const { beat, join } = agents;
-    agents.beat = (instance, ...rest) => {
-      world.belongs(process, instance);
-      return beat(instance, ...rest);
-    };
-    agents.join = (card, instance, ...rest) => {
-      world.belongs(process, instance);
-      return join(card, instance, ...rest);
-    };
+    const random = (): number => process.chance.next();
+    const { stores, close } = world.memory.connect({ transport: this, clock: process.clock, random });
+    this.stores = stores;
+    process.onDeath(() => {
+      // The server cannot tell that a machine is lost, and keeps its subscriptions.
+      if (!process.isVanished) void close();
+    });
   }
 
   /** Holds messages in the given directions until heal(). 'from' covers responses and notifications. */
@@ -79,43 +73,16 @@ export class StoreLink {
     for (const wire of [this.#to, this.#from, this.#notices]) wire.latency = latency;
   }
 
-  #over(store: Readonly<Record<string, unknown>>): object {
-    const over: Record<string, unknown> = {};
-    // Wraps methods of the class, and functions in fields.
-    for (const name of [...Object.getOwnPropertyNames(Object.getPrototypeOf(store)), ...Object.keys(store)]) {
-      if (name === 'constructor') continue;
-      const member = store[name];
-      over[name] = typeof member === 'function' ? this.#wrapMethod(store, member as Method) : member;
-    }
-    return over;
-  }
-
-  #wrapMethod(store: object, method: Method): Method {
-    const bound = method.bind(store);
-    if (isGeneratorFunction(method)) return (...args) => this.#pages(bound(...args) as AsyncIterator<unknown>);
-    return (...args) => {
-      const sent = args.map((arg) => (typeof arg === 'function' ? this.#wrapListener(arg as Method) : arg));
-      return this.#call(() => bound(...sent) as Promise<unknown>);
-    };
-  }
-
-  /** Each page of a listing is a call of its own. */
-  #pages(pages: AsyncIterator<unknown>): AsyncIterable<unknown> {
-    return { [Symbol.asyncIterator]: () => ({ next: () => this.#call(() => pages.next()) }) };
-  }
-
-  #wrapListener(listener: Method): Method {
-    return (...notice) => {
-      if (this.#process.isDead || this.#world.isStoreDown || this.#lost(this.loss.notices)) return;
-      this.#notices.send(() => this.#process.run(() => listener(...notice)));
-    };
+  push(deliver: () => void): void {
+    if (this.#process.isDead || this.#world.isStoreDown || this.#lost(this.loss.notices)) return;
+    this.#notices.send(() => nextMicrotask(() => this.#process.run(deliver)));
   }
 
   #lost(share: number): boolean {
     return share > 0 && this.#process.chance.hit(share);
   }
 
-  #call<T>(perform: () => Promise<T>): Promise<T> {
+  request(execute: () => Reply): Promise<Reply> {
     const { clock } = this.#process;
     return new Promise((resolve, reject) => {
       if (this.#process.isDead || this.#world.isEndless()) return;
@@ -126,7 +93,7 @@ export class StoreLink {
         how();
       };
       const call: Call = {
-        fail: (why) => end(() => this.#process.run(() => reject(StoreUnavailable(why)))),
+        fail: (why) => end(() => this.#process.run(() => reject(new Error(why)))),
         watch: () => {
           cancel ??= clock.after(COMMAND_TIMEOUT_MS, () => call.fail('the command timed out'));
         },
@@ -143,14 +110,15 @@ export class StoreLink {
       };
       this.#to.send(() => {
         if (this.#world.isStoreDown) {
-          respond(() => reject(StoreUnavailable('it is down')));
+          respond(() => reject(new Error('it is down')));
           return;
         }
-        this.#world.caller = this.#process;
-        perform().then(
-          (value) => respond(() => resolve(value)),
-          (error) => respond(() => reject(error)),
-        );
+        try {
+          const reply = this.#world.server.calledBy(String(this.#process), execute);
+          respond(() => resolve(reply));
+        } catch (error) {
+          respond(() => reject(error));
+        }
       });
     });
   }

@@ -1,18 +1,15 @@
 // Everything that the processes of a simulation share: the time, the broker, the store and the history.
 
-import { MemoryWorld, memoryStores } from '../../../app/memory-stores.js';
+import { MemoryWorld } from '../../../app/memory-stores.js';
 import type { Stores } from '../../../app/stores.js';
 import { malformedQueue } from '../../../base/bus/topology.js';
 import type { Random } from '../../../base/time/clock.js';
-import { hasWaiting } from '../../../core/queue/admission/memory/capacity.js';
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
-import { MemoryScheduleStore } from '../../../core/queue/schedules/memory-store.js';
-import type { TaskModel } from '../../../core/queue/tasks/memory/model.js';
-import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
+import type { FeedStore } from '../../../core/queue/events/store.js';
+import { SCHEDULE } from '../../../core/queue/schedules/keys.js';
+import { StoredData } from '../stored-data.js';
 import type { Entry, History } from './history.js';
-import type { SimulatedProcess } from './process.js';
-import { recordedBreakers } from './record-rules.js';
-import { RecordedTaskWorld, type Tamper } from './recorded-store.js';
+import { RecordedServer, type ScriptEdit } from './recorded-server.js';
+import { storedResidue } from './residue.js';
 import { VirtualTime } from './virtual-time.js';
 
 /** More store calls than this within one ms indicate an infinite loop. */
@@ -20,28 +17,26 @@ const MAX_CALLS_PER_MS = 3000;
 
 export class SimulatedWorld {
   readonly time = new VirtualTime();
-  readonly tasks: RecordedTaskWorld;
+  readonly server: RecordedServer;
+  readonly data: StoredData;
+  /** No fault affects it. */
+  readonly feed: FeedStore;
   readonly memory: MemoryWorld;
   readonly entries: Entry[] = [];
   isStoreDown = false;
   #moment = 0;
   #callsNow = 0;
   #peakCalls = 0;
-  /** The process whose call the store is executing. */
-  caller: SimulatedProcess | undefined;
+  /** Without faults. */
+  readonly stores: Stores;
 
-  readonly #tamperBreakers: (store: BreakerStore) => BreakerStore;
-
-  constructor(random: Random, tamper?: Tamper, tamperBreakers = (store: BreakerStore): BreakerStore => store) {
-    this.#tamperBreakers = tamperBreakers;
-    this.tasks = new RecordedTaskWorld({
-      clock: this.time,
-      startedAt: this.time.startedAt,
-      record: (entry) => this.entries.push(entry),
-      caller: () => String(this.caller ?? ''),
-      tamper,
-    });
-    this.memory = new MemoryWorld({ clock: this.time, random, tasks: this.tasks });
+  constructor(random: Random, edit?: ScriptEdit) {
+    this.server = new RecordedServer(this.time, random, (entry) => this.record(entry), edit);
+    this.memory = new MemoryWorld({ clock: this.time, random, server: this.server });
+    this.data = new StoredData(this.memory);
+    const { stores, feed } = this.memory.connect();
+    this.stores = stores;
+    this.feed = feed;
   }
 
   /**
@@ -65,51 +60,17 @@ export class SimulatedWorld {
     return this.time.monotonic();
   }
 
-  /** The stores of a process, without the faults of its connection. */
-  stores(): Stores {
-    const stores = memoryStores(this.memory);
-    const breakers = recordedBreakers(this.#tamperBreakers(stores.breakers), (entry) =>
-      this.record({ at: this.at, by: String(this.caller ?? ''), ...entry }),
-    );
-    return { ...stores, breakers };
-  }
-
   /** Pauses all schedules after the load, since the simulation would never end otherwise. */
-  endSchedules(): void {
-    this.caller = undefined;
-    const schedules = new MemoryScheduleStore(this.tasks);
-    for (const { spec, paused } of this.tasks.model.schedules.values()) if (!paused) void schedules.pause(spec.name);
-  }
-
-  /** Registers that an instance belongs to a process. When the process dies, its notices from the store end. */
-  belongs(process: SimulatedProcess, instance: string): void {
-    if (process.instances.has(instance)) return;
-    process.instances.add(instance);
-    process.onDeath(() => {
-      if (!process.isVanished) this.memory.agents.cut(instance);
-    });
-  }
-
-  /** Saves the state of the store. The returned function restores it. */
-  remember(): () => void {
-    const tasks: TaskModel = this.tasks.snapshot();
-    const agents = this.memory.agents.remember();
-    const breakers = this.memory.breakers.remember();
-    const locks = this.memory.locks.remember();
-    const at = this.at;
-    return () => {
-      const { gone, back } = this.tasks.restore(tasks);
-      agents();
-      breakers();
-      locks();
-      this.record({ at: this.at, by: '', what: 'rewound', byMs: this.at - at, gone, back });
-    };
+  async endSchedules(): Promise<void> {
+    const { data } = this;
+    for (const { member: name } of data.entries(data.keys.schedules))
+      if (!data.fields(SCHEDULE, data.keys.schedule(name)).paused) await this.stores.schedules.pause(name);
   }
 
   /** Whether all tasks have ended, nothing is left of them in queues and lists, and no client waits. */
   isOver(waiting: readonly string[]): boolean {
     if (waiting.length > 0) return false;
-    for (const { state } of this.tasks.model.tasks.values()) if (!isFinalState(state)) return false;
+    if (this.server.hasUnfinishedTask()) return false;
     // A dead letter that is being read is not in its queue at this moment, and returns to it.
     const reading = this.memory.broker
       .depths()
@@ -119,25 +80,9 @@ export class SimulatedWorld {
 
   /** Unexpected leftovers in lists and queues. */
   residue(): string[] {
-    const { model } = this.tasks;
-    const sizes: Record<string, number> = {
-      outbox: model.ready.reduce((sum, index) => sum + index.size, 0),
-      timers: model.timers.size,
-      deadlines: model.deadlines.size,
-      releasing: model.releasing.size,
-      dependents: model.dependents.size,
-      burying: model.burying.size,
-      reviving: model.reviving.size,
-      held: model.held.size,
-      slots: [...model.using.values()].reduce((sum, tasks) => sum + tasks.size, 0),
-      lines: [...model.limits.keys()].filter((key) => hasWaiting(model, key)).length,
-      invitations: model.invitations.size,
-      refills: model.refills.size,
-      // Only keys that are held for a given time may outlive their task.
-      uniques: [...model.uniques.keys()].filter((digest) => !model.windows.has(digest)).length,
-      reserved: [...this.memory.agents.reserved.values()].reduce((sum, tasks) => sum + tasks.size, 0),
-    };
+    const sizes = storedResidue(this.data);
     if (this.#peakCalls > MAX_CALLS_PER_MS) sizes['calls in one moment'] = this.#peakCalls;
+    for (const failure of this.server.failures) sizes[failure] = (sizes[failure] ?? 0) + 1;
     const store = Object.entries(sizes).filter(([, size]) => size > 0);
     const queues = this.memory.broker.depths().flatMap(({ queue, ready, unsettled, stranded }) => {
       const all = ready + unsettled + stranded;

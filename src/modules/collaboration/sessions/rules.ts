@@ -30,12 +30,6 @@ export function confidenceOf(weights: readonly Weight[], expertise: ReadonlyMap<
 /** Normalizes case and whitespace, so that equivalent questions compare equal. */
 export const sameQuestion = (question: string): string => question.trim().toLowerCase().replace(/\s+/g, ' ');
 
-/** Whether two call ids ('<task>/<attempt>/...') belong to different attempts of one task. ask.lua does the same. */
-export function areAttempts(call: string, other = ''): boolean {
-  const [[task, attempt, ...more], [otherTask, otherAttempt]] = [call.split('/'), other.split('/')];
-  return more.length > 0 && task === otherTask && attempt !== otherAttempt;
-}
-
 /** The sort order of session lists: most recently changed first. */
 export const isBefore = (
   { changedAt, id }: Pick<StoredSummary, 'changedAt' | 'id'>,

@@ -9,9 +9,6 @@ import type { Action, ActionStatus, ActionType, Category, Finding } from './cont
 
 /** The capacity of a session. Must match `common.lua`. */
 export const SESSION_LIMITS = { participants: 500, findings: 100_000, actions: 10_000, questions: 10_000 } as const;
-/** How long an agent's expertise is kept after its last finding was judged. */
-export const EXPERTISE_MS = 90 * 86_400_000;
-
 export interface NewSession extends Marked {
   readonly topic: string;
   /** The tenant of the task that starts it. */

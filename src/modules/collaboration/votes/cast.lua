@@ -1,5 +1,4 @@
--- Counts a ballot, and ends the vote if the remaining ballots cannot change its result. Mirrors
--- modules/collaboration/votes/rules.ts.
+-- Counts a ballot, and ends the vote if the remaining ballots cannot change its result.
 --
 -- ARGV[4..]: id, voter, choice: "yes" | "no" | "abstain", ballot: JSON, untrusted: JSON | '',
 --   whether it counts after the decision: 1 | 0

@@ -60,9 +60,6 @@ export interface VoteQuery {
   readonly limit: number;
 }
 
-/** How long after its end a vote is kept for a task that has not read its result. sweep.lua has the same value. */
-export const KEPT_MS = 90 * 86_400_000;
-
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
 export interface VoteStore {
   /**

@@ -2,7 +2,7 @@
 import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import { systemClock } from '../../../base/time/clock.js';
+import { type Clock, systemClock } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import type { Proposals, RetentionPolicy, RetentionStore } from '../../../core/ports/retention/store.js';
 import { EPOCH } from '../../../core/queue/tasks/keys.js';
@@ -14,25 +14,27 @@ const REFRESH_MS = 10_000;
 export class RedisRetentionStore implements RetentionStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  readonly #clock: Clock;
   #known: RetentionPolicy;
   #readAt = Number.NEGATIVE_INFINITY;
 
   /** `own`: the settings of this process. */
-  constructor(redis: Redis, keys: CoreKeys, own: RetentionPolicy) {
+  constructor(redis: Redis, keys: CoreKeys, own: RetentionPolicy, clock: Clock = systemClock) {
+    this.#clock = clock;
     this.#redis = redis;
     this.#keys = keys;
     this.#known = own;
   }
 
   async policy(): Promise<RetentionPolicy> {
-    this.#readAt = systemClock.monotonic();
+    this.#readAt = this.#clock.monotonic();
     this.#known = longest(Object.values(await this.proposals())) ?? this.#known;
     return this.#known;
   }
 
   get known(): RetentionPolicy {
     // If Redis is unavailable, the caller's own command reports that, and a later call reads the policy.
-    if (systemClock.monotonic() - this.#readAt >= REFRESH_MS) this.policy().catch(() => undefined);
+    if (this.#clock.monotonic() - this.#readAt >= REFRESH_MS) this.policy().catch(() => undefined);
     return this.#known;
   }
 

@@ -80,7 +80,7 @@ export interface TaskSnapshot {
   readonly slots: readonly string[];
   /** The wait queues that it is in, as `p<class>:{<limit>}:<tenant>`, and whether that tenant is in the round-robin. */
   readonly lines: readonly { readonly line: string; readonly turn: boolean }[];
-  /** Its lock state; see TaskLocks.placeOf. */
+  /** Whether it waits for its locks, or has none, all or a part of them. */
   readonly locks: 'waits' | 'none' | 'kept' | 'part';
   /** Only for a task that needs a lane: where it waits if it is the head, and whether it is in an intact lane. */
   readonly lane?: { readonly waitsAt?: string; readonly isIn: boolean };

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { CLASSES } from '../../../base/bus/names.js';
 import { writeAll } from '../../../base/redis/commands.js';
+import { isInProcess } from '../../../base/redis/in-process.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -50,7 +51,8 @@ export class RedisOverviewStore implements OverviewStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', 0, ...args]);
   }
 
-  server(): ReturnType<OverviewStore['server']> {
+  async server(): ReturnType<OverviewStore['server']> {
+    if (isInProcess(this.#redis)) return undefined;
     return withStoreErrors(async () => {
       const info = await readInfo(this.#redis);
       if (info.cluster_enabled !== '1') return { info };
@@ -62,7 +64,8 @@ export class RedisOverviewStore implements OverviewStore {
     }, 'info');
   }
 
-  async memory(): Promise<MemoryUse> {
+  async memory(): Promise<MemoryUse | undefined> {
+    if (isInProcess(this.#redis)) return undefined;
     const reported = await this.#reportedMemory();
     if (reported.max > 0) return reported;
     return withStoreErrors(async () => {

@@ -37,9 +37,9 @@ export interface Running {
 
 /** Read-only, except for recordMemory(). Methods reject with STORE_UNAVAILABLE. */
 export interface OverviewStore {
-  /** The status that Redis reports. undefined for the in-memory store. */
+  /** The status that Redis reports. undefined for an embedded server. */
   server(): Promise<RedisServer | undefined>;
-  /** The memory of the Redis that holds a partition. Default: the fullest one. undefined for the in-memory store. */
+  /** The memory of the Redis that holds a partition. Default: the fullest one. undefined for an embedded server. */
   memory(partition?: number): Promise<NodeMemory | undefined>;
   /**
    * Stores the used memory and its limit for the watermark, if scripts cannot read them. `limit` applies if Redis

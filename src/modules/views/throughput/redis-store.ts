@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import { systemClock } from '../../../base/time/clock.js';
+import { type Clock, systemClock } from '../../../base/time/clock.js';
 import { replies } from '../../../core/queue/tasks/redis/reading.js';
 import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
@@ -14,8 +14,10 @@ import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, type Thro
 export class RedisThroughputStore implements ThroughputStore {
   readonly #redis: Redis;
   readonly #keys: ThroughputKeys;
+  readonly #clock: Pick<Clock, 'now'>;
 
-  constructor(redis: Redis, keys: ThroughputKeys) {
+  constructor(redis: Redis, keys: ThroughputKeys, clock: Pick<Clock, 'now'> = systemClock) {
+    this.#clock = clock;
     this.#redis = redis;
     this.#keys = keys;
   }
@@ -51,7 +53,7 @@ export class RedisThroughputStore implements ThroughputStore {
     );
     await writeAll(this.#redis, this.#keys.prefix, [
       ...fields,
-      ['PEXPIRE', key, expiryOf(range, period) - systemClock.now()],
+      ['PEXPIRE', key, expiryOf(range, period) - this.#clock.now()],
     ]);
   }
 

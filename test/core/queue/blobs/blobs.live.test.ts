@@ -1,4 +1,5 @@
 // Finding and verifying the blob store, and deleting blobs, on real servers and a directory.
+
 import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,6 @@ import { keysFor } from '../../../../src/app/catalog.js';
 import { redisStores } from '../../../../src/app/stores.js';
 import { Blobs } from '../../../../src/core/queue/blobs/blobs.js';
 import type { BlobRef } from '../../../../src/core/queue/blobs/contract.js';
-import { MemoryBlobIndex } from '../../../../src/core/queue/blobs/memory-store.js';
 import { RedisBlobIndex } from '../../../../src/core/queue/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS } from '../../../../src/core/queue/blobs/store.js';
 import { LOST_TREE_MS, sweepBlobs } from '../../../../src/core/queue/blobs/sweeper.js';
@@ -17,6 +17,7 @@ import { capability, NonRetryableError } from '../../../../src/index.js';
 import { inspectBlobs } from '../../../../src/interfaces/cli/commands/doctor/blobs.js';
 import { aclRules, type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import type { Roster } from '../../../../src/modules/tenancy/server-users/roster.js';
+import { newStores } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 
@@ -202,7 +203,7 @@ describe('deletion', () => {
   it('leaves the blobs of another installation with the same prefix, directory and root', async () => {
     const { config, ports } = fleet.client.instance;
     const other = new Blobs(
-      { blobIndex: new MemoryBlobIndex(ports.clock) },
+      { blobIndex: newStores(ports.clock).blobIndex },
       { ...config, MUSTER_BLOBS: urlOf('shared') },
     );
     const refs = [await other.put('nightly', 'a'), await blobsWith('shared').put('nightly', 'a')];

@@ -1,8 +1,9 @@
 // The BlobIndex on Redis and in memory, against a model of when blobs may be deleted.
+
 import fc from 'fast-check';
-import { MemoryBlobIndex } from '../../../../src/core/queue/blobs/memory-store.js';
 import { RedisBlobIndex } from '../../../../src/core/queue/blobs/redis-store.js';
 import { type BlobIndex, CHECK_INTERVAL_MS, DELETE_BATCH } from '../../../../src/core/queue/blobs/store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
 
 let live: LiveTasks;
@@ -18,7 +19,7 @@ const command = fc.oneof(
 );
 
 describe.each<[string, () => Promise<BlobIndex>]>([
-  ['in memory', async () => new MemoryBlobIndex(live.clock)],
+  ['in memory', async () => new RedisBlobIndex(embeddedRedis(), live.keys, () => live.clock.now())],
   [
     'on Redis',
     async () => {

@@ -1,4 +1,5 @@
 // The S3 store against a private SeaweedFS on loopback. `npm run test:s3` sets MUSTER_TEST_WEED to its program.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,12 +9,12 @@ import { join } from 'node:path';
 import { type Config, loadConfig } from '../../../../src/base/process/config.js';
 import { systemClock } from '../../../../src/base/time/clock.js';
 import { Blobs } from '../../../../src/core/queue/blobs/blobs.js';
-import { MemoryBlobIndex } from '../../../../src/core/queue/blobs/memory-store.js';
 import { openBlobStore } from '../../../../src/core/queue/blobs/open.js';
 import { S3Bucket } from '../../../../src/core/queue/blobs/s3-bucket.js';
 import { PART_BYTES } from '../../../../src/core/queue/blobs/s3-store.js';
 import { elementsOf } from '../../../../src/core/queue/blobs/s3-xml.js';
 import { freePorts, LOOPBACK } from '../../../../src/interfaces/local/ports.js';
+import { newStores } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeUnless } from '../../../support/skip.js';
 import { inChunks, testBlobStore } from './store.suite.js';
@@ -88,7 +89,7 @@ describeUnless(WEED === undefined && 'only in npm run test:s3')('on SeaweedFS', 
   });
 
   it('stores 50 MB for an installation, and refuses processes with other settings', async () => {
-    const stores = { blobIndex: new MemoryBlobIndex(systemClock) };
+    const stores = { blobIndex: newStores(systemClock).blobIndex };
     const blobs = (other: Partial<Config> = {}) => new Blobs(stores, { ...config, ...other });
     const bytes = randomBytes(50_000_000);
     const ref = await blobs().put('root', inChunks(bytes, 65_536));

@@ -10,13 +10,14 @@ import { loadConfig } from '../../../../src/base/process/config.js';
 import { systemClock } from '../../../../src/base/time/clock.js';
 import { Blobs } from '../../../../src/core/queue/blobs/blobs.js';
 import { DirectoryBlobStore } from '../../../../src/core/queue/blobs/directory-store.js';
-import { MemoryBlobIndex, MemoryBlobStore } from '../../../../src/core/queue/blobs/memory-store.js';
+import { MemoryBlobStore } from '../../../../src/core/queue/blobs/memory-store.js';
+import { newStores } from '../../../support/embedded.js';
 import { inChunks, testBlobStore } from './store.suite.js';
 
 describe('in memory', () => testBlobStore(() => new MemoryBlobStore()));
 
 it('returns the content, size and digest of any sequence of chunks', async () => {
-  const stores = { blobIndex: new MemoryBlobIndex(systemClock), blobStore: new MemoryBlobStore() };
+  const stores = { blobIndex: newStores(systemClock).blobIndex, blobStore: new MemoryBlobStore() };
   const blobs = new Blobs(stores, loadConfig({}, tmpdir()));
   const sizes = fc.array(fc.constantFrom(0, 1, 30_000, 65_535, 65_536, 65_537));
   await fc.assert(

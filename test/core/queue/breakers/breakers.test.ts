@@ -2,16 +2,18 @@
 // fallback when the store is down.
 
 import type { EventRecord } from '../../../../src/app/catalog.js';
+import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import type { BreakerRules } from '../../../../src/base/process/config.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
 import { Breakers } from '../../../../src/core/queue/breakers/breakers.js';
 import { KnownBreakers } from '../../../../src/core/queue/breakers/known.js';
-import { MemoryBreakerStore, MemoryBreakerWorld } from '../../../../src/core/queue/breakers/memory-store.js';
+import type { BreakerStore } from '../../../../src/core/queue/breakers/store.js';
+import { loseNotices, storesOf, takeStoreDown } from '../../../support/embedded.js';
 
 const RULES: BreakerRules = { windowMs: 30_000, volume: 20, percent: 50, openMs: 5000, maxOpenMs: 120_000 };
 let clock: ManualClock;
-let world: MemoryBreakerWorld;
+let world: MemoryWorld;
 let events: EventRecord[];
 let commands: string[];
 let made: Breakers[];
@@ -19,8 +21,8 @@ let made: Breakers[];
 async function process(instance: string): Promise<Breakers> {
   const emitter = createEmitter(instance, clock);
   emitter.on((record) => events.push(record));
-  const store = new Proxy(new MemoryBreakerStore(world), {
-    get: (target, name: keyof MemoryBreakerStore) => {
+  const store = new Proxy(storesOf(world).breakers, {
+    get: (target, name: keyof BreakerStore) => {
       const method = target[name] as (...args: unknown[]) => unknown;
       return (...args: unknown[]) => {
         commands.push(name);
@@ -36,7 +38,7 @@ async function process(instance: string): Promise<Breakers> {
 
 beforeEach(() => {
   clock = new ManualClock();
-  world = new MemoryBreakerWorld(clock);
+  world = new MemoryWorld({ clock });
   events = [];
   commands = [];
   made = [];
@@ -242,7 +244,7 @@ it('calls a flapping dependency less and less often', async () => {
 
 it('opens, probes and closes locally while the store is down, and notifies the fleet afterwards', async () => {
   const [ann, bob] = [await process('ann-a'), await process('bob-b')];
-  world.outage = 'Redis is away';
+  const restoreStore = takeStoreDown(world);
   await many(20, ann, down);
   expect(await call(ann, up)).toMatchObject({ error: { code: 'CIRCUIT_OPEN' } });
   await pass(4000);
@@ -250,7 +252,7 @@ it('opens, probes and closes locally while the store is down, and notifies the f
   await pass(2000);
   expect(await call(ann, down)).toMatchObject({ error: { code: 'ECONNREFUSED' } });
   expect(await call(ann, up)).toMatchObject({ error: { code: 'CIRCUIT_OPEN' } });
-  world.outage = undefined;
+  restoreStore();
   await pass(2000);
   expect(await call(bob, up)).toMatchObject({ error: { code: 'CIRCUIT_OPEN' } });
   await pass(12_000);
@@ -261,7 +263,7 @@ it('opens, probes and closes locally while the store is down, and notifies the f
 
 it('admits one of many concurrent calls as the probe while the store is down', async () => {
   const ann = await process('ann-a');
-  world.outage = 'Redis is away';
+  takeStoreDown(world);
   await many(20, ann, down);
   await pass(6000);
   const probe = jest.fn(down);
@@ -295,7 +297,7 @@ it('counts a slow call as a failure', async () => {
 
 it('obeys operator overrides', async () => {
   const [ann, bob] = [await process('ann-a'), await process('bob-b')];
-  const store = new MemoryBreakerStore(world);
+  const store = storesOf(world).breakers;
   expect(await call(ann, up)).toEqual({ value: 'fine' });
   await store.open('billing', { by: 'cli-x', reason: 'they migrate', rules: RULES });
   await pass(100);
@@ -314,7 +316,7 @@ it('a lost notification costs at most one wait', async () => {
   await many(20, ann, down);
   await pass(1000);
   // Bob misses the notification that the breaker closed.
-  world.listeners.clear();
+  loseNotices(world, world.keys.breakerChannel);
   await pass(4050);
   expect(await call(ann, up)).toEqual({ value: 'fine' });
   expect(await call(bob, up)).toEqual({ value: 'fine' });

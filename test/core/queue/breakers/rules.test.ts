@@ -1,15 +1,14 @@
 // When a circuit breaker opens, how long it stays open, and who may probe. Each rule is tested alone, then against a
 // reference model that recounts all outcomes.
+
 import fc from 'fast-check';
 import type { BreakerRules } from '../../../../src/base/process/config.js';
 import {
   admission,
   agentBreaker,
   capabilityOf,
-  fails,
   fleetBreaker,
   JITTER,
-  majorityFails,
   nextTrips,
   opened,
   openFor,
@@ -18,6 +17,8 @@ import {
   triedIn,
 } from '../../../../src/core/queue/breakers/rules.js';
 import type { BreakerState } from '../../../../src/core/queue/breakers/store.js';
+import { newStores } from '../../../support/embedded.js';
+import { luaFunction } from '../../../support/lua-function.js';
 
 const rules: BreakerRules = { windowMs: 30_000, volume: 20, percent: 50, openMs: 5000, maxOpenMs: 120_000 };
 const why = { by: 'ann', rules, random: 0 };
@@ -56,16 +57,34 @@ it('adds at most 20% jitter and never shortens the open duration', () => {
   );
 });
 
-it('does not open on a single failure unless configured to', () => {
-  fc.assert(
-    fc.property(anyRules, (some) => {
-      expect(fails({ succeeded: 0, failed: 1 }, some)).toBe(some.volume === 1);
+it('does not open on a single failure unless configured to', async () => {
+  const opens = async (succeeded: number, failed: number, some: BreakerRules): Promise<boolean> => {
+    const { breakers } = newStores();
+    await breakers.report([{ name: 'billing', succeeded, failed, rules: some, by: 'ann', trip: false, random: 0 }]);
+    return (await breakers.list())[0]?.state?.state === 'open';
+  };
+  await fc.assert(
+    fc.asyncProperty(anyRules, async (some) => {
+      expect(await opens(0, 1, some)).toBe(some.volume === 1);
     }),
   );
-  expect(fails({ succeeded: 10, failed: 10 }, rules)).toBe(true);
-  expect(fails({ succeeded: 10, failed: 9 }, rules)).toBe(false);
-  expect(fails({ succeeded: 11, failed: 10 }, rules)).toBe(false);
+  expect([await opens(10, 10, rules), await opens(10, 9, rules), await opens(11, 10, rules)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
 });
+
+/** Takes the reports of the agents, the time since which they count, the number of agents, and the volume. */
+const majorityFails = luaFunction<boolean>(
+  'core/queue/breakers/report',
+  ['majority_fails'],
+  `for agent, report in ipairs(given[1]) do
+     redis.call('HSET', 'reporters', agent, report.at .. (report.failing and ' 1 ' or ' 0 ') .. report.outcomes)
+   end
+   return majority_fails('capability:build', 'reporters', given[2], given[4])`,
+  'local function count_agents() return given[3] end',
+);
 
 it('one failing agent out of two is not a majority', () => {
   const at = 100;
@@ -201,7 +220,7 @@ it('matches the reference model, and never allows two concurrent probes', () => 
             outcomes.push({ at: twin.now, ok: step.ok });
             outcomes = outcomes.filter(({ at }) => at > twin.now - small.windowMs);
             const failed = outcomes.filter(({ ok }) => !ok).length;
-            if (!step.ok && fails({ succeeded: outcomes.length - failed, failed }, small)) {
+            if (!step.ok && outcomes.length >= small.volume && failed * 100 >= small.percent * outcomes.length) {
               state = opened(state, twin.now, { by: 'ann', rules: small, random: 0 });
               outcomes = [];
             }

@@ -1,10 +1,11 @@
-// Random commands on the Redis budget store and its model in memory. Both must agree, and keep the store's invariants.
+// Random commands on the budget store, on Redis and on the embedded server. Both must agree, and keep the store's invariants.
+
 import { type Amounts, exact } from '../../../../src/core/queue/budgets/contract.js';
-import { MemoryBudgetStore } from '../../../../src/core/queue/budgets/memory-store.js';
 import { RedisBudgetStore } from '../../../../src/core/queue/budgets/redis-store.js';
 import type { BudgetStore, StoredBudget } from '../../../../src/core/queue/budgets/store.js';
 import { totalOf } from '../../../../src/core/queue/costs/rules.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
+import { newStores } from '../../../support/embedded.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
 
@@ -42,19 +43,21 @@ function draw(chance: Chance, root: string, { round, limits }: StoredBudget): Co
 }
 
 it.each(testSeeds(6))('agree on random commands, and never reserve beyond a limit (seed %i)', async (seed) => {
-  const [redis, memory] = [new RedisBudgetStore(live.redis, live.keys), new MemoryBudgetStore()];
+  const [redis, memory] = [new RedisBudgetStore(live.redis, live.keys), newStores().budgets];
   const chance = Chance.of(seed, 'budget');
   const root = `root-${seed}`;
   const fits = new Set<unknown>();
   for (const store of [redis, memory]) await store.open(root, { usd: 2, constructor: 1000 }, seed % 2 ? 'ask' : 'fail');
   for (let step = 0; step < 300; step++) {
-    const before = memory.read(root);
+    const before = (await memory.find(root))!;
     const command = draw(chance, root, before);
     const answer = await command(redis);
     expect(JSON.parse(JSON.stringify([answer]))).toEqual(JSON.parse(JSON.stringify([await command(memory)])));
     fits.add(answer);
     const budget = (await redis.find(root))!;
-    expect(new Map(Object.entries(budget.reserved))).toEqual(new Map(Object.entries(memory.read(root).reserved)));
+    expect(new Map(Object.entries(budget.reserved))).toEqual(
+      new Map(Object.entries((await memory.find(root))!.reserved)),
+    );
     const reserved = budget.reserved.usd ?? 0;
     const open = await redis.reservations(root, 100);
     expect(reserved).toBeCloseTo(totalOf(open.map(({ amounts }) => ({ used: amounts }))).usd ?? 0, 10);

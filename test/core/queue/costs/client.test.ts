@@ -1,10 +1,10 @@
 // client.costs() and context.spend(), in memory.
 
-import { MemoryWorld, memoryStores } from '../../../../src/app/memory-stores.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { DAY_MS, dayOf } from '../../../../src/core/queue/costs/rules.js';
 import { agent, type Client, capability, connect, type RunningAgent } from '../../../../src/index.js';
 import { joinStores } from '../../../../src/modules/storage/partitions/join-stores.js';
+import { newStores } from '../../../support/embedded.js';
 import { aCharge } from './store.suite.js';
 
 let client: Client;
@@ -82,7 +82,7 @@ it.each([
 });
 
 it("records a charge in its root's partition, and sums days over all partitions", async () => {
-  const partitions = [0, 1].map(() => memoryStores(new MemoryWorld()));
+  const partitions = [0, 1].map(() => newStores());
   const { budgets, costs } = joinStores(partitions);
   const [root, task] = [1, 0].map((partition) => `${'a'.repeat(20)}-_${partition}`) as [string, string];
   await budgets.spend(aCharge({ root, task, used: { usd: 2 } }));

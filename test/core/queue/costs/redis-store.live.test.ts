@@ -1,16 +1,12 @@
 // Runs the CostStore contract tests on Redis, and checks that every key expires.
+
 import { RedisBudgetStore } from '../../../../src/core/queue/budgets/redis-store.js';
 import { RedisCostStore } from '../../../../src/core/queue/costs/redis-store.js';
 import { CostSums } from '../../../../src/core/queue/costs/report.js';
-import {
-  DAY_MS,
-  KEPT_DAYS,
-  REPEAT_WINDOW_MS,
-  ROWS_PER_STAGE,
-  VALUES_PER_BUCKET,
-} from '../../../../src/core/queue/costs/rules.js';
+import { DAY_MS, KEPT_DAYS, REPEAT_WINDOW_MS } from '../../../../src/core/queue/costs/rules.js';
 import { bucketOf } from '../../../../src/core/queue/costs/splits.js';
 import { liveTasks } from '../../../support/live-tasks.js';
+import { ROWS_PER_STAGE, VALUES_PER_BUCKET } from '../../../support/script-constants.js';
 import { aCharge, testCostStore } from './store.suite.js';
 
 testCostStore(async () => {

@@ -1,4 +1,5 @@
 // Contract tests for every CostStore, together with the budget store that writes to it.
+
 import fc from 'fast-check';
 import type { Amounts } from '../../../../src/core/queue/budgets/contract.js';
 import { storeCharge } from '../../../../src/core/queue/budgets/spend.js';
@@ -11,10 +12,9 @@ import {
   DAY_MS,
   dayOf,
   isInSteps,
-  ROWS_PER_STAGE,
-  STAGES,
 } from '../../../../src/core/queue/costs/rules.js';
 import type { CostStore, DayQuery } from '../../../../src/core/queue/costs/store.js';
+import { ROWS_PER_STAGE, STAGES } from '../../../support/script-constants.js';
 
 export interface CostWorld {
   readonly budgets: BudgetStore;

@@ -15,15 +15,14 @@ import {
   taskQueue,
 } from '../../../../src/base/bus/topology.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
+import { EmbeddedConnection } from '../../../../src/base/redis/embedded/connection.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
-import type { DeadLetter } from '../../../../src/core/queue/dead-letters/contract.js';
 import { LetterIndexer } from '../../../../src/core/queue/dead-letters/indexer.js';
 import { queueOf, readLetter } from '../../../../src/core/queue/dead-letters/letter.js';
-import { MemoryDeadLetterStore } from '../../../../src/core/queue/dead-letters/memory-store.js';
-import type { LetterStatus } from '../../../../src/core/queue/dead-letters/store.js';
-import { MemoryAgentStore } from '../../../../src/core/queue/registry/memory-store.js';
+import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import type { TaskCommands } from '../../../../src/core/queue/tasks/commands.js';
+import { storesOf } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 
 const settings = { MUSTER_PREFIX: 'index', MUSTER_LOG_LEVEL: 'silent', MUSTER_TRACES: 'none' };
@@ -97,15 +96,6 @@ it('a retry that exceeds the delivery limit ends its task with one dead letter',
   await client.close();
 });
 
-/** The store during an outage. */
-class Interrupted extends MemoryDeadLetterStore {
-  away = true;
-  override async keep(some: readonly DeadLetter[]): Promise<readonly LetterStatus[]> {
-    if (this.away) throw StoreUnavailable('the test says so');
-    return super.keep(some);
-  }
-}
-
 it('dead-letters a message once, however often the rest of its batch is retried', async () => {
   const world = new MemoryWorld();
   const bus = world.broker.connect();
@@ -115,16 +105,18 @@ it('dead-letters a message once, however often the rest of its batch is retried'
   emitter.on(({ event }) => {
     if (event !== 'loop.failed') return;
     failures += 1;
-    if (failures === 3) letters.away = false;
+    if (failures === 3) outage.mockRestore();
   });
-  const letters = new Interrupted(world.letters);
+  const { agents, tasks } = storesOf(world);
+  const letters = new RedisDeadLetterStore(new EmbeddedConnection(world.server), world.keys);
+  const outage = jest.spyOn(letters, 'keep').mockRejectedValue(StoreUnavailable('the test says so'));
   for (const key of ['nobody.knows', 'malformed.submit'])
     await bus.publish({ exchange: exchangeName('index', 'dlx'), routingKey: key, body: Buffer.from(key) });
   const indexer = new LetterIndexer({
-    agents: new MemoryAgentStore(world.agents, Math.random),
+    agents,
     bus,
     letters,
-    tasks: world.tasks.store(),
+    tasks,
     taskCommands: {} as TaskCommands,
     clock: world.clock,
     emitter,

@@ -10,11 +10,10 @@ import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
 import { readLetter } from '../../../../src/core/queue/dead-letters/letter.js';
-import { MemoryDeadLetterStore, MemoryLetterWorld } from '../../../../src/core/queue/dead-letters/memory-store.js';
 import { DeadLetterPublisher } from '../../../../src/core/queue/dead-letters/publisher.js';
 import { deadLetterMalformed, deadLetterMessage } from '../../../../src/core/queue/tasks/attempts/dead-letter.js';
 import type { Task } from '../../../../src/core/queue/tasks/contract.js';
-import { MemoryTaskWorld } from '../../../../src/core/queue/tasks/memory/store.js';
+import { newStores } from '../../../support/embedded.js';
 import { aContext, aTask } from '../../../support/task-stage.js';
 
 const died = '2026-01-02T03:04:05.678Z';
@@ -94,9 +93,7 @@ describe('a dead letter too large for this process', () => {
     const clock = new ManualClock();
     const bus = new MemoryBroker({ clock, maxPayloadBytes }).connect();
     await bus.declare(baseTopology('muster'));
-    const world = new MemoryTaskWorld(clock);
-    const tasks = world.store();
-    const letters = new MemoryDeadLetterStore(new MemoryLetterWorld(world, clock));
+    const { tasks, letters } = newStores(clock);
     await tasks.submit(
       { ...aTask('t-1'), capability: 'work', body: JSON.stringify({ parameters: 'x'.repeat(200) }) },
       aContext(),

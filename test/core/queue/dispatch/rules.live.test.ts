@@ -1,12 +1,13 @@
 // Every way of starting a task applies the same rules about the agent. Both stores run on a manual clock.
+
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RedisBreakerStore } from '../../../../src/core/queue/breakers/redis-store.js';
-import { AVOID_MS, LAST_AVOID_MS } from '../../../../src/core/queue/registry/agent-rules.js';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
 import type { Grant, NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { aContext, aTask } from '../../../../test/support/task-stage.js';
 import { liveTasks } from '../../../support/live-tasks.js';
+import { AVOID_MS, LAST_AVOID_MS } from '../../../support/script-constants.js';
 import { RULES } from '../breakers/store.suite.js';
 import { aCapability, aCard } from '../registry/store-world.js';
 

@@ -1,24 +1,22 @@
 // Runs the FeedStore contract tests on Redis.
+
 import fc from 'fast-check';
-import { openRedis } from '../../../../src/base/redis/client.js';
-import { systemClock } from '../../../../src/base/time/clock.js';
-import { MemoryFeed } from '../../../../src/core/queue/events/memory-store.js';
 import { RedisFeedStore } from '../../../../src/core/queue/events/redis-store.js';
 import type { FeedEntry, FeedStore } from '../../../../src/core/queue/events/store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
-import { sharedRedisUrl } from '../../../support/shared-servers.js';
+import { isRealRedis, openStoreRedis } from '../../../support/store-server.js';
 import { testKeys } from '../../../support/test-keys.js';
 import { testFeedStore } from './store.suite.js';
 
 jest.setTimeout(120_000);
 
 testFeedStore(async (length) => {
-  const url = sharedRedisUrl();
-  const redis = await openRedis({ url, name: 'feed-test' });
+  const redis = await openStoreRedis('feed-test');
   const keys = testKeys();
   const feed = new RedisFeedStore(redis, keys, {
     length,
-    connect: () => openRedis({ url, name: 'feed-test-waiting' }),
+    connect: () => openStoreRedis('feed-test-waiting'),
   });
   return {
     feed,
@@ -40,28 +38,29 @@ testFeedStore(async (length) => {
   };
 });
 
-it('matches the memory store for any order of sequence numbers', async () => {
-  const url = sharedRedisUrl();
-  const redis = await openRedis({ url, name: 'feed-twin' });
-  const near = fc.integer({ min: 1, max: 60 });
-  const far = fc.constantFrom(10_001, 10_002, 20_001, 50_000, 1_000_002_000, Number.MAX_SAFE_INTEGER);
-  const event = fc.record({ number: fc.oneof(near, near, far), redelivered: fc.boolean() });
-  try {
-    await fc.assert(
-      fc.asyncProperty(fc.array(event, { maxLength: 60 }), async (events) => {
-        const keys = testKeys();
-        const live = new RedisFeedStore(redis, keys, { length: 1000, connect: async () => redis });
-        const memory = new MemoryFeed(systemClock);
-        const told = events.map((one, i) => ({ ...one, event: 'my.event', text: `{"i":${i}}`, source: 'u a' }));
-        await Promise.all([live.append(told), memory.append(told)]);
-        const texts = async (feed: FeedStore) =>
-          ((await feed.read('0', 1000)) as readonly FeedEntry[]).map(({ text }) => text);
-        expect(await texts(live)).toEqual(await texts(memory));
-        await redis.del(keys.feed, keys.feedNumbers, keys.feedSources, keys.feedSeen, keys.feedMissing);
-      }),
-      { numRuns: 300 },
-    );
-  } finally {
-    redis.disconnect();
-  }
-});
+if (isRealRedis())
+  it('matches the embedded server for any order of sequence numbers', async () => {
+    const redis = await openStoreRedis('feed-both');
+    const near = fc.integer({ min: 1, max: 60 });
+    const far = fc.constantFrom(10_001, 10_002, 20_001, 50_000, 1_000_002_000, Number.MAX_SAFE_INTEGER);
+    const event = fc.record({ number: fc.oneof(near, near, far), redelivered: fc.boolean() });
+    try {
+      await fc.assert(
+        fc.asyncProperty(fc.array(event, { maxLength: 60 }), async (events) => {
+          const keys = testKeys();
+          const live = new RedisFeedStore(redis, keys, { length: 1000, connect: async () => redis });
+          const embedded = embeddedRedis();
+          const memory = new RedisFeedStore(embedded, keys, { length: 1000, connect: async () => embedded });
+          const told = events.map((one, i) => ({ ...one, event: 'my.event', text: `{"i":${i}}`, source: 'u a' }));
+          await Promise.all([live.append(told), memory.append(told)]);
+          const texts = async (feed: FeedStore) =>
+            ((await feed.read('0', 1000)) as readonly FeedEntry[]).map(({ text }) => text);
+          expect(await texts(live)).toEqual(await texts(memory));
+          await redis.del(keys.feed, keys.feedNumbers, keys.feedSources, keys.feedSeen, keys.feedMissing);
+        }),
+        { numRuns: 300 },
+      );
+    } finally {
+      redis.disconnect();
+    }
+  });

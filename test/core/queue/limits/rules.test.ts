@@ -1,23 +1,40 @@
 // Round-robin and token bucket rules, checked against their invariants and a reference model.
-import fc from 'fast-check';
-import {
-  addTask,
-  emptyWaitQueue,
-  nextInTurn,
-  removeTask,
-  spend,
-  useTurn,
-  type WaitQueue,
-  waitForToken,
-} from '../../../../src/core/queue/limits/rules.js';
 
-function takeNext(queue: WaitQueue): string | undefined {
-  const next = nextInTurn(queue);
-  if (next === undefined) return undefined;
-  useTurn(queue, next);
-  removeTask(queue, next.tenant, next.task);
-  return next.task;
+import fc from 'fast-check';
+import { waitForToken } from '../../../../src/core/queue/limits/rules.js';
+import { caseCount } from '../../../support/seeds.js';
+import { embeddedTasks } from '../../../support/task-model.js';
+import { aContext, aTask, CANCEL, COMPLETE } from '../../../support/task-stage.js';
+
+/** A limit whose only slot is always taken. */
+async function fullLimit() {
+  const { store, limits, clock } = await embeddedTasks();
+  const add = (id: string, tenant: string) => {
+    clock.advance(1);
+    return store.submit(aTask(id, { limit: 'one', ...(tenant && { tenant }) }), aContext({ root: id }), 'd');
+  };
+  const start = async (id: string) => {
+    const claim = await store.claim({ id, holder: 'ann-1', redelivered: false });
+    if (claim.outcome !== 'granted') throw new Error(`${id} is ${claim.outcome}`);
+    return { id, token: claim.token, holder: 'ann-1' };
+  };
+  await limits.set('one', { concurrency: 1 });
+  await add('first', 'other');
+  let running = await start('first');
+  return {
+    add,
+    remove: (id: string) => store.cancel(id, CANCEL),
+    /** A task must be waiting. */
+    async takeNext(): Promise<string> {
+      const { ready } = await store.settle({ ...running, verdict: COMPLETE });
+      running = await start(ready[0]!.id);
+      return running.id;
+    },
+  };
 }
+
+const spend = ({ tokens, perMs }: { tokens: number; perMs: number }, until: number, now: number): number =>
+  Math.max(until, now) + perMs / tokens;
 
 const tenants = ['acme', 'bits', 'cats', ''];
 type Move =
@@ -34,62 +51,63 @@ const moves: fc.Arbitrary<Move[]> = fc.array(
 );
 
 /** Applies the moves, and passes `served` and `waiting` to the observer after each. */
-function play(
+async function play(
   list: readonly Move[],
   observe: (seen: { served?: string; waiting: Map<string, string[]> }) => void,
-): void {
-  const line = emptyWaitQueue();
+): Promise<void> {
+  const line = await fullLimit();
   const waiting = new Map<string, string[]>();
   let made = 0;
   for (const move of list) {
     if (move.do === 'join') {
-      const task = `${move.tenant}/${made++}`;
-      addTask(line, move.tenant, task, Math.floor(made / 3));
+      const task = `${move.tenant}-${made++}`;
+      await line.add(task, move.tenant);
       waiting.set(move.tenant, [...(waiting.get(move.tenant) ?? []), task]);
       observe({ waiting });
     } else if (move.do === 'leave') {
       const all = [...waiting.values()].flat();
       const task = all[move.n % Math.max(1, all.length)];
       if (task === undefined) continue;
-      const tenant = task.split('/')[0]!;
-      removeTask(line, tenant, task);
+      const tenant = task.split('-')[0]!;
+      await line.remove(task);
       waiting.set(
         tenant,
         waiting.get(tenant)!.filter((other) => other !== task),
       );
       observe({ waiting });
-    } else {
-      const served = takeNext(line);
+    } else if ([...waiting.values()].flat().length > 0) {
+      const served = await line.takeNext();
       const before = new Map([...waiting].map(([tenant, tasks]) => [tenant, [...tasks]]));
-      if (served !== undefined) waiting.get(served.split('/')[0]!)!.splice(0, 1);
-      observe({ ...(served === undefined ? {} : { served }), waiting: before });
+      waiting.get(served.split('-')[0]!)!.splice(0, 1);
+      observe({ served, waiting: before });
     }
   }
 }
 
 describe('round-robin', () => {
-  it('serves a task whenever one waits, in FIFO order per tenant, and never twice', () => {
-    fc.assert(
-      fc.property(moves, (list) => {
+  it('serves a task whenever one waits, in FIFO order per tenant, and never twice', async () => {
+    await fc.assert(
+      fc.asyncProperty(moves, async (list) => {
         const seen = new Set<string>();
-        play(list, ({ served, waiting }) => {
+        await play(list, ({ served, waiting }) => {
           if (served === undefined) return;
           expect(seen.has(served)).toBe(false);
           seen.add(served);
-          expect(waiting.get(served.split('/')[0]!)![0]).toBe(served);
+          expect(waiting.get(served.split('-')[0]!)![0]).toBe(served);
         });
       }),
+      { numRuns: caseCount(100) },
     );
   });
 
-  it("serves each other tenant at most once between a tenant's turns, or twice before its first", () => {
-    fc.assert(
-      fc.property(moves, (list) => {
+  it("serves each other tenant at most once between a tenant's turns, or twice before its first", async () => {
+    await fc.assert(
+      fc.asyncProperty(moves, async (list) => {
         // Per waiting tenant: how often each other tenant was served since it arrived or was last served, and which of
         // the two applies.
         const passed = new Map<string, Map<string, number>>();
         const isServed = new Set<string>();
-        play(list, ({ served, waiting }) => {
+        await play(list, ({ served, waiting }) => {
           for (const tenant of tenants) {
             if ((waiting.get(tenant) ?? []).length === 0) {
               passed.delete(tenant);
@@ -98,7 +116,7 @@ describe('round-robin', () => {
             if ((waiting.get(tenant) ?? []).length > 0 && !passed.has(tenant)) passed.set(tenant, new Map());
           }
           if (served === undefined) return;
-          const by = served.split('/')[0]!;
+          const by = served.split('-')[0]!;
           passed.set(by, new Map());
           isServed.add(by);
           for (const [tenant, counts] of passed) {
@@ -108,16 +126,18 @@ describe('round-robin', () => {
           }
         });
       }),
+      { numRuns: caseCount(100) },
     );
   });
 
-  it('shares evenly, to within one, among continuously waiting tenants, regardless of backlog', () => {
-    const line = emptyWaitQueue();
-    for (let i = 0; i < 1000; i++) addTask(line, 'acme', `acme/${i}`, i);
-    for (let i = 0; i < 10; i++) for (const tenant of ['bits', 'cats']) addTask(line, tenant, `${tenant}/${i}`, i);
-    const served = Array.from({ length: 30 }, () => takeNext(line)!.split('/')[0]);
+  it('shares evenly, to within one, among continuously waiting tenants, regardless of backlog', async () => {
+    const line = await fullLimit();
+    for (let i = 0; i < 1000; i++) await line.add(`acme-${i}`, 'acme');
+    for (let i = 0; i < 10; i++) for (const tenant of ['bits', 'cats']) await line.add(`${tenant}-${i}`, tenant);
+    const served: string[] = [];
+    while (served.length < 30) served.push((await line.takeNext()).split('-')[0]!);
     for (const tenant of ['acme', 'bits', 'cats']) expect(served.filter((by) => by === tenant)).toHaveLength(10);
-    expect(takeNext(line)).toBe('acme/10');
+    expect(await line.takeNext()).toBe('acme-10');
   });
 });
 

@@ -1,9 +1,10 @@
 // A task store and a lock store that share data, for testing locks that are held across attempts.
 
-import { MemoryWorld, memoryStores } from '../../../../src/app/memory-stores.js';
-import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import type { LimitStore } from '../../../../src/core/queue/limits/store.js';
+import { RECOVERY } from '../../../../src/core/queue/locks/keys.js';
+import { RedisLockStore } from '../../../../src/core/queue/locks/redis-store.js';
 import type { LockStore } from '../../../../src/core/queue/locks/store.js';
+import type { LiveTasks } from '../../../support/live-tasks.js';
 import type { TaskStoreWorld } from '../../../support/task-stage.js';
 
 export interface KeptWorld extends TaskStoreWorld {
@@ -13,23 +14,21 @@ export interface KeptWorld extends TaskStoreWorld {
   restart(): Promise<void>;
 }
 
-export async function memoryKeptWorld(): Promise<KeptWorld> {
-  const clock = new ManualClock();
-  const world = new MemoryWorld({ clock });
-  const { tasks, limits, locks } = memoryStores(world);
+export async function keptWorld(tasks: LiveTasks): Promise<KeptWorld> {
+  const { store, limits, another, redis, keys, clock, connect, register, storedKeys, close } = tasks;
   return {
-    store: tasks,
+    store,
     limits,
-    locks,
-    another: async () => world.tasks.store(),
+    locks: new RedisLockStore(redis, await connect('locks'), keys, { now: () => clock.now() }),
+    another,
     now: () => clock.now(),
     pass: (ms) => clock.advance(ms),
-    register: async () => undefined,
-    restart: async () => world.locks.remember()(),
-    async stored() {
-      const { tickets, locks, ends, owned, checks } = world.locks;
-      return [tickets, locks, ends, owned, checks].flatMap((map) => [...map.keys()]);
+    register,
+    async restart() {
+      if ((await redis.exists(keys.lockRecovery)) === 1)
+        await redis.hset(keys.lockRecovery, RECOVERY.history.stored, 'another', RECOVERY.process.stored, 'another');
     },
-    close: async () => undefined,
+    stored: storedKeys,
+    close,
   };
 }

@@ -1,36 +1,19 @@
-// Locks held across attempts, on Redis. The scripts and the memory stores must agree on seeded call sequences.
-import { RECOVERY } from '../../../../src/core/queue/locks/keys.js';
-import { RedisLockStore } from '../../../../src/core/queue/locks/redis-store.js';
+// Locks held across attempts, on Redis. Redis and the embedded server must agree on seeded call sequences.
+
 import { findDeadlock } from '../../../../src/core/queue/tasks/deadlocks/detector.js';
 import type { Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';
+import { embeddedTasks } from '../../../support/task-model.js';
 import { aContext, aTask, CANCEL, DIE, retry } from '../../../support/task-stage.js';
 import { testKeptLocks } from './kept.suite.js';
-import { type KeptWorld, memoryKeptWorld } from './kept-world.js';
+import { type KeptWorld, keptWorld } from './kept-world.js';
 import { LEASE } from './world.js';
 
 jest.setTimeout(120_000);
 
-async function liveWorld(): Promise<KeptWorld> {
-  const { store, limits, another, redis, keys, clock, connect, register, storedKeys, close } = await liveTasks();
-  return {
-    store,
-    limits,
-    locks: new RedisLockStore(redis, await connect('locks'), keys, { now: () => clock.now() }),
-    another,
-    now: () => clock.now(),
-    pass: (ms) => clock.advance(ms),
-    register,
-    async restart() {
-      if ((await redis.exists(keys.lockRecovery)) === 1)
-        await redis.hset(keys.lockRecovery, RECOVERY.history.stored, 'another', RECOVERY.process.stored, 'another');
-    },
-    stored: storedKeys,
-    close,
-  };
-}
+const liveWorld = async () => keptWorld(await liveTasks());
 
 testKeptLocks(liveWorld);
 
@@ -139,9 +122,9 @@ async function stateOf({ locks, store }: KeptWorld) {
  */
 const SEEDS = [...testSeeds(6), 541_302, 879_621];
 
-it.each(SEEDS)('matches the memory stores, and never has conflicting holders (seed %i)', async (seed) => {
+it.each(SEEDS)('matches the embedded server, and never has conflicting holders (seed %i)', async (seed) => {
   const chance = new Chance(seed);
-  const [live, memory] = [await liveWorld(), await memoryKeptWorld()];
+  const [live, memory] = [await liveWorld(), await keptWorld(await embeddedTasks())];
   try {
     for (let step = 0; step < 500; step++) {
       const call = randomCall(chance);

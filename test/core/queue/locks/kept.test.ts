@@ -1,5 +1,6 @@
 // Locks held across attempts, in memory.
+import { embeddedTasks } from '../../../support/task-model.js';
 import { testKeptLocks } from './kept.suite.js';
-import { memoryKeptWorld } from './kept-world.js';
+import { keptWorld } from './kept-world.js';
 
-testKeptLocks(memoryKeptWorld);
+testKeptLocks(async () => keptWorld(await embeddedTasks()));

@@ -127,7 +127,7 @@ describe('client.locks', () => {
 
   it('extends a lock that the store has lost, and explains why no lock is being granted', async () => {
     const { world } = client.instance.ports as MemoryPorts;
-    const goBack = world.locks.remember();
+    const goBack = world.server.save();
     const lock = await client.locks.acquire('env:production', { ttlMs: 5000 });
     goBack();
     await lock.extend(10_000);

@@ -1,16 +1,16 @@
-// Runs the LockStore contract tests on Redis, and compares it with the memory store on random operations.
+// Runs the LockStore contract tests on Redis, and compares it with the embedded server on random operations.
+
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
-import { openRedis } from '../../../../src/base/redis/client.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RECOVERY, TICKET } from '../../../../src/core/queue/locks/keys.js';
 import { RedisLockStore } from '../../../../src/core/queue/locks/redis-store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { testSeeds } from '../../../support/seeds.js';
-import { sharedRedisUrl } from '../../../support/shared-servers.js';
+import { isRealRedis, openStoreRedis } from '../../../support/store-server.js';
 import { testKeys } from '../../../support/test-keys.js';
 import { testCircles } from './circles.suite.js';
 import { keepsTheRule, Player, stepOrRewind } from './histories.js';
-import { memoryWorld } from './memory-world.js';
 import { testRecovery } from './recovery.suite.js';
 import { testLockStore } from './store.suite.js';
 import { LEASE, type LockStoreWorld } from './world.js';
@@ -18,11 +18,10 @@ import { LEASE, type LockStoreWorld } from './world.js';
 // Thousands of sequential calls.
 jest.setTimeout(240_000);
 
-const url = sharedRedisUrl();
 let redis: Redis;
 let subscriber: Redis;
 beforeAll(async () => {
-  const open = () => openRedis({ url, name: 'lock-store-test' });
+  const open = () => openStoreRedis('lock-store-test');
   [redis, subscriber] = await Promise.all([open(), open()]);
   // One store for each test and each random sequence.
   subscriber.setMaxListeners(0);
@@ -32,7 +31,15 @@ afterAll(() => {
   subscriber.disconnect();
 });
 
-async function liveWorld(): Promise<LockStoreWorld> {
+async function commandToRestore(redis: Redis, key: string): Promise<string[]> {
+  const type = await redis.type(key);
+  if (type === 'string') return ['set', key, (await redis.get(key))!];
+  if (type === 'set') return ['sadd', key, ...(await redis.smembers(key))];
+  if (type === 'hash') return ['hset', key, ...Object.entries(await redis.hgetall(key)).flat()];
+  return ['zadd', key, ...(await redis.zrange(key, 0, '-1', 'WITHSCORES')).reverse()];
+}
+
+async function worldOn(redis: Redis, subscriber: Redis): Promise<LockStoreWorld> {
   const keys = testKeys();
   const clock = new ManualClock();
   const all = () => redis.keys(`${keys.prefix}*`);
@@ -49,11 +56,11 @@ async function liveWorld(): Promise<LockStoreWorld> {
     heard: async () => void (await subscriber.ping()),
     async remember() {
       const names = await all();
-      const values = await Promise.all(names.map((key) => redis.dumpBuffer(key)));
+      const values = await Promise.all(names.map((key) => commandToRestore(redis, key)));
       return async () => {
         const now = await all();
         if (now.length > 0) await redis.del(...now);
-        await Promise.all(names.map((key, i) => redis.restore(key, 0, values[i]!)));
+        await Promise.all(values.map(([name, ...args]) => redis.call(name!, ...args)));
         // Simulates a Redis process other than the one that stored it.
         const { history, process } = RECOVERY;
         if (names.includes(keys.lockRecovery))
@@ -67,6 +74,13 @@ async function liveWorld(): Promise<LockStoreWorld> {
       if (left.length > 0) await redis.del(...left);
     },
   };
+}
+
+const liveWorld = () => worldOn(redis, subscriber);
+
+function embeddedWorld(): Promise<LockStoreWorld> {
+  const embedded = embeddedRedis();
+  return worldOn(embedded, embedded);
 }
 
 testLockStore(liveWorld);
@@ -113,18 +127,19 @@ it("keeps a lock held by an earlier version's process after a Redis restart", as
   await redis.del(await redis.keys(`${keys.prefix}*`));
 });
 
-it('matches the memory store on random operations', async () => {
-  const property = fc.asyncProperty(fc.array(stepOrRewind, { minLength: 10, maxLength: 60 }), async (steps) => {
-    const worlds = [await liveWorld(), await memoryWorld()] as const;
-    try {
-      const [live, memory] = worlds.map((world) => new Player(world)) as [Player, Player];
-      for (const one of steps) {
-        expect([one, await live.play(one)]).toEqual([one, await memory.play(one)]);
-        expect([one, await live.all()]).toEqual([one, await memory.all()]);
+if (isRealRedis())
+  it('matches the embedded server on random operations', async () => {
+    const property = fc.asyncProperty(fc.array(stepOrRewind, { minLength: 10, maxLength: 60 }), async (steps) => {
+      const worlds = [await liveWorld(), await embeddedWorld()] as const;
+      try {
+        const [live, memory] = worlds.map((world) => new Player(world)) as [Player, Player];
+        for (const one of steps) {
+          expect([one, await live.play(one)]).toEqual([one, await memory.play(one)]);
+          expect([one, await live.all()]).toEqual([one, await memory.all()]);
+        }
+      } finally {
+        await worlds[0].close();
       }
-    } finally {
-      await worlds[0].close();
-    }
+    });
+    await fc.assert(property, { numRuns: 150 });
   });
-  await fc.assert(property, { numRuns: 150 });
-});

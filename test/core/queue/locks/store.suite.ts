@@ -1,5 +1,7 @@
 // Contract tests for every LockStore, in memory and on Redis.
-import { EXPIRED_MS, FORCED_MS, GONE_MS } from '../../../../src/core/queue/locks/store.js';
+
+import { FORCED_MS, GONE_MS } from '../../../../src/core/queue/locks/store.js';
+import { EXPIRED_MS } from '../../../support/script-constants.js';
 import { LEASE, type LockStoreWorld, Session } from './world.js';
 
 export function testLockStore(make: () => Promise<LockStoreWorld>): void {

@@ -1,12 +1,12 @@
-// The memory and Redis agent stores return the same results for any sequence of operations.
+// The agent store returns the same results on Redis and on the embedded server for any sequence of operations.
+
 import fc from 'fast-check';
 import { keysFor } from '../../../../src/app/catalog.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import type { AgentRecord } from '../../../../src/core/queue/registry/contract.js';
-import { MemoryAgentStore } from '../../../../src/core/queue/registry/memory-store.js';
-import { MemoryRegistryWorld } from '../../../../src/core/queue/registry/memory-world.js';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
 import type { AgentStore } from '../../../../src/core/queue/registry/store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { liveWorld } from './redis-world.js';
 import { aCard } from './store-world.js';
 
@@ -20,7 +20,7 @@ describe('the agent store on Redis', () => {
   });
   afterEach(() => world.close());
 
-  it('matches the memory store on random operations', async () => {
+  it('matches the embedded server on random operations', async () => {
     const ids = fc.constantFrom('ann', 'bob');
     const instances = fc.constantFrom(
       'ann-aaaaaa',
@@ -103,15 +103,16 @@ describe('the agent store on Redis', () => {
     let turn = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
-        const keys = keysFor(`${world.keys.prefix}-twin-${turn++}`);
+        const keys = keysFor(`${world.keys.prefix}-both-${turn++}`);
         const clocks = [new ManualClock(), new ManualClock()] as const;
         const live = new RedisAgentStore(world.redis, world.redis, keys, {
           clock: clocks[0],
           now: () => clocks[0].now(),
         });
-        const memory = new MemoryAgentStore(new MemoryRegistryWorld(clocks[1]), Math.random);
+        const embedded = embeddedRedis();
+        const memory = new RedisAgentStore(embedded, embedded, keys, { clock: clocks[1], now: () => clocks[1].now() });
         for (const instance of ['ann-aaaaaa', 'ann-bbbbbb', 'bob-aaaaaa', 'bob-bbbbbb', 'manager-m1', 'client-c1']) {
-          await world.channels.subscribe(keys.instanceChannel(instance));
+          for (const redis of [world.channels, embedded]) await redis.subscribe(keys.instanceChannel(instance));
         }
         for (const step of steps) {
           expect([step, await obey(live, clocks[0], step)]).toEqual([step, await obey(memory, clocks[1], step)]);

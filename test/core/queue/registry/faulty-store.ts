@@ -26,7 +26,7 @@ export function faulty(store: AgentStore): Faults {
   return Object.assign(faults, { store: wrapped });
 }
 
-/** Flushes pending work: the promises of a memory store settle without time passing. */
+/** Flushes pending work: the promises of an embedded server settle without time passing. */
 export async function settled(): Promise<void> {
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,10 +1,12 @@
 // The reaper rescues a silent agent's tasks and then deregisters it, once, whichever manager detects it.
 
 import type { EventName, MusterEvents } from '../../../../src/app/catalog.js';
+import { MemoryWorld } from '../../../../src/app/memory-stores.js';
+import { EmbeddedConnection } from '../../../../src/base/redis/embedded/connection.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { MemoryAgentStore } from '../../../../src/core/queue/registry/memory-store.js';
-import { MemoryRegistryWorld } from '../../../../src/core/queue/registry/memory-world.js';
+import type { AgentRecord } from '../../../../src/core/queue/registry/contract.js';
 import { Reaper } from '../../../../src/core/queue/registry/reaper.js';
+import { storesOf } from '../../../support/embedded.js';
 import { faulty, settled } from './faulty-store.js';
 import { aCard } from './store-world.js';
 
@@ -12,21 +14,20 @@ const LEASE = 15_000;
 
 function aManagerRoom() {
   const clock = new ManualClock();
-  const world = new MemoryRegistryWorld(clock);
-  const agents = new MemoryAgentStore(world, Math.random);
+  const world = new MemoryWorld({ clock });
+  /** Stands for the processes, which the reaper sees by their subscriptions. */
+  const processes = new EmbeddedConnection(world.server);
+  const records = new Map<string, AgentRecord>();
+  const agents = storesOf(world).agents;
   const story: unknown[] = [];
   const manager = (rescue: (instance: string, cause: string) => Promise<void> = async () => undefined) => {
-    const faults = faulty(new MemoryAgentStore(world, Math.random));
+    const faults = faulty(storesOf(world).agents);
     const emit = <N extends EventName>(event: N, data: MusterEvents[N]) => void story.push([event, data]);
-    const known = (agent: string) => {
-      const entry = world.entries.get(agent);
-      return entry === undefined ? undefined : world.record(agent, entry);
-    };
     const reaper = new Reaper({
       store: faults.store,
       clock,
       emitter: { emit },
-      known,
+      known: (agent) => records.get(agent),
       beat: () => faults.store.beat('manager-aaaaaa', LEASE),
       rescue: async (instance, cause) => {
         story.push(['rescue', instance, cause]);
@@ -41,8 +42,13 @@ function aManagerRoom() {
       await settled();
     }
   };
-  const join = (agent: string) => agents.join(aCard(agent), `${agent}-aaaaaa`, 'full', LEASE);
-  return { clock, world, agents, story, manager, pass, join };
+  const connect = (instance: string) => processes.subscribe(world.keys.instanceChannel(instance));
+  const join = async (agent: string) => {
+    await connect(`${agent}-aaaaaa`);
+    records.set(agent, await agents.join(aCard(agent), `${agent}-aaaaaa`, 'full', LEASE));
+  };
+  const cut = (instance: string) => processes.unsubscribe(world.keys.instanceChannel(instance));
+  return { clock, connect, cut, agents, story, manager, pass, join };
 }
 
 describe('the reaper', () => {
@@ -65,26 +71,26 @@ describe('the reaper', () => {
   });
 
   it('detects a killed process within two checks, long before its lease expires', async () => {
-    const { world, story, manager, pass, join } = aManagerRoom();
+    const { cut, story, manager, pass, join } = aManagerRoom();
     const { reaper } = manager();
     reaper.start();
     await join('ann');
     await pass(1000);
-    world.cut('ann-aaaaaa');
+    await cut('ann-aaaaaa');
     await pass(2000);
     expect(story).toContainEqual(['rescue', 'ann-aaaaaa', 'agent_gone']);
     await reaper.stop();
   });
 
   it('runs the second check as soon as it is due, detecting a killed process within two seconds', async () => {
-    const { clock, world, story, manager, pass, join } = aManagerRoom();
+    const { clock, cut, story, manager, pass, join } = aManagerRoom();
     const { reaper } = manager();
     reaper.start();
     await join('ann');
     await pass(1000);
     clock.advance(10);
     // Just after a check, so the first check to miss the process is nearly a second away.
-    world.cut('ann-aaaaaa');
+    await cut('ann-aaaaaa');
     for (let ms = 0; ms < 1750; ms += 50) {
       clock.advance(50);
       await settled();
@@ -94,9 +100,10 @@ describe('the reaper', () => {
   });
 
   it('treats bus-only agents, managers and clients alike, and reports only agents as agents', async () => {
-    const { agents, story, manager, pass } = aManagerRoom();
+    const { agents, connect, story, manager, pass } = aManagerRoom();
     const { reaper } = manager();
     reaper.start();
+    await connect('client-x1y2z3');
     await agents.join(aCard('bot'), 'bus:bot', 'bus', 90_000);
     await agents.beat('client-x1y2z3', LEASE);
     await pass(LEASE);

@@ -1,16 +1,15 @@
-// A registry on real Redis for one test: a unique prefix, a manual clock for leases, and connections that close
+// A registry for one test: a unique prefix, a manual clock for leases, and connections that close
 // afterwards.
+
 import type { Redis } from 'ioredis';
 import { PRIORITIES, type PriorityClass } from '../../../../src/base/priority.js';
-import { openRedis } from '../../../../src/base/redis/client.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RedisBreakerStore } from '../../../../src/core/queue/breakers/redis-store.js';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
-import { sharedRedisUrl } from '../../../support/shared-servers.js';
+import { openStoreRedis } from '../../../support/store-server.js';
 import { testKeys } from '../../../support/test-keys.js';
 import { openAll } from './store-world.js';
 
-const url = sharedRedisUrl();
 const START = Date.UTC(2026, 1, 28, 23, 59, 30, 7);
 
 export async function liveWorld() {
@@ -18,7 +17,7 @@ export async function liveWorld() {
   const clock = new ManualClock(START);
   const opened: Redis[] = [];
   const open = async () => {
-    const redis = await openRedis({ url, name: 'agent-store-test' });
+    const redis = await openStoreRedis('agent-store-test');
     opened.push(redis);
     // A process has a few stores on a connection; a test has many.
     redis.setMaxListeners(0);

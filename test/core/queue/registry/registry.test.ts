@@ -2,10 +2,10 @@
 // outage.
 
 import type { EventName, MusterEvents } from '../../../../src/app/catalog.js';
+import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { MemoryAgentStore } from '../../../../src/core/queue/registry/memory-store.js';
-import { MemoryRegistryWorld } from '../../../../src/core/queue/registry/memory-world.js';
 import { Registry } from '../../../../src/core/queue/registry/registry.js';
+import { loseNotices, storesOf } from '../../../support/embedded.js';
 import { faulty, settled } from './faulty-store.js';
 import { aCapability, aCard } from './store-world.js';
 
@@ -13,14 +13,10 @@ const LEASE = 15_000;
 
 async function aRegistry({ isLeader = true } = {}) {
   const clock = new ManualClock();
-  const held = new Map<string, number>();
-  const world = new MemoryRegistryWorld(clock, {
-    held: (instance) => held.get(instance) ?? 0,
-    stateOf: () => undefined,
-    leftovers: new Map(),
-  });
-  const other = new MemoryAgentStore(world, Math.random);
-  const faults = faulty(new MemoryAgentStore(world, Math.random));
+  const world = new MemoryWorld({ clock });
+  const hold = (instance: string, task: string) => world.server.execute(['SADD', world.keys.held(instance), task]);
+  const other = storesOf(world).agents;
+  const faults = faulty(storesOf(world).agents);
   const events: { event: EventName; data: unknown }[] = [];
   const emit = <N extends EventName>(event: N, data: MusterEvents[N]) => void events.push({ event, data });
   const registry = new Registry({ store: faults.store, clock, emit, isLeader: () => isLeader });
@@ -33,7 +29,7 @@ async function aRegistry({ isLeader = true } = {}) {
     }
   };
   const told = (...names: EventName[]) => events.filter(({ event }) => names.includes(event));
-  return { clock, held, world, other, faults, events, registry, join, pass, told };
+  return { clock, hold, world, other, faults, events, registry, join, pass, told };
 }
 
 const AGENT_EVENTS: EventName[] = ['agent.joined', 'agent.left', 'agent.changed', 'agent.draining'];
@@ -90,7 +86,7 @@ describe('the live view', () => {
   it('recovers from lost notifications within 5 s', async () => {
     const { registry, world, join, pass } = await aRegistry();
     await registry.start();
-    world.listeners.clear();
+    loseNotices(world, world.keys.registryChannel);
     await join('ann');
     await settled();
     expect(registry.size).toBe(0);
@@ -100,7 +96,7 @@ describe('the live view', () => {
   });
 
   it('refreshes load every second only while it is being read', async () => {
-    const { registry, held, join, pass, faults } = await aRegistry();
+    const { registry, hold, join, pass, faults } = await aRegistry();
     await join('ann');
     await registry.start();
     await pass(5000);
@@ -111,7 +107,7 @@ describe('the live view', () => {
     registry.get('ann');
     await settled();
     for (let i = 1; i <= 4; i++) {
-      held.set('ann-aaaaaa', i);
+      hold('ann-aaaaaa', `task-${i}`);
       await pass(1000);
       expect(registry.get('ann')).toMatchObject({ in_flight: i });
     }

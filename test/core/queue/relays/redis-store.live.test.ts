@@ -1,9 +1,9 @@
 // The RelayStore on Redis agrees with the one in memory.
+
 import fc from 'fast-check';
-import { systemClock } from '../../../../src/base/time/clock.js';
-import { memoryRelayStore } from '../../../../src/core/queue/relays/memory-store.js';
 import { redisRelayStore } from '../../../../src/core/queue/relays/redis-store.js';
 import type { RelayStore } from '../../../../src/core/queue/relays/store.js';
+import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 
 const name = fc.constantFrom('a', 'b');
@@ -22,7 +22,7 @@ const call = fc.oneof(
 it('gives the same results for random calls', async () => {
   const { keys, connect, close } = await liveTasks();
   const redis = redisRelayStore(await connect('relays'), keys);
-  const memory = memoryRelayStore(systemClock);
+  const memory = newStores().relays;
   try {
     for (const one of fc.sample(call, 200)) expect(await one(redis)).toEqual(await one(memory));
   } finally {

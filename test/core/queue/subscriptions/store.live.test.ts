@@ -1,9 +1,9 @@
 // The SubscriptionStore on Redis agrees with the one in memory.
+
 import fc from 'fast-check';
-import { systemClock } from '../../../../src/base/time/clock.js';
-import { MemorySubscriptionStore } from '../../../../src/core/queue/subscriptions/memory-store.js';
 import { RedisSubscriptionStore } from '../../../../src/core/queue/subscriptions/redis-store.js';
 import type { SubscriptionStore } from '../../../../src/core/queue/subscriptions/store.js';
+import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 
 const name = fc.constantFrom('a', 'a-b', 'ops/a.b');
@@ -33,10 +33,7 @@ const call = fc.oneof(
 
 it('gives the same results for random calls', async () => {
   const { keys, connect, close } = await liveTasks();
-  const stores = [
-    new RedisSubscriptionStore(await connect('subscriptions'), keys),
-    new MemorySubscriptionStore(systemClock),
-  ];
+  const stores = [new RedisSubscriptionStore(await connect('subscriptions'), keys), newStores().subscriptions];
   try {
     for (const one of fc.sample(call, 300)) {
       const [redis, memory] = await Promise.all(stores.map(async (store) => [await one(store), await store.list()]));

@@ -145,7 +145,7 @@ describe('a durable subscription', () => {
 
   it('returns to the index after Redis has lost it', async () => {
     await client.subscribe('order.*', () => undefined, { durable: 'billing' });
-    await fleet.world.subscriptions.remove('billing');
+    await client.instance.ports.subscriptions.remove('billing');
     await fleet.pass(31_000);
     expect(await listSubscriptions(client.instance)).toMatchObject([{ name: 'billing', patterns: ['order.*'] }]);
   });

@@ -5,6 +5,7 @@ import { type MemoryPorts, MemoryWorld, portsOf } from '../../../../src/app/memo
 import { loadConfig } from '../../../../src/base/process/config.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import type { ReadyTask } from '../../../../src/core/queue/tasks/store-types.js';
+import { storesOf } from '../../../support/embedded.js';
 
 const TASK: ReadyTask = {
   id: 'release',
@@ -43,8 +44,9 @@ it.each([
   ['a task that is missing is stored again', '86400000', 'ready'],
   ['a task that may have ended and been deleted is not', '1000', undefined],
 ])('%s', async (_, MUSTER_RETENTION_MS, status) => {
-  const policy = { ...world.retention.known, tasksMs: Number(MUSTER_RETENTION_MS) };
-  await world.retention.swap({}, { manager: { ...policy, renewals: 0 } });
+  const { retention } = storesOf(world);
+  const policy = { ...retention.known, tasksMs: Number(MUSTER_RETENTION_MS) };
+  await retention.swap({}, { manager: { ...policy, renewals: 0 } });
   const instance = await open({});
   instance.dispatcher.dispatch([TASK]);
   await settle();

@@ -1,11 +1,13 @@
 // Invariant: a waiting task has one message, however long it waits, and gets another once that message is lost.
 
 import { sleep } from '../../../../src/base/time/clock.js';
-import { MemoryTaskWorld } from '../../../../src/core/queue/tasks/memory/store.js';
 import { NO_LIMITS, prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
+import { readyTasks } from '../../../../src/core/queue/tasks/redis/replies.js';
+import { scripts } from '../../../../src/core/queue/tasks/redis/scripts.js';
 import { LONG_QUEUE } from '../../../../src/core/queue/tasks/rules/outbox.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { worldOf } from '../../../support/embedded.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -172,11 +174,11 @@ describe('a long queue', () => {
   }
 
   async function checkedInTenMinutes(): Promise<Set<string>> {
-    const spy = jest.spyOn(MemoryTaskWorld.prototype, 'carryOut');
+    const spy = jest.spyOn(worldOf(world.client).server, 'evaluate');
     await world.advance(10 * MINUTE_MS + 5000);
-    const due = spy.mock.results.flatMap(({ value }, i) => (spy.mock.calls[i]![0].do === 'due' ? value : []));
+    const due = spy.mock.results.flatMap(({ value }, i) => (spy.mock.calls[i]![0] === scripts.due ? value : []));
     spy.mockRestore();
-    return new Set(due.map(({ task }) => task.id));
+    return new Set(readyTasks(due.map(([task]) => task)).map(({ id }) => id));
   }
 
   it('has only its oldest tasks checked every ten minutes', async () => {

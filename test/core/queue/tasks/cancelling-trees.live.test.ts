@@ -1,16 +1,17 @@
-// Cancelled trees on Redis: the scripts agree with the model, and Redis users of an earlier version keep working.
-import type { TaskModel } from '../../../../src/core/queue/tasks/memory/model.js';
+// Cancelled trees: the embedded server agrees with Redis.
+
 import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { play } from '../../../support/both-stores.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance, RUNS, randomStep, SINGLES, type Step } from '../../../support/task-commands.js';
+import type { TaskModel } from '../../../support/task-model.js';
 
 const ROOTS = [...RUNS, ...SINGLES, 'elsewhere'];
 
 /** Random commands in which most tasks have random ancestors, and some are marked. */
-function* stepsWithMarks(chance: Chance, model: TaskModel): Generator<Step> {
+function* stepsWithMarks(chance: Chance, model: () => TaskModel): Generator<Step> {
   for (let i = 0; i < 250; i++) {
-    const ids = [...model.tasks.keys(), 'never'];
+    const ids = [...model().tasks.keys(), 'never'];
     if (chance.hit(0.04)) {
       const isRun = chance.hit(0.4);
       yield { commands: [{ do: 'markCancelled', id: chance.one(isRun ? RUNS : ids), isRun, by: 'ann' }] };
@@ -19,7 +20,7 @@ function* stepsWithMarks(chance: Chance, model: TaskModel): Generator<Step> {
     const [parent, ancestor] = [chance.one(ids), chance.one(ids)];
     const lineage = { parent, ancestors: [ancestor], ...(chance.hit(0.2) && { detached_ancestor: parent }) };
     const adopt = (task: NewTask): NewTask => ({ ...task, lineage });
-    const step = randomStep(chance, model);
+    const step = randomStep(chance, model());
     if ('pass' in step) {
       yield step;
       continue;
@@ -34,13 +35,16 @@ function* stepsWithMarks(chance: Chance, model: TaskModel): Generator<Step> {
   }
   yield { pass: 6000 };
   yield { commands: [{ do: 'dueSweeps', limit: 100 }] };
-  yield { commands: [...model.sweeps].map(([root, until]) => ({ do: 'finishSweep', root, until, keepsMarks: false })) };
+  yield {
+    commands: [...model().sweeps].map(([root, until]) => ({ do: 'finishSweep', root, until, keepsMarks: false })),
+  };
 }
 
-it.each(testSeeds(6))('the scripts and the model agree on sequence %i with cancelled trees', async (seed) => {
-  let steps: Generator<Step> | undefined;
+it.each(testSeeds(6))('Redis and the embedded server agree on sequence %i with cancelled trees', async (seed) => {
+  let latest: TaskModel;
+  const steps = stepsWithMarks(new Chance(seed), () => latest);
   const disagreement = await play((model) => {
-    steps ??= stepsWithMarks(new Chance(seed), model);
+    latest = model;
     return steps.next().value;
   });
   expect(disagreement).toBeUndefined();

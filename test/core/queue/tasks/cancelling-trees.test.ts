@@ -5,10 +5,10 @@ import { ManualClock, ManualWorld } from 'muster/testing';
 import { storeReader } from '../../../../src/app/stores.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
 import { TreeCanceller } from '../../../../src/core/queue/tasks/cancellation/sweep.js';
-import { MemoryTaskWorld } from '../../../../src/core/queue/tasks/memory/store.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { joinTaskStores } from '../../../../src/modules/storage/partitions/tasks.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
+import { newStores } from '../../../support/embedded.js';
 import { aContext, aRunOf, CANCEL, RETENTION } from '../../../support/task-stage.js';
 import { checkRandomTree } from './random-trees.js';
 
@@ -16,16 +16,14 @@ it.each(Array.from({ length: 30 }, (_, i) => [i + 100, 1 + (i % 3)]))(
   'stops exactly the subtree in random tree %i with %i partitions, despite crashes',
   async (seed, partitions) => {
     const clock = new ManualClock();
-    const stores = Array.from({ length: partitions }, () =>
-      new MemoryTaskWorld(clock, { retentionMs: RETENTION }).store(),
-    );
+    const stores = Array.from({ length: partitions }, () => newStores(clock, RETENTION).tasks);
     await checkRandomTree(joinTaskStores(stores), (ms) => clock.advance(ms), seed, partitions);
   },
 );
 
 it('cancels the tasks of a run while another partition is unavailable, and rejects', async () => {
   const clock = new ManualClock();
-  const home = new MemoryTaskWorld(clock, { retentionMs: RETENTION }).store();
+  const home = newStores(clock, RETENTION).tasks;
   const down = new Proxy(home, { get: () => () => Promise.reject(new Error('It is down.')) });
   const tasks = joinTaskStores([home, down]);
   const cancel = async (id: string) => {

@@ -2,12 +2,14 @@
 
 import type { PriorityClass } from '../../../../src/base/priority.js';
 import type { SubmitOptions } from '../../../../src/core/queue/tasks/client.js';
-import { bandOf } from '../../../../src/core/queue/tasks/rules/pick-lists.js';
 import type { AgentOptions } from '../../../../src/core/runtime/agent/agent-options.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { eventually } from '../../../support/eventually.js';
 import { figure } from '../../../support/load.js';
 import { type World, world } from '../../../support/world.js';
+
+/** The lowest score of the new tasks of a class: see `pick_band` in common.lua. */
+const newBand = (priority: number): number => (2 * priority + 1) * 1e13;
 
 const CAPACITIES = { small: 2, middle: 4, large: 8 } as const;
 type Name = keyof typeof CAPACITIES;
@@ -61,11 +63,7 @@ describe('while all agents are full', () => {
   const LEAST = { route: 'least-connections' } as const;
 
   const listed = (name: string, priority: PriorityClass) =>
-    w.redis.zcount(
-      `${w.prefix}:waiters:#pick:${name}?;;;;`,
-      bandOf(priority, false),
-      bandOf(priority, false) + 2 * Date.now(),
-    );
+    w.redis.zcount(`${w.prefix}:waiters:#pick:${name}?;;;;`, newBand(priority), newBand(priority) + 2 * Date.now());
 
   /** An agent whose tasks end when `end` is called with their names. */
   async function gated(name: string, options: AgentOptions = {}) {

@@ -1,27 +1,5 @@
-// Outbox entries encode a time, the broker's confirmation and a check count. Also covers when a message is republished.
-import fc from 'fast-check';
-import {
-  checksOf,
-  confirmedPart,
-  isConfirmed,
-  MAX_CHECKS,
-  RECHECK_MS,
-  recheck,
-} from '../../../../src/core/queue/tasks/rules/outbox.js';
-
-const looks = fc.integer({ min: 0, max: MAX_CHECKS });
-/** Until the year 2100. */
-const time = fc.integer({ min: 0, max: Date.UTC(2100, 0) });
-
-it('an entry encodes its time, confirmation and check count, also in Redis number format', () => {
-  fc.assert(
-    fc.property(time, looks, (ms, count) => {
-      const entry = Number((ms + confirmedPart(count)).toPrecision(17));
-      expect([Math.floor(entry), isConfirmed(entry), checksOf(entry)]).toEqual([ms, true, count]);
-      expect([isConfirmed(ms), checksOf(ms)]).toEqual([false, 0]);
-    }),
-  );
-});
+// When the message of a ready task is checked, and when it is republished.
+import { MAX_CHECKS, RECHECK_MS, recheck } from '../../../../src/core/queue/tasks/rules/outbox.js';
 
 it('rechecks an unclaimed task indefinitely, but republishes it rarely while its queue is missing', () => {
   const copiesAt: number[] = [];

@@ -1,13 +1,14 @@
 // Grows a random tree in a task store and cancels parts of it, with callers and managers that crash between any two
 // calls. The expected results come from a model that keeps the cancellations of each task.
+
 import { splitTaskId } from '../../../../src/base/names.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
-import { SWEEP_LEASE_MS } from '../../../../src/core/queue/tasks/cancellation/store.js';
 import { TreeCanceller } from '../../../../src/core/queue/tasks/cancellation/sweep.js';
 import { isFinal } from '../../../../src/core/queue/tasks/contract.js';
 import { inherit, type Lineage, originBelow } from '../../../../src/core/queue/tasks/lineage.js';
 import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
+import { SWEEP_LEASE_MS } from '../../../support/script-constants.js';
 import { Chance } from '../../../support/task-commands.js';
 import { aContext, aTask, CANCEL, COMPLETE, DIE, RETENTION } from '../../../support/task-stage.js';
 

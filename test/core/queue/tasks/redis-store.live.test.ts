@@ -1,6 +1,7 @@
 // Runs the TaskStore contract tests on Redis, plus Redis-specific tests: large runs without any call that blocks Redis
 // for 50 ms, concurrent processes, and partly submitted runs.
 
+import { describeOnRedis } from '../../../support/store-server.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import { TASK } from '../../../../src/core/queue/tasks/keys.js';
 import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
@@ -45,7 +46,7 @@ const SIZE = 3000;
 const keys = (count: number): string[] => Array.from({ length: count }, (_, i) => `t${i}`);
 const accepted = { outcome: 'accepted' };
 
-describe('the task store on a real Redis', () => {
+describeOnRedis('the task store on a real Redis', () => {
   let stage: Stage;
   let live: LiveTasks;
   beforeEach(async () => {

@@ -1,6 +1,7 @@
 // TaskStore contract tests for cancelled trees: what a mark covers, what it prevents, and how long it is kept.
-import { SWEEP_DELAY_MS, SWEEP_LEASE_MS } from '../../../../src/core/queue/tasks/cancellation/store.js';
+
 import { MAX_ANCESTORS } from '../../../../src/core/queue/tasks/contract.js';
+import { SWEEP_DELAY_MS, SWEEP_LEASE_MS } from '../../../support/script-constants.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { aContext, aTask, CANCEL, COMPLETE, DIE, RETENTION, retry, type Stage } from '../../../support/task-stage.js';
 import { checkRandomTree } from './random-trees.js';

@@ -13,6 +13,7 @@ import {
 } from '../../../../src/base/bus/topology.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
+import { StoredData } from '../../../../src/interfaces/testing/stored-data.js';
 import { eventually } from '../../../support/eventually.js';
 import { aContext, aTask, CANCEL } from '../../../support/task-stage.js';
 import { aCapability, aCard } from '../registry/store-world.js';
@@ -27,7 +28,7 @@ function stage(kept: readonly string[] = [], known = 'build') {
   const emitter = createEmitter('m-1', clock);
   const told: EventRecord[] = [];
   emitter.on((record) => told.push(record));
-  const isOffered = (capability: string): boolean => world.agents.offering(capability) > 0;
+  const isOffered = (capability: string): boolean => new StoredData(world).isOffered(capability);
   const unused = new UnusedQueues({
     ...ports,
     emitter,

@@ -1,16 +1,18 @@
 // A large workflow resumes from its agent's memory, and nobody can tell that from a replay except by its cost.
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { agent, capability, type Flow, type SubmitOptions, workflow } from 'muster';
-import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
+import { TASK } from '../../../../src/core/queue/tasks/keys.js';
+import { dataOf, loseKeys } from '../../../support/embedded.js';
 import { caseCount, sampleOf } from '../../../support/seeds.js';
 import { DAY, delay, offer, outcome, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
-const model = () => (world.client.instance.ports as MemoryPorts).world.tasks.model;
+const data = () => dataOf(world.client);
 const task = async (id: string) => (await world.until(world.client.task(id)))!;
 /** Longer than a workflow with 100 waits stays in memory before it is suspended. */
 const GAP_MS = 8000;
@@ -28,8 +30,7 @@ function begin(flow: Flow, name: string, kind: Kind, at: number): Promise<unknow
 }
 
 const childOf = (id: string, step: string): string =>
-  [...model().tasks.values()].find(({ task }) => task.lineage?.parent === id && JSON.parse(task.body).step === step)!
-    .task.id;
+  [...data().tasks()].find(([, task]) => task.parent === id && task.step === step)![0];
 
 async function end(id: string, name: string, kind: Kind): Promise<void> {
   const { client } = world;
@@ -48,10 +49,11 @@ const DISTURBANCES: Record<string, (id: string, restart: () => Promise<void>) =>
     await world.until(world.client.workflows.resume(id));
   },
   'a holder that does not answer': async (id) => {
-    model().tasks.get(id)!.holder = 'gone';
+    data().server.execute(['HSET', data().keys.task(id), TASK.holder.stored, 'gone']);
   },
-  'targets that differ in the store': async (id) => void model().tasks.get(id)!.open.add('#event:never'),
-  'an expired log': async () => model().endLogs.clear(),
+  'targets that differ in the store': async (id) =>
+    void data().server.execute(['SADD', data().keys.open(id), '#event:never']),
+  'an expired log': async () => loseKeys(data(), data().keys.endLog('')),
 };
 
 const plan = fc.record({
@@ -214,7 +216,7 @@ it.each([
   await act(id);
   await world.advance(10);
   expect(seen.aborts).toEqual(['SUSPENDED']);
-  expect(model().tasks.get(id)!.isCached).toBeUndefined();
+  expect(data().task(id).cached).toBeUndefined();
 });
 
 it('a restore replays it', async () => {

@@ -1,35 +1,40 @@
 // A workflow with many open waits receives their ends in the order in which they happened, whatever the store loses.
+
 import fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
-import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
 import type { LockOptions } from '../../../../src/core/queue/locks/client.js';
+import { TASK } from '../../../../src/core/queue/tasks/keys.js';
+import { dataOf, editScripts, loseKeys, loseNotices } from '../../../support/embedded.js';
 import { caseCount } from '../../../support/seeds.js';
 import { delay, final, offer, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
-const model = () => (world.client.instance.ports as MemoryPorts).world.tasks.model;
+const data = () => dataOf(world.client);
+const execute = (...words: string[]) => data().server.execute(words);
+const loseLogs = () => loseKeys(data(), data().keys.endLog(''));
 
 function unwatch(task: string, kind: 'instances' | 'logs'): void {
-  const watchers = model().watchers.get(task) ?? new Set();
-  for (const watcher of watchers) if (watcher.startsWith('#') === (kind === 'logs')) watchers.delete(watcher);
+  const key = data().keys.watchers(task);
+  for (const watcher of data().members(key))
+    if (watcher.startsWith('#') === (kind === 'logs')) execute('SREM', key, watcher);
 }
 
 /** Each is called just before a task ends. */
 const FAULTS: Record<string, (task: string) => void> = {
   'no fault': () => undefined,
   'lost notices': (task) => {
-    const record = model().tasks.get(task)!;
-    Object.assign(record, { context: { ...record.context, owner: '' } });
+    execute('HSET', data().keys.task(task), TASK.owner.stored, '');
     unwatch(task, 'instances');
   },
   'lost notices and an expired log': (task) => {
     FAULTS['lost notices']!(task);
-    model().endLogs.clear();
+    loseLogs();
   },
   'logged ends that the store has taken back': () => {
-    const running = [...model().tasks].filter(([, { state }]) => state === 'running');
-    for (const log of model().endLogs.values()) log.push(`${world.clock.now() - 1} ${running.at(-1)![0]}`);
+    const running = [...data().tasks()].filter(([, { state }]) => state === 'running');
+    const logs = execute('KEYS', data().keys.endLog('*')) as string[];
+    for (const log of logs) execute('RPUSH', log, `${world.clock.now() - 1} ${running.at(-1)![0]}`);
   },
   'agents that do not write the log': (task) => unwatch(task, 'logs'),
 };
@@ -93,20 +98,12 @@ describe.each(Object.keys(FAULTS))('with %s', (fault) => {
   });
 });
 
-const stores = () => (world.client.instance.ports as MemoryPorts).world;
-
 /** Each is called just before a lock is released. */
 const LOCK_FAULTS: Record<string, () => void> = {
   'no fault': () => undefined,
-  'lost notices': () => stores().locks.listeners.clear(),
-  'an expired log': () => model().endLogs.clear(),
-  'processes that do not write the log': () => {
-    stores().votes.logEnd = () => undefined;
-    stores().locks.owners = {
-      isStale: stores().locks.owners.isStale,
-      wake: (id, _ticket, _at, now) => void (model().suspended.has(id) && model().suspended.set(id, now)),
-    };
-  },
+  'lost notices': () => loseNotices(data(), data().keys.lockChannel('')),
+  'an expired log': () => loseLogs(),
+  'processes that do not write the log': () => editScripts(data(), "redis.pcall('EXISTS', log)", '0'),
 };
 
 const queuedPlan = fc.record({

@@ -1,16 +1,26 @@
 // A workflow with many locks starts no step under one that it has lost, and reads them no more often than one with few.
+
 import fc from 'fast-check';
 import { type Flow, workflow } from 'muster';
-import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
 import type { LockOptions } from '../../../../src/core/queue/locks/client.js';
 import type { HeldLock } from '../../../../src/core/queue/locks/keeper.js';
-import { EXPIRED_MS } from '../../../../src/core/queue/locks/store.js';
+import { RECOVERY } from '../../../../src/core/queue/locks/keys.js';
+import { dataOf, loseNotices } from '../../../support/embedded.js';
+import { EXPIRED_MS } from '../../../support/script-constants.js';
 import { caseCount } from '../../../support/seeds.js';
 import { delay, offer, result, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
-const locks = () => (world.client.instance.ports as MemoryPorts).world.locks;
+const data = () => dataOf(world.client);
+
+/** As if the store had restarted without them. */
+function loseLocks(): void {
+  const { server, keys } = data();
+  for (const key of server.keyspace.keys()) if (key.startsWith(`${keys.prefix}:lock`)) server.keyspace.delete(key);
+  server.execute(['HSET', keys.lockRecovery, RECOVERY.history.stored, 'another', RECOVERY.process.stored, 'another']);
+}
+
 const force = (lock: string) => world.client.instance.ports.locks.force({ lock }, { by: 'olga', reason: 'stuck' });
 
 const failNextRequest = () =>
@@ -20,7 +30,7 @@ const failNextRequest = () =>
 const LOSSES: Record<string, (lock: string) => Promise<unknown>> = {
   'a forced release': force,
   'a forced release whose notice is lost': (lock) => {
-    locks().listeners.clear();
+    loseNotices(data(), data().keys.lockChannel(''));
     return force(lock);
   },
 };
@@ -71,7 +81,6 @@ describe.each(Object.keys(LOSSES))('with %s', (fault) => {
 });
 
 it('takes its locks again after the store has lost them, before another caller can', async () => {
-  const rollBack = locks().remember();
   const wide = workflow('wide', (_, flow) =>
     Promise.all(
       Array.from({ length: 40 }, (_, n) =>
@@ -82,7 +91,7 @@ it('takes its locks again after the store has lost them, before another caller c
   await offer(wide);
   const { id } = await world.client.submit('wide', {});
   await world.advance(5000);
-  rollBack();
+  loseLocks();
   await world.advance(30_000);
   expect((await world.client.locks.list()).map(({ holders }) => holders[0]!.task)).toEqual(Array(40).fill(id));
   expect(await result(id)).toHaveLength(40);

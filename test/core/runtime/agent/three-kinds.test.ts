@@ -3,7 +3,7 @@
 import { reportsOf } from '../../../../src/core/queue/tasks/bus-only/reports.js';
 import { runIdOfKey } from '../../../../src/core/queue/tasks/prepare.js';
 import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
-import { LATE_CONFIRM_MS } from '../../../../src/core/queue/tasks/rules/outbox.js';
+import { LATE_CONFIRM_MS } from '../../../support/script-constants.js';
 import { CAPABILITY, Fleet, KINDS, type Kind, type TestAgent, type Work } from '../../../support/three-agents.js';
 import { entriesOf, outline } from '../../queue/output/reading.js';
 

@@ -1,16 +1,17 @@
 // How fleet events are counted as autonomous or as needing human intervention.
+
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { AutonomyCounter } from '../../../../src/modules/automation/autonomy/counter.js';
-import { MemoryAutonomyStore } from '../../../../src/modules/automation/autonomy/memory-store.js';
 import { readAutonomy } from '../../../../src/modules/automation/autonomy/read.js';
-import { DAY_MS } from '../../../../src/modules/automation/autonomy/store.js';
+import { type AutonomyStore, DAY_MS } from '../../../../src/modules/automation/autonomy/store.js';
+import { newStores } from '../../../support/embedded.js';
 
 const clock = new ManualClock();
-let store: MemoryAutonomyStore;
+let store: AutonomyStore;
 let counter: AutonomyCounter;
 beforeEach(() => {
-  store = new MemoryAutonomyStore(clock);
+  store = newStores(clock).autonomy;
   counter = another();
 });
 const another = () => new AutonomyCounter({ store, clock, names: systemNames, emitter: { emit: () => undefined } });
@@ -58,7 +59,7 @@ it.each([
 ])('counts a task that a person %s as assisted, in one process or several', async (deed, events) => {
   const together = await shares(events);
   expect(together.tasks).toMatchObject({ ended: 1, by_itself: 0, deeds: [{ deed, times: 1 }] });
-  store = new MemoryAutonomyStore(clock);
+  store = newStores(clock).autonomy;
   counter = another();
   expect((await shares(...events.map((one) => [one]))).tasks).toEqual(together.tasks);
 });
@@ -155,7 +156,7 @@ it.each([
     }
   };
   for (const firstAfterMs of [100, 490, 495, 985, 995]) {
-    store = new MemoryAutonomyStore(clock);
+    store = newStores(clock).autonomy;
     counter = another();
     counter.start();
     await pass(firstAfterMs);

@@ -1,9 +1,13 @@
 // The voting rules, checked against every possible continuation of a vote.
+
 import fc from 'fast-check';
 import { CHOICES, type Choice, toThousandths, voteSpec } from '../../../../src/core/ports/votes/contract.js';
-import { type Counts, decide, neededYes, type Terms } from '../../../../src/modules/collaboration/votes/rules.js';
+import type { Counts, Terms } from '../../../../src/modules/collaboration/votes/rules.js';
+import { newStores } from '../../../support/embedded.js';
+import { caseCount } from '../../../support/seeds.js';
+import { expectedDecision } from './reference.js';
 
-const RUNS = { numRuns: 500 };
+const RUNS = { numRuns: caseCount(500) };
 const terms: fc.Arbitrary<Terms> = fc.oneof(
   fc.constantFrom<Terms>({ quorum: 'majority' }, { quorum: 'unanimous' }),
   fc.integer({ min: 1, max: 1000 }).map((thousandths) => ({ quorum: 'threshold' as const, thousandths })),
@@ -16,57 +20,43 @@ function countsOf(cast: readonly Choice[], voters: number): Counts {
   return counts;
 }
 
-/** Reference implementation of the result once everyone has voted: yes / (voters who do not abstain). */
-function isEnough({ quorum, thousandths = 0 }: Terms, { yes, no }: Counts): boolean {
-  if (yes === 0) return false;
-  if (quorum === 'majority') return yes > no;
-  return quorum === 'unanimous' ? no === 0 : yes * 1000 >= thousandths * (yes + no);
+/** Casts the ballots in order. Resolves to the decision, and to how many ballots it took. */
+async function play(how: Terms, cast: readonly Choice[], size = cast.length) {
+  const { votes } = newStores();
+  const voters = Array.from({ length: size }, (_, n) => `voter-${n}`);
+  await votes.open({ id: 'v', question: 'Merge?', voters, openedBy: 'ann', timeoutMs: 600_000, ...how });
+  for (const [n, choice] of cast.entries()) {
+    await votes.cast('v', voters[n]!, { choice });
+    const { result } = (await votes.find('v'))!;
+    if (result !== undefined) return { decision: result.decision, ballots: n + 1 };
+  }
+  return { decision: undefined, ballots: cast.length };
 }
 
-/** The results for every way in which the remaining voters could vote. */
-function endings(how: Terms, counts: Counts): Set<boolean> {
-  const found = new Set<boolean>();
-  for (let yes = 0; yes <= counts.silent; yes++)
-    for (let no = 0; yes + no <= counts.silent; no++)
-      found.add(
-        isEnough(how, {
-          yes: counts.yes + yes,
-          no: counts.no + no,
-          abstain: counts.abstain + counts.silent - yes - no,
-          silent: 0,
-        }),
-      );
-  return found;
-}
+const neededYes = async (how: Terms, voters: number): Promise<number> =>
+  (await play(how, Array(voters).fill('yes'))).ballots;
 
-it('a vote ends exactly when the missing ballots cannot change it, with the result that they would have given', () => {
-  fc.assert(
-    fc.property(terms, ballots, fc.integer({ min: 0, max: 9 }), (how, cast, missing) => {
-      const counts = countsOf(cast, cast.length + missing);
-      const possible = endings(how, counts);
-      const expected = possible.size > 1 ? undefined : possible.has(true) ? 'approved' : 'rejected';
-      expect(decide(how, counts)).toBe(expected);
+it('a vote ends exactly when the missing ballots cannot change it, with the result that they would have given', async () => {
+  await fc.assert(
+    fc.asyncProperty(terms, ballots, fc.integer({ min: 0, max: 9 }), async (how, cast, missing) => {
+      const size = cast.length + missing;
+      const expected = cast.map((_, n) => expectedDecision(how, countsOf(cast.slice(0, n + 1), size)));
+      const ballots = expected.findIndex(Boolean) + 1 || cast.length;
+      expect(await play(how, cast, size)).toEqual({ decision: expected[ballots - 1], ballots });
     }),
     RUNS,
   );
 });
 
-it('the order of ballots does not matter, even if the vote ends early', () => {
-  const decisionOf = (how: Terms, cast: readonly Choice[]): string | undefined => {
-    for (let n = 1; n <= cast.length; n++) {
-      const decision = decide(how, countsOf(cast.slice(0, n), cast.length));
-      if (decision !== undefined) return decision;
-    }
-    return undefined;
-  };
+it('the order of ballots does not matter, even if the vote ends early', async () => {
   const shuffled = ballots.chain((cast) =>
     fc.tuple(fc.constant(cast), fc.shuffledSubarray(cast, { minLength: cast.length })),
   );
-  fc.assert(
-    fc.property(terms, shuffled, (how, [cast, other]) => {
-      const decision = decisionOf(how, cast);
+  await fc.assert(
+    fc.asyncProperty(terms, shuffled, async (how, [cast, other]) => {
+      const { decision } = await play(how, cast);
       expect(decision).toBeDefined();
-      expect(decisionOf(how, other)).toBe(decision);
+      expect((await play(how, other)).decision).toBe(decision);
     }),
     RUNS,
   );
@@ -75,19 +65,17 @@ it('the order of ballots does not matter, even if the vote ends early', () => {
 it.each([
   [{ quorum: 'majority' }, 4, 3],
   [{ quorum: 'majority' }, 5, 3],
-  [{ quorum: 'majority' }, 0, 1],
   [{ quorum: 'unanimous' }, 5, 5],
-  [{ quorum: 'unanimous' }, 0, 1],
   [{ quorum: 'threshold', thousandths: 700 }, 10, 7],
   [{ quorum: 'threshold', thousandths: 700 }, 3, 3],
   [{ quorum: 'threshold', thousandths: 1 }, 3, 1],
-] as const)('%j of %i needs %i', (how, voting, needed) => {
-  expect(neededYes(how, voting)).toBe(needed);
+] as const)('%j of %i needs %i', async (how, voting, needed) => {
+  expect(await neededYes(how, voting)).toBe(needed);
 });
 
-it('a threshold of 0.07 needs 7 of 100, though 0.07 * 100 is more than 7', () => {
+it('a threshold of 0.07 needs 7 of 100, though 0.07 * 100 is more than 7', async () => {
   expect(0.07 * 100).toBeGreaterThan(7);
-  expect(neededYes({ quorum: 'threshold', thousandths: toThousandths(0.07) }, 100)).toBe(7);
+  expect(await neededYes({ quorum: 'threshold', thousandths: toThousandths(0.07) }, 100)).toBe(7);
 });
 
 it('accepts thresholds with up to three decimals', () => {

@@ -1,9 +1,11 @@
 // Contract tests for every VoteStore, in memory and on Redis.
+
 import fc from 'fast-check';
 import { type BallotSpec, CHOICES } from '../../../../src/core/ports/votes/contract.js';
-import { decide, type Terms } from '../../../../src/modules/collaboration/votes/rules.js';
+import type { Terms } from '../../../../src/modules/collaboration/votes/rules.js';
 import type { NewVote, VoteStore } from '../../../../src/modules/collaboration/votes/store.js';
 import { eventually } from '../../../support/eventually.js';
+import { expectedDecision } from './reference.js';
 
 export interface VoteStoreWorld {
   readonly store: VoteStore;
@@ -248,7 +250,7 @@ export function testVoteStore(make: () => Promise<VoteStoreWorld>): void {
         answers.forEach(({ outcome }, i) => {
           if (outcome === 'counted') counts[cast[i]!] += 1;
         });
-        expect(result?.decision).toBe(decide(terms, counts));
+        expect(result?.decision).toBe(expectedDecision(terms, counts));
         if (result !== undefined) expect(result).toMatchObject(counts);
         expect(answers.filter((answer) => 'ended' in answer && answer.ended !== undefined)).toHaveLength(
           result === undefined ? 0 : 1,

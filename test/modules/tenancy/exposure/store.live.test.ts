@@ -1,14 +1,15 @@
 // The contract of the GuestStore, in memory and on Redis.
-import { MemoryGuestStore } from '../../../../src/modules/tenancy/exposure/memory-store.js';
+
 import { RedisGuestStore } from '../../../../src/modules/tenancy/exposure/redis-store.js';
 import type { GuestStore } from '../../../../src/modules/tenancy/exposure/store.js';
+import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 
 const DAY_MS = 86_400_000;
 const LIMITS = { tasks: 2, perDay: 3 };
 
 const STORES = {
-  memory: async () => ({ store: new MemoryGuestStore(), close: async () => undefined }),
+  memory: async () => ({ store: newStores().guests, close: async () => undefined }),
   async Redis() {
     const { connect, keys, close } = await liveTasks();
     return { store: new RedisGuestStore(await connect('guests'), keys), close };

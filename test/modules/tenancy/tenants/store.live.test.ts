@@ -1,6 +1,5 @@
 // Random commands on the budget of a tenant, in Redis and in memory, while days and months pass. Both must agree.
 
-import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import type { Stores } from '../../../../src/app/stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { exact } from '../../../../src/core/queue/budgets/contract.js';
@@ -8,6 +7,7 @@ import { RedisBudgetStore } from '../../../../src/core/queue/budgets/redis-store
 import { periodOf, tenantBudget } from '../../../../src/core/queue/budgets/tenant.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { RedisTenantStore } from '../../../../src/modules/tenancy/tenants/redis-store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
 
@@ -50,7 +50,11 @@ function draw(chance: Chance, step: number, at: number): Command {
 
 it.each(testSeeds(3))('agree on random commands, and never reserve beyond a limit (seed %i)', async (seed) => {
   const clock = new ManualClock();
-  const memory = new MemoryWorld({ clock });
+  const embedded = embeddedRedis();
+  const memory = {
+    budgets: new RedisBudgetStore(embedded, live.keys, { clock }),
+    tenants: new RedisTenantStore(embedded, live.keys),
+  };
   const budgets = new RedisBudgetStore(live.redis, live.keys, { clock });
   const redis = { budgets, tenants: new RedisTenantStore(live.redis, live.keys) };
   const chance = Chance.of(seed, 'tenant');

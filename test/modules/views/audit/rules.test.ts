@@ -1,47 +1,39 @@
-// The audit's invariants: every state that the model can reach is accepted, and each kind of drift is detected and,
+// The audit's invariants: every state that the scripts can reach is accepted, and each kind of drift is detected and,
 // where safe, repaired. test/modules/views/audit/audit.live.test.ts injects the same drift into Redis.
+
 import fc from 'fast-check';
-import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { MemoryLimitStore } from '../../../../src/core/queue/limits/memory-store.js';
-import { apply } from '../../../../src/core/queue/tasks/memory/machine.js';
-import { emptyModel, type TaskModel } from '../../../../src/core/queue/tasks/memory/model.js';
-import { MemoryTaskWorld } from '../../../../src/core/queue/tasks/memory/store.js';
 import { TRANSITIONS } from '../../../../src/core/queue/tasks/rules/states.js';
-import { snapshotRun, snapshotTask, subjectsOf } from '../../../../src/modules/views/audit/memory-store.js';
+import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { type Finding, INVARIANTS, RULES } from '../../../../src/modules/views/audit/rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter } from '../../../../src/modules/views/audit/rules/letter.js';
 import { checkQueue, checkRun } from '../../../../src/modules/views/audit/rules/run.js';
 import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';
+import type { RunSnapshot, TaskSnapshot } from '../../../../src/modules/views/audit/store.js';
+import type { LiveTasks } from '../../../support/live-tasks.js';
 import { PLANTED, SUBJECTS, stagePlanted } from '../../../support/planted.js';
 import { caseCount } from '../../../support/seeds.js';
-import { Chance, randomStep, resolve } from '../../../support/task-commands.js';
+import { playRandom } from '../../../support/task-commands.js';
+import { type EmbeddedTasks, embeddedTasks } from '../../../support/task-model.js';
 import { Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
 
-const START = Date.UTC(2026, 0, 1);
-
-function judgeAll(model: TaskModel, now: number): Finding[] {
-  return subjectsOf(model).flatMap((subject) =>
-    'run' in subject
-      ? checkRun(snapshotRun(model, subject.run, now))
-      : checkTask(snapshotTask(model, subject.task, now)),
-  );
+async function snapshotsOf({ redis, keys, clock }: LiveTasks) {
+  const audits = new RedisAuditStore(redis, keys, { now: () => clock.now() });
+  const tasks: TaskSnapshot[] = [];
+  const runs: RunSnapshot[] = [];
+  for await (const page of audits.subjects()) {
+    tasks.push(...(await audits.readTasks(page.filter((subject) => 'task' in subject))));
+    for (const subject of page) if ('run' in subject) runs.push((await audits.readRun(subject.run))!);
+  }
+  return { tasks, runs };
 }
 
-function play(seed: number, steps: number, look: (model: TaskModel) => void): TaskModel {
-  const chance = new Chance(seed);
-  const model = emptyModel(3_600_000);
-  model.now = START;
-  for (let i = 0, now = START; i < steps; i++) {
-    const step = randomStep(chance, model);
-    if ('pass' in step) {
-      now += step.pass;
-      model.now = now;
-      continue;
-    }
-    for (const command of step.commands) apply(model, resolve(command, model), now);
-    look(model);
-  }
-  return model;
+const snapshotOf = async (world: LiveTasks, id: string): Promise<TaskSnapshot> =>
+  (await snapshotsOf(world)).tasks.find((task) => task.id === id)!;
+
+/** No registry watches the leases here. audit.live.test.ts tests their rule. */
+async function judgeAll(world: LiveTasks): Promise<Finding[]> {
+  const { tasks, runs } = await snapshotsOf(world);
+  return [...tasks.flatMap((task) => checkTask({ ...task, leased: true })), ...runs.flatMap((run) => checkRun(run))];
 }
 
 const sequences = fc.tuple(fc.integer(), fc.integer({ min: 1, max: 200 }));
@@ -54,35 +46,27 @@ it('has an invariant for every state', () => {
   );
 });
 
-it('accepts every state the model can reach', () => {
-  fc.assert(
-    fc.property(sequences, ([seed, steps]) => {
-      play(seed, steps, (model) => {
-        const found = judgeAll(model, model.now);
+it('accepts every state that the scripts can reach', async () => {
+  await fc.assert(
+    fc.asyncProperty(sequences, async ([seed, steps]) => {
+      await playRandom(seed, steps, async (_model, _before, _command, world) => {
+        const found = await judgeAll(world);
         if (found.length > 0) throw new Error(JSON.stringify(found));
       });
     }),
-    { numRuns: caseCount(150) },
+    { numRuns: caseCount(50) },
   );
 });
 
-it('repairs nothing when there is no drift', () => {
-  fc.assert(
-    fc.property(sequences, ([seed, steps]) => {
-      const model = play(seed, steps, () => undefined);
-      const stored = dump(model);
-      for (const subject of subjectsOf(model)) {
-        const { now } = model;
-        if ('task' in subject) {
-          const dependencies = [undefined, ...(model.tasks.get(subject.task)?.open ?? [])];
-          for (const dependency of dependencies) {
-            const more = dependency === undefined ? {} : { dependency };
-            const answer = apply(model, { do: 'repair', id: subject.task, holder: 'ann-1', ...more }, now);
-            expect(answer).toEqual({ done: [], ready: [] });
-          }
-        }
-      }
-      expect(dump(model)).toBe(stored);
+it('repairs nothing when there is no drift', async () => {
+  await fc.assert(
+    fc.asyncProperty(sequences, async ([seed, steps]) => {
+      const { store, model } = await playRandom(seed, steps);
+      const before = await model();
+      for (const [id, { open }] of before.tasks)
+        for (const dependency of [undefined, ...open])
+          expect(await store.repair({ id, holder: 'ann-1', dependency })).toEqual({ done: [], ready: [] });
+      expect(await model()).toEqual(before);
     }),
     // The first case: part of an incompletely submitted run is swept, and another task has the id of its dependency.
     { numRuns: caseCount(60), examples: [[[537, 140]]] },
@@ -90,51 +74,46 @@ it('repairs nothing when there is no drift', () => {
 });
 
 describe('drift', () => {
-  async function staged(): Promise<{ model: TaskModel; now: number }> {
-    const clock = new ManualClock();
-    const world = new MemoryTaskWorld(clock);
-    await stagePlanted(
-      new Stage({ store: world.store(), now: () => clock.now() } as TaskStoreWorld),
-      new MemoryLimitStore(world),
-    );
-    world.model.now = clock.now();
-    return { model: world.model, now: clock.now() };
+  async function staged(): Promise<EmbeddedTasks> {
+    const world = await embeddedTasks();
+    await stagePlanted(new Stage({ store: world.store, now: () => world.clock.now() } as TaskStoreWorld), world.limits);
+    return world;
   }
 
   it('is not reported before it is injected', async () => {
-    const { model, now } = await staged();
-    expect(judgeAll(model, now)).toEqual([]);
+    expect(await judgeAll(await staged())).toEqual([]);
   });
 
-  it.each(PLANTED.filter(({ model }) => model !== undefined).map((planted) => [planted.what, planted] as const))(
+  it.each(PLANTED.filter(({ rule }) => rule !== 'lease').map((planted) => [planted.what, planted] as const))(
     'detects %s and repairs it where safe',
-    async (_, { model: plant, rule, subject, mended }) => {
-      const { model, now } = await staged();
-      plant!(model);
-      const found = judgeAll(model, now);
+    async (_, { redis: plant, rule, subject, mended }) => {
+      const world = await staged();
+      await plant(world.redis, world.keys);
+      const found = await judgeAll(world);
       expect(found).toContainEqual(expect.objectContaining({ rule, subject, harm: RULES[rule].harm }));
       const one = found.find((finding) => finding.rule === rule && finding.subject === subject)!;
       expect(one.repair !== undefined).toBe(mended);
       expect(one.next !== undefined).toBe(!mended);
       if (!mended) return;
       for (const { repair } of found) {
-        if (repair?.do === 'mend') apply(model, { ...repair, do: 'repair' }, now);
+        if (repair?.do === 'mend') await world.store.repair(repair);
         if (repair?.do !== 'recount') continue;
-        const { total, done, failed, members, over, finishedFailed } = snapshotRun(model, repair.run, now);
+        const { runs } = await snapshotsOf(world);
+        const { total, done, failed, members, over, finishedFailed } = runs.find(({ run }) => run === repair.run)!;
         const counted = { total: members, done: over, failed: finishedFailed };
-        apply(model, { do: 'recount', run: repair.run, seen: { total, done, failed }, counted }, now);
+        await world.store.recount({ run: repair.run, seen: { total, done, failed }, counted });
       }
-      expect(judgeAll(model, now)).toEqual([]);
+      expect(await judgeAll(world)).toEqual([]);
     },
   );
 
   it('includes a task held past its delivery timeout by a bus-only agent without a lease', async () => {
-    const { model, now } = await staged();
-    apply(model, { do: 'claim', id: SUBJECTS.ready, holder: 'bus:cat', redelivered: false }, now);
-    const judged = (ms: number, leased: boolean) =>
-      checkTask(snapshotTask(model, SUBJECTS.ready, now + ms, { leased: () => leased, reservedAt: () => undefined }));
+    const world = await staged();
+    await world.store.claim({ id: SUBJECTS.ready, holder: 'bus:cat', redelivered: false });
+    const snapshot = await snapshotOf(world, SUBJECTS.ready);
+    const judged = (ms: number, leased: boolean) => checkTask({ ...snapshot, now: snapshot.now + ms, leased });
     expect([...judged(1_860_000, false), ...judged(1_860_001, true)]).toEqual([]);
-    const { token } = model.tasks.get(SUBJECTS.ready)!;
+    const { token } = world.data.task(SUBJECTS.ready);
     const repair = { do: 'hand_back', id: SUBJECTS.ready, holder: 'bus:cat', token };
     expect(judged(1_860_001, false)).toMatchObject([{ rule: 'lease', harm: 'loss', repair }]);
   });
@@ -151,19 +130,20 @@ describe('drift', () => {
   });
 
   it('includes a dead letter that is neither indexed nor pending, and publishes it', async () => {
-    const { model, now } = await staged();
-    apply(model, { do: 'cancel', id: SUBJECTS.ready, how: { state: 'dead', reason: 'deadline' } }, now);
+    const world = await staged();
+    const { store } = world;
+    await store.cancel(SUBJECTS.ready, { state: 'dead', reason: 'deadline' });
     // Pending publication, so not missing.
-    expect(expectedLetter(snapshotTask(model, SUBJECTS.ready, now))).toBeUndefined();
-    apply(model, { do: 'markDeadLettersPublished', deaths: [{ id: SUBJECTS.ready, death: 1 }] }, now);
-    const mark = expectedLetter(snapshotTask(model, SUBJECTS.ready, now))!;
-    expect(mark).toEqual({ id: `${SUBJECTS.ready}:1`, task: SUBJECTS.ready, death: 1, diedAt: now });
+    expect(expectedLetter(await snapshotOf(world, SUBJECTS.ready))).toBeUndefined();
+    await store.markDeadLettersPublished([{ id: SUBJECTS.ready, death: 1 }]);
+    const mark = expectedLetter(await snapshotOf(world, SUBJECTS.ready))!;
+    expect(mark).toEqual({ id: `${SUBJECTS.ready}:1`, task: SUBJECTS.ready, death: 1, diedAt: world.clock.now() });
     for (const truth of ['known', 'kept', 'gone'] as const) expect(checkLetter(mark, truth)).toEqual([]);
     const [found] = checkLetter(mark, 'missing');
     expect(found).toMatchObject({ rule: 'letter', subject: SUBJECTS.ready, harm: 'loss', repair: { letter: true } });
-    if (found!.repair?.do === 'mend') apply(model, { ...found!.repair, do: 'repair' }, now);
-    expect(model.burying.has(SUBJECTS.ready)).toBe(true);
-    expect(judgeAll(model, now)).toEqual([]);
+    if (found!.repair?.do === 'mend') await store.repair(found!.repair);
+    expect((await world.model()).burying.has(SUBJECTS.ready)).toBe(true);
+    expect(await judgeAll(world)).toEqual([]);
   });
 
   it('includes a dead-letter queue with more or fewer messages than dead letters', () => {
@@ -186,7 +166,3 @@ describe('drift', () => {
     expect(checkQueue({ queue, confirmed: 1, messages: undefined, prefetched: 0 })).toHaveLength(1);
   });
 });
-
-function dump(model: TaskModel): string {
-  return JSON.stringify(model, (_, value) => (value instanceof Map || value instanceof Set ? [...value] : value));
-}

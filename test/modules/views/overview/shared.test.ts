@@ -1,10 +1,11 @@
 // Callers within one second share one overview. Failures are not cached.
 
-import { MemoryWorld, memoryStores } from '../../../../src/app/memory-stores.js';
+import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../../src/base/process/config.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { sharedOverview } from '../../../../src/interfaces/operations/overview.js';
 import { aCard } from '../../../core/queue/registry/store-world.js';
+import { storesOf, takeStoreDown } from '../../../support/embedded.js';
 
 const stage = () => {
   const clock = new ManualClock();
@@ -13,7 +14,7 @@ const stage = () => {
   return {
     world,
     stores: {
-      ...memoryStores(world),
+      ...storesOf(world),
       config,
       values: { load: async <T>(record: T) => record, maxBytes: async () => config.MUSTER_MAX_PAYLOAD },
       now: async () => clock.now(),
@@ -34,9 +35,9 @@ it('computes one overview per store for concurrent callers', async () => {
 
 it('retries immediately after a failure', async () => {
   const { world, stores } = stage();
-  world.tasks.outage = 'it restarts';
+  const restoreStore = takeStoreDown(world);
   await expect(sharedOverview(stores)).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
-  world.tasks.outage = undefined;
+  restoreStore();
   expect((await sharedOverview(stores)).total).toBe(1);
 });
 

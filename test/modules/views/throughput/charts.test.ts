@@ -1,5 +1,7 @@
 // Charts count each event once, in every range and grouping, and show what was not recorded as a gap.
+
 import fc from 'fast-check';
+import { MEMORY_KEYS } from '../../../../src/app/memory-stores.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { type ChartSeries, chartRange } from '../../../../src/modules/views/throughput/charts/contract.js';
@@ -11,13 +13,14 @@ import {
   MAX_LABEL_VALUES,
   MAX_LABELS,
 } from '../../../../src/modules/views/throughput/charts/tally.js';
-import { MemoryThroughputStore } from '../../../../src/modules/views/throughput/memory-store.js';
+import { RedisThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 
 const settled = () => new Promise(setImmediate);
 
 function stage() {
   const clock = new ManualClock();
-  const store = new MemoryThroughputStore(clock);
+  const store = new RedisThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
   const recorder = (load?: FleetLoad) =>
     new ChartRecorder({
       store,
@@ -64,7 +67,7 @@ it('agrees with the events, across processes, restarts and writes whose response
         if (after === 'redelivery') processes[1 - process]!.count([{ ...completed, redelivered: true }]);
         if (after === 'lost response') {
           const put = jest.spyOn(store, 'putPeriod').mockImplementation(async (counted) => {
-            await MemoryThroughputStore.prototype.putPeriod.call(store, counted);
+            await RedisThroughputStore.prototype.putPeriod.call(store, counted);
             throw new Error('lost');
           });
           clock.advance(1000);

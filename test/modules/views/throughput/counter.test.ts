@@ -1,17 +1,19 @@
 // The counter counts each event once, in its minute, for its capability and for the total.
+import { MEMORY_KEYS } from '../../../../src/app/memory-stores.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { ThroughputCounter } from '../../../../src/modules/views/throughput/counter.js';
-import { MemoryThroughputStore } from '../../../../src/modules/views/throughput/memory-store.js';
+import { RedisThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
 import { throughputOf, typicalMs } from '../../../../src/modules/views/throughput/rules.js';
 import { ALL, MINUTE_MS, type ThroughputStore } from '../../../../src/modules/views/throughput/store.js';
+import { embeddedRedis } from '../../../support/embedded.js';
 import { counts } from './store.suite.js';
 
 const clock = new ManualClock();
 let store: ThroughputStore;
 let counter: ThroughputCounter;
 beforeEach(() => {
-  store = new MemoryThroughputStore(clock);
+  store = new RedisThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
   counter = new ThroughputCounter({ store, clock, names: systemNames, emitter: { emit: () => undefined } });
 });
 const minute = () => Math.floor(clock.now() / MINUTE_MS);

@@ -4,7 +4,7 @@ import { isFinalState } from '../rules/states.js';
 import type { NewTask, SubmitContext } from '../store-types.js';
 import type { CancelMark, CoveredTask } from './store.js';
 
-export const RUN_TOP = '#run:';
+const RUN_TOP = '#run:';
 
 /** The run that a mark names, or undefined if it names a task. */
 export const runOfTop = (top: string): string | undefined =>

@@ -8,11 +8,6 @@
 // stored and copied like a mark (rules.ts), under the root of its task. It does not apply to a later mark.
 import type { StoredState } from '../rules/states.js';
 
-/** A manager sweeps a tree this long after its caller last reported progress. */
-export const SWEEP_DELAY_MS = 5000;
-/** How long a sweep is reserved for one manager. */
-export const SWEEP_LEASE_MS = 10_000;
-
 export interface CancelMark {
   /** The task id, or `#run:<id>`, that the caller named. */
   readonly top: string;

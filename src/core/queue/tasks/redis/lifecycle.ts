@@ -1,9 +1,9 @@
 // The methods of the Redis TaskStore that take tasks from submission to deletion. scripts.ts maps them to Lua scripts.
 
 import type { Redis } from 'ioredis';
-import { batched } from '../../../../base/async/batch.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { Channels } from '../../../../base/redis/channels.js';
+import { batchedOn } from '../../../../base/redis/in-process.js';
 import { scanMembers } from '../../../../base/redis/scan-members.js';
 import { type Argument, counted, jsonForLua, type Reply } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
@@ -109,7 +109,7 @@ const PURGE_BATCH_SIZE = 250;
 
 export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscriber: Redis, hasPostgres: boolean) {
   const notices = new Channels(subscriber, noticesOf);
-  const submit = batched(BATCH, submitBatch);
+  const submit = batchedOn(redis, BATCH, submitBatch);
   // The calls that every step of a workflow makes.
   const [once, forget, observe] = [batchedCall('once'), batchedCall('forget'), batchedCall('observe')];
   const [readTimes, watch] = [batchedCall('taskTimes'), batchedCall('watch')];
@@ -125,7 +125,11 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   /** For a script that uses calls.lua. */
   function batchedCall(name: keyof typeof scripts): (args: readonly Argument[]) => Promise<Reply> {
-    return batched(BATCH, (calls: readonly (readonly Argument[])[]) => call(name, counted(calls)) as Promise<Reply[]>);
+    return batchedOn(
+      redis,
+      BATCH,
+      (calls: readonly (readonly Argument[])[]) => call(name, counted(calls)) as Promise<Reply[]>,
+    );
   }
 
   async function submitBatch(items: readonly Submission[]): Promise<Reply[]> {
@@ -167,9 +171,9 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
   }
 
   return {
-    claim: batched(BATCH, claimBatch),
-    settle: batched(BATCH, settleBatch),
-    pick: batched(BATCH, pickBatch),
+    claim: batchedOn(redis, BATCH, claimBatch),
+    settle: batchedOn(redis, BATCH, settleBatch),
+    pick: batchedOn(redis, BATCH, pickBatch),
     release,
 
     async countPicks({ agent, holder = '', capabilities }: PickScope): ReturnType<TaskStore['countPicks']> {

@@ -1,9 +1,9 @@
 // The read-only methods of the Redis TaskStore.
 
-import { batched } from '../../../../base/async/batch.js';
 import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { readHash } from '../../../../base/redis/fields.js';
+import { batchedOn } from '../../../../base/redis/in-process.js';
 import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
@@ -83,7 +83,8 @@ export function taskQueries(connection: TaskConnection) {
   const { redis, keys, storeTime } = connection;
   const reader = new TaskReader(redis, keys);
 
-  const readBody = batched(
+  const readBody = batchedOn(
+    redis,
     PAGE,
     (ids: readonly string[]) => query('body', () => redis.mget(ids.map((id) => keys.body(id)))),
     Number.POSITIVE_INFINITY,
@@ -284,7 +285,7 @@ export function taskQueries(connection: TaskConnection) {
     readers: (run: string): Promise<readonly string[]> => query('readers', () => redis.zrange(keys.kept(run), 0, '-1')),
     findWithBody: (id: string, body: string) => query('findWithBody', () => reader.loadWithBody(id, body)),
 
-    runningAttempt: batched(PAGE, (ids: readonly string[]) =>
+    runningAttempt: batchedOn(redis, PAGE, (ids: readonly string[]) =>
       query('runningAttempt', () => reader.runningAttempts(ids)),
     ),
 

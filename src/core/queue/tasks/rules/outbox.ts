@@ -8,8 +8,6 @@ import { exponentialMs } from '../../../../base/async/backoff.js';
 
 /** How long a ready task is reserved for the process that must dispatch it. After that, a manager dispatches it. */
 export const DISPATCH_MS = 2000;
-/** A sender under load may report a confirm up to this long after the task became ready. */
-export const LATE_CONFIRM_MS = 30_000;
 /** The interval for rechecking a confirmed but unclaimed task, whose queue may have been purged or lost. */
 export const RECHECK_MS = 600_000;
 export const DEFERRED_MS = 86_400_000;
@@ -27,24 +25,13 @@ const RESERVATION_MS = 5000;
 export const reservationMs = (checks = 0): number => exponentialMs(RESERVATION_MS, RECHECK_MS, checks);
 /** Messages that were published within this time of each other may be claimed in either order. */
 export const REORDER_MS = 60_000;
-/** A manager stores a published task at most this late: an hour in the ingest queue, and five minutes of retries. */
-export const MAX_INGEST_LAG_MS = 3_900_000;
 /** The resolution of a score's fraction. A double has enough precision for it until the year 2109. */
 const STEPS = 2048;
 /** The largest check count that fits in the fraction. The count then wraps around to the middle of its range. */
 export const MAX_CHECKS = STEPS / 2 - 1;
 
-/** The fraction for a confirmed message and a number of checks. */
-export function confirmedPart(checks: number): number {
-  return 0.5 + checks / STEPS;
-}
-
 export function isConfirmed(entry: number): boolean {
   return entry % 1 > 0;
-}
-
-export function checksOf(entry: number): number {
-  return isConfirmed(entry) ? ((entry % 1) - 0.5) * STEPS : 0;
 }
 
 /** A score without its deferral. */

@@ -18,16 +18,3 @@ export const NO_PICKS: PickCounts = { started: [0, 0, 0, 0], addressed: [0, 0, 0
 export function afterPick(counts: PickCounts, kind: PickKind, priority: PriorityClass, taken = 1): PickCounts {
   return { ...counts, [kind]: counts[kind].with(priority, Math.max(0, counts[kind][priority]! - taken)) };
 }
-
-/** Capability names cannot contain '@'. */
-export const listOfAgent = (agent: string): string => `@${agent}`;
-
-/** Greater than any time, so that a list is ordered by class, then started before new, then by time. */
-const BAND_MS = 1e13;
-
-/** The lowest score of the started or the new tasks of a class. A task's score is this plus the time when it is due. */
-export const bandOf = (priority: PriorityClass, isStarted: boolean): number =>
-  (2 * priority + (isStarted ? 0 : 1)) * BAND_MS;
-
-/** How long the store remembers the message of a picked task, unless an agent drops it earlier. */
-export const SPARE_MS = 30 * 86_400_000;

@@ -1,5 +1,4 @@
-// Task states and their allowed transitions. The model (core/queue/tasks/memory/machine.ts) rejects any other transition,
-// and tests compare the Redis scripts with the model.
+// Task states and their allowed transitions.
 
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { FinalState, TaskReason, TaskState } from '../contract.js';
@@ -35,10 +34,6 @@ export const TRANSITIONS = {
   dead: [],
   cancelled: [],
 } as const satisfies Record<TaskState, readonly TaskState[]>;
-
-export function isAllowed(from: TaskState, to: TaskState): boolean {
-  return (TRANSITIONS[from] as readonly TaskState[]).includes(to);
-}
 
 export function isFinalState(state: TaskState): state is FinalState {
   return TRANSITIONS[state].length === 0;

@@ -7,12 +7,6 @@ import { type ClassOrder, DEFAULT_WEIGHTS, NEW_CLASS_ORDER, nextClass } from './
 /** After this many started tasks in a row, one other task of their class is served. */
 export const STARTED_RUN = 4;
 
-/**
- * Limits and locks serve a class by age, which started work keeps. After every STARTED_RUN failures a task waits like a
- * new one, so that failing tasks cannot stop the others.
- */
-export const losesAge = (failedAttempts: number): boolean => failedAttempts > 0 && failedAttempts % STARTED_RUN === 0;
-
 export interface Turns {
   readonly classes: ClassOrder;
   /** By class: how many started tasks were served since its last other task. */

@@ -3,8 +3,9 @@
 //
 // Whether or not learned routing is in use, some attempts go to the preferred agent and some to another. The split
 // depends on load and chance, not on the task, so the two groups are comparable.
-import type { Learned } from '../../../../core/queue/registry/memory-world.js';
+
 import type { Routing, RoutingMode } from './contract.js';
+import type { Learned } from './store.js';
 
 /** The attempts an agent needs before it can be preferred. */
 const MIN_AGENT_ATTEMPTS = 5;

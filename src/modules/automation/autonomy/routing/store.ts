@@ -1,9 +1,6 @@
 // The store interface for learned routing. The registry records each choice of agent when it reserves a slot.
-import type { Choice, Learned } from '../../../../core/queue/registry/memory-world.js';
 import type { RoutingMode } from './contract.js';
 import type { RoutingStats } from './rules.js';
-
-export type { Choice, Learned };
 
 export interface SetMode {
   readonly mode: RoutingMode;
@@ -27,4 +24,20 @@ export interface RoutingStore {
   modes(): Promise<ReadonlyMap<string, SetMode>>;
   /** undefined restores the default mode. */
   setMode(capability: string, mode: SetMode | undefined): Promise<void>;
+}
+
+/** The percentage of tasks to route by cost, and the cost of a task at each agent. */
+export interface Learned {
+  readonly share: number | 'off';
+  readonly costs: ReadonlyMap<string, number>;
+  /** Applies instead to the tasks that have this label. Those with another value are routed by load. */
+  readonly byLabel?: { readonly label: string; readonly values: ReadonlyMap<string, Omit<Learned, 'byLabel'>> };
+}
+
+/** The agent selected for an attempt, and the agent with the lowest learned cost. */
+export interface Choice {
+  readonly task: string;
+  readonly attempt: number;
+  readonly agent: string;
+  readonly cheapest?: string;
 }

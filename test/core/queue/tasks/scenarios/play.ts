@@ -1,4 +1,4 @@
-// Runs this folder's scenarios on the model: one command per line, with its changes as a trace.
+// Runs this folder's scenarios on the task store: one command per line, with its changes as a trace.
 //
 //   submit a; b after a c:skip; d after b approval priority=0 attempts=2 timeout=5s deadline=1m not-before=10s
 //       capability=test agent=ann
@@ -10,12 +10,12 @@
 //   redrive a 1                 redrives the task's first death
 //   wait 5s                     fires timers, timeouts and deadlines
 //   approve|cancel a, lose ann, watch a, dispatch a, relay
+
 import type { FailureRule } from '../../../../../src/core/queue/tasks/contract.js';
-import { apply, type Command, type CommandName } from '../../../../../src/core/queue/tasks/memory/machine.js';
-import { emptyModel, type TaskModel } from '../../../../../src/core/queue/tasks/memory/model.js';
-import { viewTask } from '../../../../../src/core/queue/tasks/memory/views.js';
 import { type AttemptEnd, type SettleContext, verdictOf } from '../../../../../src/core/queue/tasks/rules/verdict.js';
-import type { NewTask, SettleAnswer } from '../../../../../src/core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../../../src/core/queue/tasks/store.js';
+import type { NewTask } from '../../../../../src/core/queue/tasks/store-types.js';
+import type { EmbeddedTasks } from '../../../../support/task-model.js';
 
 const RUN = 'r';
 const ERROR = { code: 'HANDLER_FAILED', message: 'broke' };
@@ -28,19 +28,28 @@ const ENDS: Record<string, AttemptEnd> = {
 const UNITS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
 export class Play {
-  readonly #model: TaskModel = emptyModel();
-  #now = 0;
+  readonly #tasks: EmbeddedTasks;
+  readonly #store: TaskStore;
   /** The first token of each task, which a late attempt still holds. */
   readonly #oldTokens = new Map<string, number>();
 
-  /** Executes one line and resolves to its trace. */
-  line(text: string): string {
-    const before = this.#states();
-    const said = this.#carryOut(text);
-    return [said, ...changes(before, this.#states())].filter((part) => part !== '').join('; ') || 'nothing';
+  constructor(tasks: EmbeddedTasks) {
+    this.#tasks = tasks;
+    this.#store = tasks.store;
   }
 
-  #carryOut(text: string): string {
+  get #now(): number {
+    return this.#tasks.clock.now();
+  }
+
+  /** Executes one line and resolves to its trace. */
+  async line(text: string): Promise<string> {
+    const before = await this.#states();
+    const said = await this.#carryOut(text);
+    return [said, ...changes(before, await this.#states())].filter((part) => part !== '').join('; ') || 'nothing';
+  }
+
+  async #carryOut(text: string): Promise<string> {
     const [verb = '', ...rest] = text.split(' ');
     const words = rest.join(' ');
     switch (verb) {
@@ -50,44 +59,40 @@ export class Play {
       case 'claim':
         return this.#claim(rest[0]!, rest[2] ?? 'ann', rest.includes('again'));
       case 'approve':
-        return ignoring('approved', this.#do({ do: 'approve', id: idOf(words) }).outcome);
+        return ignoring('approved', (await this.#store.approve(idOf(words), {})).outcome);
       case 'cancel':
         return this.#cancel(idOf(words), 'cancelled_by_request');
       case 'redrive':
         return this.#redrive(rest[0]!, rest[1]);
       case 'lose':
-        this.#do({ do: 'rescue', holder: words, maxLost: 2, limit: 500 });
+        await this.#store.rescue(words, 2, 500);
         return '';
       case 'wait':
         return this.#wait(msOf(words));
       case 'watch':
-        return `watch: ${JSON.stringify(this.#do({ do: 'watch', id: words === 'run' ? RUN : idOf(words), watcher: 'me' }))}`;
+        return `watch: ${JSON.stringify(await this.#store.watch(words === 'run' ? RUN : idOf(words), 'me'))}`;
       case 'dispatch': {
-        const { id, priority } = this.#model.tasks.get(idOf(words))!.task;
-        this.#do({ do: 'dispatched', tasks: [{ id, priority }], recheckMs: UNITS.m! });
+        const { id, priority } = (await this.#record(idOf(words)))!.task;
+        await this.#store.dispatched([{ id, priority }], UNITS.m!);
         return '';
       }
       case 'relay':
-        return `due ${ids(this.#do({ do: 'due', limit: 10 }).map(({ task }) => task)) || 'none'}`;
+        return `due ${ids((await this.#store.due(10)).map(({ task }) => task)) || 'none'}`;
       default:
         return this.#settle(verb, words);
     }
   }
 
-  #do<Name extends CommandName>(command: Command<Name>): ReturnType<typeof apply<Name>> {
-    return apply(this.#model, command, this.#now);
-  }
-
-  #submit(words: string, append: boolean): string {
+  async #submit(words: string, append: boolean): Promise<string> {
     const tasks = words.split(';').map((line) => taskOf(line.trim().split(' '), this.#now));
     const run = { run: RUN, tasks, labels: {}, digest: words, append };
     const context = { owner: 'me', traceparent: '', root: RUN, hops: 0 };
-    const { outcome, ...details } = this.#do({ do: 'submitRun', run, context });
+    const { outcome, ...details } = await this.#store.submitRun(run, context);
     return outcome === 'accepted' ? '' : [outcome, ...Object.values(details)].join(' ');
   }
 
-  #claim(key: string, holder: string, redelivered: boolean): string {
-    const answer = this.#do({ do: 'claim', id: idOf(key), holder, redelivered });
+  async #claim(key: string, holder: string, redelivered: boolean): Promise<string> {
+    const answer = await this.#store.claim({ id: idOf(key), holder, redelivered });
     if (answer.outcome === 'held') return `held by ${answer.by}`;
     if (answer.outcome === 'obsolete') return `ignored: ${answer.state}`;
     if (answer.outcome === 'unknown' || answer.outcome === 'draining') return answer.outcome;
@@ -95,14 +100,14 @@ export class Play {
     return `attempt ${answer.attempt}`;
   }
 
-  #settle(verb: string, words: string): string {
+  async #settle(verb: string, words: string): Promise<string> {
     const [who = '', next] = words.split(', next ');
     const [key = '', ...how] = who.split(' ');
     const id = idOf(key);
     const late = how.includes('late');
-    if (!late && ['ready', 'retrying'].includes(this.#model.tasks.get(id)?.state ?? ''))
-      this.#claim(key, how[1] ?? 'ann', false);
-    const record = this.#model.tasks.get(id);
+    if (!late && ['ready', 'retrying'].includes((await this.#record(id))?.state ?? ''))
+      await this.#claim(key, how[1] ?? 'ann', false);
+    const record = await this.#record(id);
     if (record === undefined) return 'unknown';
     const about = this.#about(record.failed, record.task.maxAttempts);
     const settlement = {
@@ -112,51 +117,56 @@ export class Play {
       verdict: verdictOf(ENDS[verb]!, about),
       ...(next === undefined ? {} : { takeNext: next.split(' ') }),
     };
-    const answer = this.#do({ do: 'settle', settlements: [settlement] })[0] as SettleAnswer;
+    const answer = await this.#store.settle(settlement);
     if (answer.next !== undefined) return `next ${keyOf(answer.next.task.id)}`;
     if (verb === 'hand-back' && answer.outcome === 'settled') return `given back, ready ${ids(answer.ready)}`;
     return answer.outcome === 'settled' ? '' : `ignored: ${answer.outcome}`;
+  }
+
+  async #record(id: string) {
+    return (await this.#tasks.model()).tasks.get(id);
   }
 
   #about(failedAttempts: number, maxAttempts: number): SettleContext {
     return { failedAttempts, maxAttempts, message: {}, offered: undefined, random: 1 };
   }
 
-  #redrive(key: string, death: string | undefined): string {
+  async #redrive(key: string, death: string | undefined): Promise<string> {
     const which = death === undefined ? {} : { death: Number(death) };
-    const { outcome } = this.#do({ do: 'redrive', id: idOf(key), ...which });
+    const { outcome } = await this.#store.redrive({ id: idOf(key), ...which });
     return ignoring('redriven', outcome);
   }
 
-  #cancel(id: string, reason: 'cancelled_by_request' | 'deadline'): string {
+  async #cancel(id: string, reason: 'cancelled_by_request' | 'deadline'): Promise<string> {
     const state = reason === 'deadline' ? 'dead' : 'cancelled';
-    const answer = this.#do({ do: 'cancel', id, how: { state, reason } });
+    const answer = await this.#store.cancel(id, { state, reason });
     if (answer.outcome === 'already_final') return `ignored: already ${answer.state}`;
     return answer.outcome === 'unknown' ? 'unknown' : answer.holder === undefined ? '' : `told ${answer.holder}`;
   }
 
   /** Advances the clock and runs the rescuer: timers first, then overdue tasks. */
-  #wait(ms: number): string {
-    this.#now += ms;
-    this.#do({ do: 'release', limit: 500 });
-    for (const task of this.#do({ do: 'overdue', graceMs: 0, limit: 100 })) {
-      if (task.cause !== 'timeout') this.#cancel(task.id, 'deadline');
+  async #wait(ms: number): Promise<string> {
+    this.#tasks.clock.advance(ms);
+    await this.#store.release(500);
+    for (const task of await this.#store.overdue(0, 100)) {
+      if (task.cause !== 'timeout') await this.#cancel(task.id, 'deadline');
       else {
         const verdict = verdictOf(
           { kind: 'timed_out', error: ERROR },
           this.#about(task.failedAttempts, task.maxAttempts),
         );
-        this.#do({ do: 'settle', settlements: [{ ...task, verdict }] });
+        await this.#store.settle({ ...task, verdict });
       }
     }
     return '';
   }
 
   /** The current state of each task and of the run. */
-  #states(): Map<string, string> {
+  async #states(): Promise<Map<string, string>> {
+    const model = await this.#tasks.model();
     const states = new Map<string, string>();
-    for (const [id, record] of this.#model.tasks) {
-      const { status, reason, agent, due_at } = viewTask(this.#model, record);
+    for (const id of model.tasks.keys()) {
+      const { status, reason, agent, due_at } = (await this.#store.find(id))!;
       const about = [
         ...(reason === undefined ? [] : [reason]),
         ...(status === 'running' ? [agent!] : []),
@@ -164,8 +174,8 @@ export class Play {
       ];
       states.set(keyOf(id), about.length === 0 ? status : `${status} (${about.join(', ')})`);
     }
-    const run = this.#model.runs.get(RUN);
-    if (run !== undefined) states.set('run', run.state);
+    const run = model.runs.get(RUN);
+    if (run !== undefined) states.set('run', run.state!);
     return states;
   }
 }

@@ -1,8 +1,10 @@
 // Variants of the engine with one injected bug each. They exist only here, as wrapped ports or replaced methods.
+
 import { Execution } from '../../../../../src/core/runtime/agent/durable/execution.js';
 import { Progress } from '../../../../../src/core/runtime/workflows/progress/progress.js';
 import { Repeats } from '../../../../../src/core/runtime/workflows/progress/repeats.js';
 import type { StoredEntry } from '../../../../../src/core/runtime/workflows/store.js';
+import { withMethods } from '../../../../support/embedded.js';
 import type { Violation } from './check.js';
 import type { Tamper } from './simulate.js';
 
@@ -25,7 +27,7 @@ const reading = (change: (entries: Fields[]) => Fields[]) => (): Tamper => (port
     const changed = change(stored.map(({ text }) => JSON.parse(text)));
     return stored.map((entry, i) => ({ ...entry, text: JSON.stringify(changed[i]) }));
   };
-  return { ...ports, workflows: { ...ports.workflows, log } };
+  return { ...ports, workflows: withMethods(ports.workflows, { log }) };
 };
 
 const readingEach = (change: (entry: Fields) => Fields) => reading((entries) => entries.map(change));

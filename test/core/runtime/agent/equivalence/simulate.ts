@@ -3,7 +3,7 @@
 import type { Client } from '../../../../../src/app/client/client.js';
 import type { Ports } from '../../../../../src/app/instance.js';
 import { StoreUnavailable } from '../../../../../src/base/errors/errors.js';
-import { isFinalState } from '../../../../../src/core/queue/tasks/rules/states.js';
+import { isFinalState, type StoredState } from '../../../../../src/core/queue/tasks/rules/states.js';
 import { type Entry, isInternal } from '../../../../../src/core/runtime/workflows/history.js';
 import { Progress } from '../../../../../src/core/runtime/workflows/progress/progress.js';
 import { Fleet, type Self } from '../../../../../src/interfaces/testing/simulation/fleet.js';
@@ -11,6 +11,7 @@ import { Chance } from '../../../../../src/interfaces/testing/simulation/seeded-
 import { NO_LATENCY } from '../../../../../src/interfaces/testing/simulation/wire.js';
 import { SimulatedWorld } from '../../../../../src/interfaces/testing/simulation/world.js';
 import { DeadLetters } from '../../../../../src/modules/dead-letters/dead-letters.js';
+import { withMethods } from '../../../../support/embedded.js';
 import { ownMessage } from './execute.js';
 import { answer, type Process, programOffers, Recording, workerOffer } from './offers.js';
 import { type Named, operationsOf, type Program } from './program.js';
@@ -112,7 +113,7 @@ class Simulation {
 
   async run(): Promise<Simulated> {
     const { program, faults, suspendsEarly, operator } = this.#scenario;
-    const { time, tasks } = this.#world;
+    const { time, server, data } = this.#world;
     this.#fleet.startAll();
     await this.#pass(START_MS);
     const options = { retry: { max_attempts: 20, base_ms: 100 }, ...(suspendsEarly && { timeoutMs: 3_600_000 }) };
@@ -125,13 +126,13 @@ class Simulation {
       if ('at' in operation) time.after(operation.at!, () => this.#inBackground(() => this.#answer(operation)));
     for (const fault of faults) if ('at' in fault.when) time.after(fault.when.at, () => this.#strike(fault));
     const isOver = (): boolean =>
-      [...tasks.model.tasks.values()].every(({ state }) => isFinalState(state)) &&
+      !server.hasUnfinishedTask() &&
       this.#recording.work.every(({ endedAt, process }) => endedAt !== undefined || process.isDead);
     const finish = async (isDone: () => boolean): Promise<void> => {
       do await this.#pass(CHECK_MS);
       while (!isDone() && this.#now < this.#activeAt + IDLE_MS);
     };
-    const isDead = (): boolean => tasks.model.tasks.get(this.#id!)?.state === 'dead';
+    const isDead = (): boolean => this.#id !== undefined && data.task(this.#id).state === 'dead';
     await finish(() => isOver() || (operator !== undefined && isDead()));
     if (operator !== undefined && isDead()) {
       await this.#pass(operator.afterMs);
@@ -150,14 +151,14 @@ class Simulation {
     const id = this.#id!;
     if (restores === undefined) return void (await (await DeadLetters.of(instance)).replay({ filter: { task: id } }));
     const progress = new Progress();
-    for (const { text } of await this.#world.memory.workflows.log(id, 0, Number.POSITIVE_INFINITY))
+    for (const { text } of await this.#world.stores.workflows.log(id, 0, Number.POSITIVE_INFINITY))
       progress.add(JSON.parse(text));
     const steps = [...progress.steps.values()].filter(({ name, error }) => !isInternal(name) && error === undefined);
     await workflows.restoreCheckpoint(id, steps[restores % steps.length]?.name ?? 0);
   }
 
   async #result(): Promise<Simulated> {
-    const { memory, tasks, time } = this.#world;
+    const { stores, data, time } = this.#world;
     const id = this.#id!;
     const until = this.#cancelledAt ?? this.#now;
     const task = (await this.#client.task(id))!;
@@ -167,13 +168,16 @@ class Simulation {
       dead: `throws ${ownMessage(ended?.error)}`,
       cancelled: 'cancelled',
     };
-    const leftovers = [...tasks.model.tasks.values()]
-      .filter(({ task: other }) => other.id !== id && ended !== undefined)
-      .filter(({ task: other, state }) => !isFinalState(state) || (state === 'dead' && other.capability !== 'work'))
-      .map(({ task: other, state }) => `${other.id} is ${state}`);
+    const leftovers = [...data.tasks()]
+      .filter(([other]) => other !== id && ended !== undefined)
+      .filter(
+        ([, { state, capability }]) =>
+          !isFinalState(state as StoredState) || (state === 'dead' && capability !== 'work'),
+      )
+      .map(([other, { state }]) => `${other} is ${state}`);
     const relative = (key: string, value: unknown) =>
       (key === 'at' || key === 'until') && typeof value === 'number' ? value - time.startedAt - START_MS : value;
-    const log = await memory.workflows.log(id, 0, Number.POSITIVE_INFINITY);
+    const log = await stores.workflows.log(id, 0, Number.POSITIVE_INFINITY);
     return {
       recording: this.#recording,
       outcome: outcomes[task.status],
@@ -246,7 +250,7 @@ class Simulation {
     if (kind === 'cancel')
       this.#inBackground(async () => {
         // The agent may begin before the caller has the id.
-        const id = this.#id ?? [...this.#world.tasks.model.tasks.keys()][0]!;
+        const id = this.#id ?? [...this.#world.data.tasks().keys()][0]!;
         const at = this.#now;
         if ((await this.#client.cancel(id)).cancelled) this.#cancelledAt ??= at;
       });
@@ -255,7 +259,7 @@ class Simulation {
   #withPoints(ports: Ports, process: Self['process']): Ports {
     const wrap = <Store extends object>(store: Store, methods: readonly string[]): Store => {
       const wrapped = methods.map((method) => {
-        const call = Reflect.get(store, method) as (...args: unknown[]) => Promise<unknown>;
+        const call = (Reflect.get(store, method) as (...args: unknown[]) => Promise<unknown>).bind(store);
         const reach = (label: string): Promise<never> | undefined => {
           const fails = !process.isDead && this.#point(label);
           if (process.isDead) return new Promise(() => undefined);
@@ -272,7 +276,7 @@ class Simulation {
         };
         return [method, withPoints];
       });
-      return { ...store, ...Object.fromEntries(wrapped) };
+      return withMethods(store, Object.fromEntries(wrapped));
     };
     return { ...ports, workflows: wrap(ports.workflows, WRITES.workflows), tasks: wrap(ports.tasks, WRITES.tasks) };
   }

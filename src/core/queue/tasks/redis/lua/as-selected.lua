@@ -1,4 +1,4 @@
--- A repair reads its tasks long before it changes them. The model is memory/change-waiting.ts.
+-- A repair reads its tasks long before it changes them.
 
 -- Most tasks of a batch have the same fields.
 local decoded = {}

@@ -296,7 +296,7 @@ local function enlist(id, task, due_at, is_started, is_routed)
   redis.call('HSET', KEY.task(id), TASK.listed_in, task.listed_in)
 end
 
--- Started work keeps its age at limits and locks, except after every fourth failure: see losesAge in rules/turns.ts.
+-- Started work keeps its age at limits and locks, except after every fourth failure.
 local function loses_age(task)
   local failed = tonumber(task.failed_attempts) or 0
   return failed > 0 and failed % 4 == 0

@@ -1,5 +1,4 @@
--- Merges a debounced submission into the task that holds its key. A lazy module for accept.lua. The model is
--- memory/debounce.ts.
+-- Merges a debounced submission into the task that holds its key. A lazy module for accept.lua.
 
 -- @include common
 

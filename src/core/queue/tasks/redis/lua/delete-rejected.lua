@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Deletes the task of a rejected row of the outbox, which is retired under its own id. The model is memory/expiry.ts.
+-- Deletes the task of a rejected row of the outbox, which is retired under its own id.
 --
 -- ARGV[4..]: 1, 1 with PostgreSQL | 0, id
 -- Reply: 1 | 0: there is no such task

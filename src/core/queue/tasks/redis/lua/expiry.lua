@@ -1,5 +1,4 @@
--- Decides whether a finished run is deleted, and deletes it. Included by expire.lua and review.lua. The model is
--- memory/expiry.ts.
+-- Decides whether a finished run is deleted, and deletes it. Included by expire.lua and review.lua.
 --
 -- The score of a run in `retention` is only the time of its next check. Its end time and the policy decide.
 -- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0

@@ -1,5 +1,5 @@
 -- The ids of submissions that were merged into the task that holds their unique key. Such an id is an alias of that
--- task, the survivor, for exactly as long as the survivor is stored. A lazy module. The model is memory/merges.ts.
+-- task, the survivor, for exactly as long as the survivor is stored. A lazy module.
 
 -- @include common
 -- @include core/ports/archive/marks

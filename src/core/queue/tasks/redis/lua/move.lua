@@ -1,5 +1,4 @@
 -- Moves a task that has never started to another capability, and removes its address.
--- The model is memory/change-waiting.ts.
 --
 -- Invariant: no message from before the move starts the task. The move advances TASK.deaths, with which the claims of
 -- every version compare a message.

@@ -1,5 +1,4 @@
--- A message cannot be taken out of RabbitMQ. These functions serve the scripts that make a queued message obsolete. The
--- model is memory/old-messages.ts.
+-- A message cannot be taken out of RabbitMQ. These functions serve the scripts that make a queued message obsolete.
 
 -- @include common
 

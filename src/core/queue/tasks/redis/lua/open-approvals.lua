@@ -1,5 +1,4 @@
--- Reads the approvals that a task's handler is waiting for. The model is
--- memory/approvals.ts.
+-- Reads the approvals that a task's handler is waiting for.
 
 -- @include common
 

@@ -1,5 +1,4 @@
--- Runs the tasks with one order key one at a time. A lazy module, used as lazy.order.join(...). The model
--- is memory/order.ts.
+-- Runs the tasks with one order key one at a time. A lazy module, used as lazy.order.join(...).
 --
 -- A key's queue holds exactly its unfinished tasks, by position, after a cancelled one in its grace period
 -- (admission/grace.lua). All but the first, the head, are blocked with '#order'

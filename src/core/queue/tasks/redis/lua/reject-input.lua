@@ -1,5 +1,4 @@
--- Records that the release of a task's agent does not accept its input, if another release may. The model is
--- memory/pins.ts.
+-- Records that the release of a task's agent does not accept its input, if another release may.
 --
 -- ARGV[4..]: id, token
 -- Reply: 1: the agent must decline the task | 0: it must run the task, or the token is stale

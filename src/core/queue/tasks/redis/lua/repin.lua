@@ -1,4 +1,4 @@
--- Moves a task that is not running to another release. The model is memory/pins.ts.
+-- Moves a task that is not running to another release.
 --
 -- ARGV[4..]: id, from: its release | '', to: a release | '' unpins it, attempt: its number of attempts | '' any
 -- Reply: {"moved", {tasks that are now ready}} | {"running"} | {"changed"} | {"unknown"}

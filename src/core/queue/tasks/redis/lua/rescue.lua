@@ -44,7 +44,6 @@ end
 
 local function pop_any() return redis.call('SPOP', held, max), redis.call('SCARD', held) > 0 end
 
--- Equals lostTooOften in rules/suspects.ts.
 local function lost_too_often(lost, lost_alone)
   local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
   if lost_alone == 0 then return fact end

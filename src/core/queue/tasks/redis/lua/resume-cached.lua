@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- Resumes a cached task on its holder. The new attempt keeps the token, since the same code continues. If anything keeps
--- it from starting there now, the task resumes like any other. The model is memory/cached.ts.
+-- it from starting there now, the task resumes like any other.
 --
 -- ARGV[4..]:
 --   id, token, holder

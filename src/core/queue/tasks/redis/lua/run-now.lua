@@ -1,5 +1,4 @@
 -- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply.
--- The model is memory/change-waiting.ts.
 --
 -- The arguments of each call (calls.lua): id, and `states` and `seen` of as-selected.lua
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer

@@ -1,4 +1,4 @@
--- Moves a waiting task to another class. It keeps its age. The model is memory/set-priority.ts.
+-- Moves a waiting task to another class. It keeps its age.
 --
 -- A message cannot be taken out of RabbitMQ. The task gets a new one, and claim.lua drops the old one.
 --

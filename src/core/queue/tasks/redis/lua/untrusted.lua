@@ -1,4 +1,4 @@
--- The mark of untrusted work. A lazy module (see common.lua). The model is memory/untrusted.ts.
+-- The mark of untrusted work. A lazy module (see common.lua).
 --
 -- A mark is JSON as `markJson` in untrusted/rules.ts writes it. It is edited as a string, because cjson rejects some
 -- strings and does not keep the order of fields. Its source has no unescaped quote, and task ids have no comma.

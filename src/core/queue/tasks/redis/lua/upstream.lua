@@ -1,5 +1,5 @@
 -- A task that continues after a failed dependency starts only when everything above that dependency has ended: a task
--- fails with its first failed dependency, while the others may still run. A lazy module; memory/upstream.ts is its model.
+-- fails with its first failed dependency, while the others may still run. A lazy module.
 --
 -- An operator may cancel a dependency to get past an approval, so above such a task, blocked tasks do not count.
 

@@ -1,5 +1,5 @@
 -- Finds cycles of tasks that wait for each other without a timeout. Loaded by suspended.lua when a task starts to wait
--- for a task that is itself waiting. The model is memory/deadlocks.ts.
+-- for a task that is itself waiting.
 
 -- @include common
 -- @include blockers

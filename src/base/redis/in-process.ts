@@ -1,0 +1,25 @@
+// What a store does differently if its server is in this process (embedded/).
+import type { Redis } from 'ioredis';
+import { batched } from '../async/batch.js';
+import { nextMicrotask } from '../async/event-loop.js';
+import type { Argument, Reply, Script } from './script.js';
+
+export interface InProcess {
+  /** Takes the script itself, which needs no digest and is never missing. */
+  evaluate(script: Script, args: readonly Argument[]): Promise<Reply>;
+}
+
+export const isInProcess = (redis: Redis): redis is Redis & InProcess => 'evaluate' in redis;
+
+/**
+ * Like batched(), for calls to this server. In process, a batch does not wait for the event loop: there is no socket to
+ * read, and a virtual clock would advance meanwhile.
+ */
+export function batchedOn<I, O>(
+  redis: Redis,
+  maxSize: number,
+  send: (items: readonly I[]) => Promise<readonly O[]>,
+  concurrency?: number,
+): (item: I) => Promise<O> {
+  return batched(maxSize, send, concurrency, isInProcess(redis) ? nextMicrotask : undefined);
+}
