@@ -118,13 +118,19 @@ type Values = ReadonlyMap<string, string | undefined>;
 
 /** 'void': the decision is for a different question, or its data is invalid. Approval must be requested again. */
 export function ofApproval(wait: OpenWait, { messages }: Progress, values: Values): Completion | 'void' | undefined {
+  const { key } = wait.step as ApprovalStep<unknown>;
+  const [approval, refusal] = answerKeys(wait).map((each) => values.get(each));
+  const copy = messages.answers.get(key);
+  const copied =
+    copy !== undefined && copy.number > wait.entry.number ? ofAnswer(wait, copy.text, !copy.isRefusal) : undefined;
+  const stored = approval ?? refusal;
+  // The copy of a void answer can reach the history after the approval was requested again. It must not hide the next one.
+  if (stored === undefined || (copied !== undefined && copied !== 'void')) return copied;
+  return ofAnswer(wait, stored, approval !== undefined);
+}
+
+function ofAnswer(wait: OpenWait, text: string, isApproved: boolean): Completion | 'void' {
   const step = wait.step as ApprovalStep<unknown>;
-  const [approval, refusal] = answerKeys(wait).map((key) => values.get(key));
-  const copied = messages.answers.get(step.key);
-  const copy = copied !== undefined && copied.number > wait.entry.number ? copied : undefined;
-  const text = copy?.text ?? approval ?? refusal;
-  if (text === undefined) return undefined;
-  const isApproved = copy === undefined ? approval !== undefined : !copy.isRefusal;
   const { at, by, note, data, asked: shown } = JSON.parse(text) as StoredAnswer;
   const asked = wait.entry.asked!;
   const isSame = (shown?.question ?? undefined) === questionOf(asked) && (shown?.risk ?? undefined) === asked.risk;
