@@ -93,7 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'no outbox: what was stored and not published is never published',
     seed: 13,
     breaks: ['every task ends', 'clients hear the end'],
-    tampering: lua('due', [`'-inf', now, 'WITHSCORES', 'LIMIT'`, `'-inf', 0, 'WITHSCORES', 'LIMIT'`]),
+    tampering: lua('lua/due', [`'-inf', now, 'WITHSCORES', 'LIMIT'`, `'-inf', 0, 'WITHSCORES', 'LIMIT'`]),
   },
   {
     name: 'no fence: a settlement counts whatever its token is',
@@ -105,7 +105,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no check at the claim: what runs is granted again',
-    seed: 5,
+    where: { kinds: ['duplicate', 'cut_broker'], faults: 30, workMs: [1500] },
     breaks: [
       'one run per attempt',
       'no stale write',
@@ -138,6 +138,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ack before commit: the message is gone before the attempt is recorded',
+    seed: 4,
     breaks: ['every task ends', 'clients hear the end'],
     tampering: deliveries((delivery) => {
       delivery.ack();
@@ -172,14 +173,21 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'fan-in by a counter: a settlement that comes twice counts twice',
-    seed: 21,
+    seed: 2,
     breaks: ['dependencies first'],
-    where: { kinds: ['lose_answers', 'cut_store'], faults: 60, only: ['run'], workMs: [100] },
-    tampering: lua('settle', [`then return 'stale' end`, `then ${COUNT_AGAIN} return 'stale' end`]),
+    where: { only: ['run'] },
+    tampering: () => ({
+      ...inLua('settle', [`then return 'stale' end`, `then ${COUNT_AGAIN} return 'stale' end`]),
+      // As after a lost response.
+      ...inTaskStore((store) => ({
+        settle: (settlement) => store.settle(settlement).finally(() => store.settle(settlement)),
+      })),
+    }),
   },
   {
     name: 'dependents released twice: whoever releases does not look who did',
     seed: 3,
+    where: { only: ['run'] },
     breaks: ['released once', 'one run per attempt', 'no stale write', 'attempts are bounded'],
     tampering: lua('settle', [`return 'settled'`, `${RELEASE_AGAIN} return 'settled'`]),
   },
@@ -197,9 +205,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no polling: whoever misses a notice waits for ever',
-    seed: 4,
     breaks: ['clients hear the end'],
-    where: { kinds: ['lose_notices', 'store_away', 'cut_store', 'part_store'] },
+    where: { kinds: ['lose_notices'], faults: 30 },
     tampering: lua(
       'watch',
       [`if outcome then return { 'final', outcome } end`, ``],
@@ -208,7 +215,6 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leases never end: an agent whose host is gone keeps its tasks',
-    seed: 8,
     breaks: ['every task ends', 'clients hear the end'],
     where: { kinds: ['gone'] },
     tampering: ports(({ agents }) => ({
@@ -269,8 +275,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'a cancelled task may still complete',
-    seed: 5,
-    where: { kinds: ['slow', 'lose_notices', 'part_store'], only: ['submit', 'cancel'], workMs: [1500] },
+    seed: 8,
+    where: { kinds: ['lose_notices'], faults: 30, only: ['submit', 'cancel'], workMs: [1500] },
     breaks: ['one end', 'no stale write'],
     tampering: lua('settle', [
       `if task.state ~= 'running' or task.token`,
@@ -279,6 +285,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'the dead are not buried',
+    seed: 4,
     breaks: ['the dead have a letter', 'nothing is left'],
     tampering: lua('reserve-dead-letters', [`if task.state == 'dead' then`, `if false then`]),
   },
@@ -294,6 +301,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'a slot leaks: a task that completes while nobody waits keeps it',
+    seed: 2,
     where: { only: ['limit', 'limited'] },
     breaks: ['nothing is left'],
     tampering: lua('settle', [
@@ -303,6 +311,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'a letter of an earlier death counts: of a later one none is published',
+    seed: 2,
     where: { only: ['submit', 'redrive'] },
     breaks: ['the dead have a letter'],
     tampering: lua('reserve-dead-letters', [
@@ -353,7 +362,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'a probe is granted to whoever asks',
-    seed: 4,
+    seed: 5,
     where: { only: ['ask'], kinds: ['slow'] },
     breaks: ['one probe'],
     tampering: lua('probe', [`if not is_mine and not (free and now >= free) then`, `if false then`]),

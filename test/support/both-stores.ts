@@ -155,7 +155,8 @@ async function contentOf(redis: Redis, key: string): Promise<unknown> {
   const isOfServer = /:(epoch|lock-recovery)$/.test(key);
   const read: Record<string, () => Promise<unknown>> = {
     string: () => redis.get(key),
-    hash: async () => JSON.parse(JSON.stringify(await redis.hgetall(key)).replace(/"[0-9a-f]{40}"/g, (id) => (isOfServer ? '""' : id))),
+    hash: async () =>
+      JSON.parse(JSON.stringify(await redis.hgetall(key)).replace(/"[0-9a-f]{40}"/g, (id) => (isOfServer ? '""' : id))),
     list: () => redis.lrange(key, 0, -1),
     set: async () => (await redis.smembers(key)).sort(),
     zset: async () =>

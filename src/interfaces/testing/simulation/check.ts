@@ -158,6 +158,8 @@ class Checker {
     if (failed > task.maxAttempts) this.#fail('attempts are bounded', id, `${failed} failed of ${task.maxAttempts}`);
     if (lost > MAX_LOST) this.#fail('attempts are bounded', id, `${lost} attempts were lost with their agents`);
     if (attempt > MAX_ATTEMPTS) this.#fail('attempts are bounded', id, `attempt ${attempt}`);
+    if (from === 'running' && command === 'claim')
+      this.#fail('one run per attempt', id, `a claim took it from the agent that was running it, at ${at}`);
     if (from === 'running' && to === 'running' && isSameAttempt) {
       this.#fail('tokens grow', id, `a new attempt with the old token ${token}`);
     }

@@ -51,6 +51,9 @@ const COMMANDS = {
     'XTRIM MINID id',
 };
 
+/** Most commands come from scripts, which get the replies of RESP2 on any connection. */
+const CALL = scriptOf('return redis.call(ARGV[2], ARGV[1], unpack(ARGV, 3))');
+
 function commandOf(template: string): fc.Arbitrary<string[]> {
   return fc.tuple(...template.split(' ').map((word) => fc.constantFrom(...(VALUES[word] ?? [word]))));
 }
@@ -60,8 +63,8 @@ it.each(Object.entries(COMMANDS))('gives the same replies for %s', async (_, tem
   const key = `${live.keys.prefix}:key`;
   const property = fc.asyncProperty(fc.array(command, { minLength: 20, maxLength: 60 }), async (commands) => {
     const repliesOf = async (redis: Redis) => {
-      await redis.del(key);
-      return Promise.all(commands.map(([name, ...args]) => outcomeOf(redis.call(name!, key, ...args))));
+      await runScript(redis, CALL, [key, 'DEL']);
+      return Promise.all(commands.map(([name, ...args]) => outcomeOf(runScript(redis, CALL, [key, name!, ...args]))));
     };
     expect(await repliesOf(embeddedRedis())).toEqual(await repliesOf(live.redis));
   });

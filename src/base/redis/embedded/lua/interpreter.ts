@@ -94,8 +94,9 @@ export class Interpreter {
   /** Like Redis, it names the script in the error, by which store-errors.ts knows that the outcome is unknown. */
   #check(status: number): void {
     if (status === 0) return;
-    const message = this.#stack.field('err') ?? `ERR ${this.#stack.string(-1)}`;
-    throw new Error(`${toText(message)} script: on @user_script`);
+    const message = toText(this.#stack.field('err') ?? this.#stack.string(-1));
+    const hasCode = /^[A-Z]+ /.test(message);
+    throw new Error(`${hasCode ? '' : 'ERR '}${message} script: on @user_script`);
   }
 
   /** Each function pushes one result. */
