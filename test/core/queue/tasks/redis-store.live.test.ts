@@ -1,7 +1,6 @@
 // Runs the TaskStore contract tests on Redis, plus Redis-specific tests: large runs without any call that blocks Redis
 // for 50 ms, concurrent processes, and partly submitted runs.
 
-import { describeOnRedis } from '../../../support/store-server.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import { TASK } from '../../../../src/core/queue/tasks/keys.js';
 import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
@@ -9,6 +8,7 @@ import type { ReadyTask } from '../../../../src/core/queue/tasks/store-types.js'
 import { type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { eventually } from '../../../support/eventually.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
+import { describeOnRedis } from '../../../support/store-server.js';
 import {
   aContext,
   aRunOf,
