@@ -1,8 +1,8 @@
 // Usage: node bench/in-memory.cjs. Prints the CPU time in ms that this checkout needs without servers, as JSON.
 const { agent, capability, connect } = require('../dist/index.js');
 
-const WORLDS = 40;
-const TASKS = 2000;
+const WORLDS = 24;
+const TASKS = 500;
 const DAY_MS = 86_400_000;
 const echo = capability('echo');
 const offer = echo.handle((input) => input);

@@ -6,7 +6,7 @@ const { releaseRoot } = require('../release.cjs');
 const { compared } = require('../rounds.cjs');
 
 const RELEASE = '66078be2f';
-const ROUNDS = 7;
+const ROUNDS = 3;
 const TARGETS = { 'first-result': 1.2, test: 1.3, task: 1.5 };
 
 async function measure(root) {

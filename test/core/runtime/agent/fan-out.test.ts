@@ -103,7 +103,7 @@ const LOCK_FAULTS: Record<string, () => void> = {
   'no fault': () => undefined,
   'lost notices': () => loseNotices(data(), data().keys.lockChannel('')),
   'an expired log': () => loseLogs(),
-  'processes that do not write the log': () => editScripts(data(), "redis.pcall('EXISTS', log)", '0'),
+  'processes that do not write the log': () => editScripts(data(), "redis.call('EXISTS', log)", '0'),
 };
 
 const queuedPlan = fc.record({
