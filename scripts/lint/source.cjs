@@ -43,6 +43,8 @@ const BARE_ERRORS = [
   'base/bus/dial.ts',
   'base/bus/socket.ts',
   'base/redis/cluster.ts',
+  'base/redis/embedded/',
+  'interfaces/testing/simulation/store-link.ts',
   'base/redis/stall-tolerant-redis.ts',
   'app/telemetry/span-losses.ts',
   // The AI SDK passes their text to the model as the result of a tool.

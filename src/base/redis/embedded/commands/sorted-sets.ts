@@ -89,7 +89,7 @@ const ZADD = writes(-4, (db, key, args) => {
   const firstScore = args.findIndex((word) => word.length !== 2 || !Object.hasOwn(ADD_OPTIONS, word.toUpperCase()));
   if (firstScore < 0 || (args.length - firstScore) % 2 !== 0) throw syntaxError(args[0]);
   const { NX, XX, GT, LT, CH } = optionsOf(args.slice(0, firstScore), ADD_OPTIONS);
-  if (NX && (XX || GT || LT)) throw syntaxError('NX');
+  if ((NX && (XX || GT || LT)) || (GT && LT)) throw syntaxError(args[1]);
   // Parsed first, because an invalid score must change nothing.
   const entries: Entry[] = [];
   for (let i = firstScore; i < args.length; i += 2) entries.push({ member: args[i + 1]!, score: float(args[i]!) });

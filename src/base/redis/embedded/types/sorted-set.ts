@@ -1,5 +1,6 @@
 // A sorted set: members in the order of their scores, then of their bytes. It is a treap whose nodes know the size of
 // their subtree, so changes, ranks and the start of a range take logarithmic time.
+import { systemRandom } from '../../../time/clock.js';
 import { Dictionary } from './dictionary.js';
 
 export interface Entry {
@@ -29,7 +30,7 @@ export class SortedSet {
     const old = this.scores.get(member);
     if (old !== undefined) this.#root = remove(this.#root!, { member, score: old });
     // The shape of the tree cannot be observed, so it need not come from a seed.
-    const node = { member, score, priority: (Math.random() * 2 ** 30) | 0, size: 1, left: undefined, right: undefined };
+    const node = { member, score, priority: (systemRandom() * 2 ** 30) | 0, size: 1, left: undefined, right: undefined };
     this.#root = insert(this.#root, node);
     this.scores.set(member, score);
   }
