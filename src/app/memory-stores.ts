@@ -55,8 +55,6 @@ export class MemoryWorld {
       readonly retentionMs?: number;
       readonly threadIdleMs?: number;
       readonly brokerVersion?: MemoryBroker['version'] | undefined;
-      /** @internal */
-      readonly server?: EmbeddedServer;
     } = {},
   ) {
     this.clock = options.clock ?? systemClock;
@@ -66,7 +64,7 @@ export class MemoryWorld {
       maxPayloadBytes: 1_048_576 + 65_536,
       version: options.brokerVersion,
     });
-    this.server = options.server ?? new EmbeddedServer(this.clock, this.random);
+    this.server = new EmbeddedServer(this.clock, this.random);
     this.#policy = { ...DEFAULT_POLICY, tasksMs: options.retentionMs ?? DEFAULT_POLICY.tasksMs };
     this.#threadIdleMs = options.threadIdleMs;
   }

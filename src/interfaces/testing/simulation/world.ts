@@ -32,7 +32,7 @@ export class SimulatedWorld {
 
   constructor(random: Random, edit?: ScriptEdit) {
     this.server = new RecordedServer(this.time, random, (entry) => this.record(entry), edit);
-    this.memory = new MemoryWorld({ clock: this.time, random, server: this.server });
+    this.memory = Object.assign(new MemoryWorld({ clock: this.time, random }), { server: this.server });
     this.data = new StoredData(this.memory);
     const { stores, feed } = this.memory.connect();
     this.stores = stores;

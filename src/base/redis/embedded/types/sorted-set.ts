@@ -30,7 +30,14 @@ export class SortedSet {
     const old = this.scores.get(member);
     if (old !== undefined) this.#root = remove(this.#root!, { member, score: old });
     // The shape of the tree cannot be observed, so it need not come from a seed.
-    const node = { member, score, priority: (systemRandom() * 2 ** 30) | 0, size: 1, left: undefined, right: undefined };
+    const node = {
+      member,
+      score,
+      priority: (systemRandom() * 2 ** 30) | 0,
+      size: 1,
+      left: undefined,
+      right: undefined,
+    };
     this.#root = insert(this.#root, node);
     this.scores.set(member, score);
   }
