@@ -78,7 +78,13 @@ function randomCall(chance: Chance): Call {
         SECTIONS.slice(section).map((name) => `${id}#${name}`),
       );
   if (draw < 0.76) return async (world) => world.locks.keep(id, await tokenOf(world));
-  if (draw < 0.78) return ({ store }) => store.cancel(id, { state: 'dead', reason: 'deadline' });
+  if (draw < 0.78)
+    return async (world) => {
+      const token = await tokenOf(world);
+      const answer = await world.store.cancel(id, { state: 'dead', reason: 'deadline' });
+      // Its agent reports that the handler has ended, which frees the locks.
+      return [answer, await world.store.extend(id, token, 0)];
+    };
   if (draw < 0.79) return ({ store }) => store.rescue('ann-1', 100, 10);
   if (draw < 0.81) {
     const choice = chance.one([{ lock }, { task: id }]);
