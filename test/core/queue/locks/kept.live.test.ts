@@ -82,8 +82,8 @@ function randomCall(chance: Chance): Call {
     return async (world) => {
       const token = await tokenOf(world);
       const answer = await world.store.cancel(id, { state: 'dead', reason: 'deadline' });
-      // Its agent reports that the handler has ended, which frees the locks.
-      return [answer, await world.store.extend(id, token, 0)];
+      // Its agent reports that the handler has ended, and a manager frees the locks.
+      return [answer, await world.store.extend(id, token, 0), await world.store.release(100)];
     };
   if (draw < 0.79) return ({ store }) => store.rescue('ann-1', 100, 10);
   if (draw < 0.81) {
