@@ -4,7 +4,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
     /(MUSTER_DEFAULTS|\/defaults) (does not take|is undefined by default, and was) "0\.2"|DefaultsLevel can no longer be "0\.2"/,
   agents_without_level: /\/agents_without_level is gone/,
   MUSTER_PACK: /\bMUSTER_PACK is gone/,
-  packs: /plan\.packs is gone/,
+  packs: /[pP]lan\.packs is gone/,
   'strict=False': /Agent\.workflow, parameters, strict, default was "False"/,
   changedPrompt: /ModelOptions\.changedPrompt is gone/,
   changed_prompt: /parameters, changed_prompt is gone/,
@@ -13,6 +13,9 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   // A union that contains Client is then compared with its other members.
   'client.instance':
     /Client\.instance is gone|ChatHandlerOptions\.client is no longer|WorkflowCode\.(id|offers|start) is gone/,
+  MemoryWorld: /MemoryWorld\.\w+ is gone/,
+  'Tampering.store': /Tampering\.store is gone/,
+  'Tampering.breakers': /Tampering\.breakers is gone/,
   // They expire within an hour.
   unplaced: /muster:unplaced:\S+ is gone/,
 };
