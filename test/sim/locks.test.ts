@@ -8,7 +8,6 @@ const SEEDS = caseCount(75);
 /** Few seeds pause a holder at the right moment, and any new service changes which. */
 const MAX_SEEDS = 400;
 
-// The seeds that pause a holder at the right moment were found at this level.
 it.each([
   ['whatever fails', false],
   ['also if Redis loses its latest changes', true],

@@ -74,7 +74,7 @@ describe('a renamed step', () => {
     const id = await begin(charging('debit'));
     expect(await check(charging('debit'))).toEqual([]);
     expect(await check(charging('charge'))).toEqual(['behind: charge', 'unreached: debit']);
-    await deploy(charging('charge'));
+    await deploy(charging('charge'), { strict: false });
     await send(id, 'shipped');
     await world.advance(10_000);
     expect(await check(charging('charge'))).toEqual([]);
@@ -190,7 +190,7 @@ describe('a renamed step', () => {
         await step('mail');
       };
     const id = await begin(code('paid'));
-    await deploy(code('payment'));
+    await deploy(code('payment'), { strict: false });
     for (const event of ['paid', 'payment', 'delivered']) {
       await send(id, event);
       await world.advance(10_000);
@@ -224,7 +224,7 @@ describe('a step that is added to a loop', () => {
   it('is reported for every past round, and not for later ones', async () => {
     const id = await inThirdRound();
     expect(await check(loop(() => true))).toEqual(['behind: audit 1, audit 2, audit 3']);
-    await deploy(loop(() => true));
+    await deploy(loop(() => true), { strict: false });
     await send(id, 'next 3');
     await send(id, 'next 4');
     await result(id);

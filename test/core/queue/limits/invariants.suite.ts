@@ -112,7 +112,11 @@ class Workload {
   }
 
   async #cancel(id: string): Promise<void> {
-    await this.#world.store.cancel(id, CANCEL);
+    const { store } = this.#world;
+    await store.cancel(id, CANCEL);
+    const token = this.#running.get(id);
+    // Its agent reports that the handler has ended, and a manager frees what it held.
+    if (token !== undefined) await store.extend(id, token, 0).then(() => this.#wait(0));
     this.#needs.delete(id);
     this.#running.delete(id);
   }

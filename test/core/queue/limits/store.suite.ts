@@ -141,11 +141,18 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       });
     });
 
+    async function cancelAndStop(id: string): Promise<void> {
+      const token = await world.store.token(id, 'ann-1');
+      await world.store.cancel(id, CANCEL);
+      await world.store.extend(id, token!, 0);
+      await world.store.release(100);
+    }
+
     it.each([
       ['completes', async () => void (await settle('t1'))],
       ['dies', async () => void (await settle('t1', DIE))],
       ['is to be retried', async () => void (await settle('t1', retry(1000)))],
-      ['is cancelled', async () => void (await world.store.cancel('t1', CANCEL))],
+      ['is cancelled and its handler has ended', () => cancelAndStop('t1')],
       ['was lost too often', async () => void (await world.store.rescue('ann-1', 0, 100))],
     ])('releases a slot when its task %s', async (_, end) => {
       await submitAll(['t1', 't2', 't3']);

@@ -33,7 +33,7 @@ describe('a mismatch that ran', () => {
   it('is reported for a day, also after the workflows have completed', async () => {
     await offer(order('charge'));
     const ids = [await start('order'), await start('order')];
-    await deploy(order('charge card'));
+    await deploy(order('charge card', { strict: false }));
     ids.push(await start('order'));
     for (const id of ids) await pay(id).then(() => result(id));
     expect(await needs()).toMatchObject([
