@@ -1,5 +1,6 @@
 // Batches calls made while earlier ones are in flight, like a database's group commit. One script call for many items
 // reduces a store operation from 13 us to 3, and a socket write costs as much as the rest of a task.
+import { nextMicrotask } from './event-loop.js';
 
 interface PendingCall<I, O> {
   readonly item: I;
@@ -18,12 +19,13 @@ const afterSocketReads = (flush: () => void): void => void setImmediate(flush);
 
 /**
  * Sends calls in order, in batches of up to `maxSize`. If a batch fails, each of its calls rejects with the same error.
+ * The default of `defer` also works on a virtual clock and under fake timers. For a socket, see batchedOverSocket().
  */
 export function batched<I, O>(
   maxSize: number,
   send: (items: readonly I[]) => Promise<readonly O[]>,
   concurrency = MAX_CONCURRENT_BATCHES,
-  defer = afterSocketReads,
+  defer = nextMicrotask,
 ): (item: I) => Promise<O> {
   const waiting: PendingCall<I, O>[] = [];
   let scheduled = false;
@@ -62,3 +64,7 @@ export function batched<I, O>(
       schedule();
     });
 }
+
+/** Like batched(), for calls that always go to another process. */
+export const batchedOverSocket: typeof batched = (maxSize, send, concurrency) =>
+  batched(maxSize, send, concurrency, afterSocketReads);

@@ -1,7 +1,6 @@
 // What a store does differently if its server is in this process (embedded/).
 import type { Redis } from 'ioredis';
-import { batched } from '../async/batch.js';
-import { nextMicrotask } from '../async/event-loop.js';
+import { batched, batchedOverSocket } from '../async/batch.js';
 import type { Argument, Reply, Script } from './script.js';
 
 export interface InProcess {
@@ -21,5 +20,5 @@ export function batchedOn<I, O>(
   send: (items: readonly I[]) => Promise<readonly O[]>,
   concurrency?: number,
 ): (item: I) => Promise<O> {
-  return batched(maxSize, send, concurrency, isInProcess(redis) ? nextMicrotask : undefined);
+  return (isInProcess(redis) ? batched : batchedOverSocket)(maxSize, send, concurrency);
 }

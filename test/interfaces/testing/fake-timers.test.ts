@@ -8,6 +8,18 @@ import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 
 afterEach(() => void jest.useRealTimers());
 
+it('records a decision under fake timers', async () => {
+  jest.useFakeTimers();
+  const world = await ManualWorld.open();
+  const pay = workflow('pay', async (_, flow) => Boolean(await flow.approval('payment')));
+  const running = await agent('ann', pay).start(world.client);
+  const task = await world.client.submit(pay, {});
+  await (await world.approval(task)).approve();
+  expect(await world.until(world.client.result(task))).toBe(true);
+  await world.until(running.stop());
+  await world.close();
+});
+
 it('runs a long workflow under fake timers', async () => {
   jest.useFakeTimers();
   const world = await ManualWorld.open();

@@ -2,6 +2,7 @@
 // needs no second implementation to run without servers. It has no users, persistence, replicas or memory limit.
 //
 // Invariant: given the same clock, random numbers and commands, it gives the same replies.
+import { NotSupported } from '../../errors/errors.js';
 import type { Clock, Random } from '../../time/clock.js';
 import { NO_WRITES, type Script } from '../script.js';
 import { arityError, type Command, type Commands, matcher, reads, syntaxError } from './commands/command.js';
@@ -38,6 +39,11 @@ export class EmbeddedServer {
   #countedMs = 0;
 
   constructor(clock: Clock, random: Random) {
+    if (!('WebAssembly' in globalThis))
+      throw NotSupported(
+        'Memory mode needs WebAssembly, which this process does not have',
+        'Start Node without --jitless, or connect to servers',
+      );
     this.clock = clock;
     this.#keyspace = new Keyspace(random);
     this.#writingHost = { random, call: (words) => this.#dispatch(words, true) };

@@ -2,7 +2,7 @@
 // current. Concurrent changes of many workflows share one statement and one commit. No lock outlasts a statement, so a
 // process that hangs blocks no row.
 import { hash } from 'node:crypto';
-import { batched } from '../../../base/async/batch.js';
+import { batchedOverSocket } from '../../../base/async/batch.js';
 import { Cache, stringBytes } from '../../../base/cache.js';
 import { PostgresUnavailable } from '../../../base/errors/errors.js';
 import { type Tables, timeOf } from '../../../base/postgres/tables.js';
@@ -53,8 +53,8 @@ export class PostgresWriter {
   readonly #tables: Tables;
   readonly #where: string;
   readonly #now: (() => number) | undefined;
-  readonly #read = batched(BATCH, this.#readAll.bind(this), CONCURRENT_BATCHES);
-  readonly #commit = batched(BATCH, this.#commitAll.bind(this), CONCURRENT_BATCHES);
+  readonly #read = batchedOverSocket(BATCH, this.#readAll.bind(this), CONCURRENT_BATCHES);
+  readonly #commit = batchedOverSocket(BATCH, this.#commitAll.bind(this), CONCURRENT_BATCHES);
   /** The last write of each workflow that has one in progress. A statement can change a row only once. */
   readonly #writing = new Map<string, Promise<unknown>>();
   /** The rows that this process wrote. */

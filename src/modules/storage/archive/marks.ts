@@ -1,7 +1,7 @@
 // Reads and maintains the marks of archived runs in one partition of Redis. See core/ports/archive/marks.lua.
 
 import type { Redis } from 'ioredis';
-import { batched } from '../../../base/async/batch.js';
+import { batchedOverSocket } from '../../../base/async/batch.js';
 import { type Argument, runScript, type Script } from '../../../base/redis/script.js';
 import type { ArchiveKeys } from './ports.js';
 import { scripts } from './scripts.js';
@@ -42,7 +42,7 @@ export class Marks {
   }
 
   /** `id`: a run or a task. */
-  readonly locate = batched(BATCH, async (ids: readonly string[]): Promise<Location[]> => {
+  readonly locate = batchedOverSocket(BATCH, async (ids: readonly string[]): Promise<Location[]> => {
     const reply = await this.#run(scripts.locate, ...ids);
     const [now, restores, deletions, used, places] = reply as [number, number, number, number, number[]];
     this.#restores = restores;

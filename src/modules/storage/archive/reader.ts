@@ -1,6 +1,6 @@
 // Finds and opens archived trees, and restores one to Redis when something is about to change it.
 
-import { batched } from '../../../base/async/batch.js';
+import { batchedOverSocket } from '../../../base/async/batch.js';
 import { Cache } from '../../../base/cache.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -118,12 +118,12 @@ export class ArchiveReader {
     return answer === 'unavailable' || answer?.isReplayed ? undefined : answer?.root;
   }
 
-  readonly #stored = batched(500, async (ids: readonly string[]) => {
+  readonly #stored = batchedOverSocket(500, async (ids: readonly string[]) => {
     const found = await this.#tables.rootsOf([...new Set(ids.flatMap((id) => [id, splitTaskId(id).run]))]);
     return ids.map((id) => found.get(id) ?? found.get(splitTaskId(id).run));
   });
 
-  readonly #record = batched(25, (roots: readonly string[]) => this.#tables.records(roots));
+  readonly #record = batchedOverSocket(25, (roots: readonly string[]) => this.#tables.records(roots));
 
   /** Concurrent calls share one load. Failures and missing values are not kept. */
   #cached<T>(name: string, { version }: Location, load: () => Promise<Loaded<T>>): Promise<T> {

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { writeAll } from '../../../base/redis/commands.js';
+import { batchedOn } from '../../../base/redis/in-process.js';
 import { loadReader, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { pausesWork, type RecoveryState } from '../../../core/ports/recovery/contract.js';
@@ -48,6 +49,7 @@ export class RedisRecoveryStore implements RecoveryStore {
   readonly #connection: TaskConnection;
   readonly #stateKey: string;
   readonly #database: InstallationDatabase;
+  readonly #checkTogether: (caller: undefined) => Promise<RecoveryState>;
   /** The run_id of the Redis process, until the connection breaks. */
   #process: string | undefined;
   /** See check.lua. */
@@ -57,6 +59,10 @@ export class RedisRecoveryStore implements RecoveryStore {
     this.#connection = taskConnection(redis, keys, options);
     this.#stateKey = keys.recovery;
     this.#database = database;
+    this.#checkTogether = batchedOn(redis, 10_000, async (callers) => {
+      const state = await this.#check();
+      return callers.map(() => state);
+    });
     redis.on('close', () => {
       this.#process = undefined;
       this.known = undefined;
@@ -70,11 +76,6 @@ export class RedisRecoveryStore implements RecoveryStore {
   check(): Promise<RecoveryState> {
     return this.#checkTogether(undefined);
   }
-
-  readonly #checkTogether = batched(10_000, async (callers: readonly undefined[]) => {
-    const state = await this.#check();
-    return callers.map(() => state);
-  });
 
   async #check(found = ''): Promise<RecoveryState> {
     const { redis, keys } = this.#connection;
