@@ -4,7 +4,7 @@
 import { PRIORITY_CLASSES } from '../../base/priority.js';
 import { isFleetWide } from '../../core/queue/breakers/rules.js';
 import { TICKET } from '../../core/queue/locks/keys.js';
-import { undeferred } from '../../core/queue/tasks/rules/outbox.js';
+import { DEFERRED_MS } from '../../core/queue/tasks/rules/outbox.js';
 import type { StoredData } from './stored-data.js';
 
 /**
@@ -33,13 +33,11 @@ export function nextStoredDeadline(data: StoredData, renewed: readonly string[] 
 /** When a manager next checks whether the message of a ready task was lost. */
 export function nextRecheck(data: StoredData): number {
   const now = data.server.clock.now();
-  let next = Number.POSITIVE_INFINITY;
-  for (const priority of PRIORITY_CLASSES)
-    for (const { score } of data.entries(data.keys.ready(priority))) {
-      const at = undeferred(score, now) > now ? undeferred(score, now) : score;
-      if (at > now) next = Math.min(next, Math.ceil(at));
-    }
-  return next;
+  // A deferred check is also made at its original time, which is DEFERRED_MS before its score.
+  const times = PRIORITY_CLASSES.flatMap((priority) =>
+    [0, DEFERRED_MS].map((ms) => data.scoreAfter(data.keys.ready(priority), now + ms) - ms),
+  );
+  return Math.ceil(Math.min(...times));
 }
 
 function liveLeases(data: StoredData) {

@@ -164,6 +164,8 @@ it.each([
 
 describe('a long queue', () => {
   const COUNT = LONG_QUEUE + 100;
+  /** Running all of them takes about 20 s of CPU time, which other files compete for. */
+  const RUN_ALL_MS = 300_000;
 
   /** Fills the queue, and waits until each task has had its first check. */
   async function fill() {
@@ -187,14 +189,18 @@ describe('a long queue', () => {
     await world.until(ann.stop());
   });
 
-  it('gets all its messages back within ten minutes of a purge', async () => {
-    const ann = await fill();
-    await lose(COUNT);
-    await world.until(ports().agents.setDraining('ann', false));
-    await world.advance(10 * MINUTE_MS);
-    expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
-    await world.until(ann.stop());
-  });
+  it(
+    'gets all its messages back within ten minutes of a purge',
+    async () => {
+      const ann = await fill();
+      await lose(COUNT);
+      await world.until(ports().agents.setDraining('ann', false));
+      await world.advance(10 * MINUTE_MS);
+      expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+      await world.until(ann.stop());
+    },
+    RUN_ALL_MS,
+  );
 
   it('is checked in full while its oldest tasks are queued at its end', async () => {
     const ann = await fill();
@@ -206,16 +212,20 @@ describe('a long queue', () => {
     await world.until(ann.stop());
   });
 
-  it('gets back a lost message from its end when the tasks before it have started', async () => {
-    const ann = await fill();
-    await world.advance(10 * MINUTE_MS);
-    const { bus } = ports();
-    const deliveries = await Promise.all(numbers(COUNT).map(() => bus.get(QUEUE)));
-    deliveries.pop()!.ack();
-    for (const delivery of deliveries) delivery!.requeue();
-    await world.until(ports().agents.setDraining('ann', false));
-    await world.advance(MINUTE_MS);
-    expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
-    await world.until(ann.stop());
-  });
+  it(
+    'gets back a lost message from its end when the tasks before it have started',
+    async () => {
+      const ann = await fill();
+      await world.advance(10 * MINUTE_MS);
+      const { bus } = ports();
+      const deliveries = await Promise.all(numbers(COUNT).map(() => bus.get(QUEUE)));
+      deliveries.pop()!.ack();
+      for (const delivery of deliveries) delivery!.requeue();
+      await world.until(ports().agents.setDraining('ann', false));
+      await world.advance(MINUTE_MS);
+      expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+      await world.until(ann.stop());
+    },
+    RUN_ALL_MS,
+  );
 });
