@@ -34,10 +34,11 @@ async function run(environment: object = {}): Promise<string> {
   return (await promisify(execFile)(process.execPath, [outfile], { cwd: folder, env })).stdout.trim();
 }
 
-it('muster/client has under 30 kB, and needs neither Node nor a package', async () => {
+it('muster/client has under 40 kB, needs no module of Node, and contains two packages', async () => {
   const { bytes, files } = await bundle("export * as client from 'muster/client'", { platform: 'browser' });
-  expect(bytes).toBeLessThan(30_000);
-  expect(files.filter((file) => file.includes('node_modules'))).toEqual([]);
+  expect(bytes).toBeLessThan(40_000);
+  const packages = new Set(files.flatMap((file) => /node_modules\/([^/]+)/.exec(file)?.[1] ?? []));
+  expect([...packages].sort()).toEqual(['eventsource-parser', 'retry']);
 });
 
 it('a slim bundle that only submits has under 3 MB, and needs servers', async () => {
