@@ -8,7 +8,7 @@ import { CAPABILITIES } from './handlers.js';
 import { CLIENTS, planOf } from './plan.js';
 
 const LOCK = 'place:one';
-const STARTED_MS = 1000;
+const STARTED_MS = 2000;
 
 export interface Seen {
   held: number;
@@ -76,4 +76,21 @@ export function lockPlan(seed: number, seen: Seen, rewind: boolean): SimulationP
     fault.do === 'rewind' ? { ...fault, at: fault.at + STARTED_MS, ms: Math.min(fault.ms!, fault.at) } : fault,
   );
   return { ...plan, faults: faults ?? [], agents: lockers(seen), operations: [...plan.operations, ...drawMoves(seed)] };
+}
+
+/** The first holder is paused at work until its lease has expired, while other agents wait for the lock. */
+export function pausedHolderPlan(seen: Seen): SimulationPlan {
+  const write = (at: number): Operation => ({
+    id: `write-${at}`,
+    at,
+    client: 1,
+    text: `write under ${LOCK}`,
+    perform: async (client) => [(await client.submit(CAPABILITIES[0]!, {})).id],
+  });
+  return {
+    ...lockPlan(1, seen, false),
+    faults: [{ at: 2100, do: 'pause', who: 'agent-1', ms: 25_000 }],
+    // The last operation keeps the simulation from ending the pause early.
+    operations: [2000, 2050, 30_000].map(write),
+  };
 }
