@@ -224,7 +224,10 @@ describe('a step that is added to a loop', () => {
   it('is reported for every past round, and not for later ones', async () => {
     const id = await inThirdRound();
     expect(await check(loop(() => true))).toEqual(['behind: audit 1, audit 2, audit 3']);
-    await deploy(loop(() => true), { strict: false });
+    await deploy(
+      loop(() => true),
+      { strict: false },
+    );
     await send(id, 'next 3');
     await send(id, 'next 4');
     await result(id);
