@@ -169,15 +169,16 @@ describe('a renamed step', () => {
     const id = await begin(code('Pay?', 'debit'));
     await world.until(world.client.approve(id));
     await world.advance(5000);
-    expect(await check(code('Pay now?', 'charge'))).toEqual(['approval: pay', 'behind: charge', 'unreached: debit']);
-    await deploy(code('Pay now?', 'charge'), { strict: true });
+    expect(await check(code('Pay now?', 'charge'), { strict: false })).toEqual([
+      'approval: pay',
+      'behind: charge',
+      'unreached: debit',
+    ]);
+    await deploy(code('Pay now?', 'charge'));
     await send(id, 'shipped');
-    await world.approval(id);
-    await world.advance(10_000);
-    await world.until(world.client.approve(id));
     await world.advance(60_000);
     expect(ran).toEqual([]);
-    expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
+    expect(await world.client.task(id)).toMatchObject({ error: { code: 'WORKFLOW_HELD' } });
   });
 
   it('does not make the ordinary steps after it suspect', async () => {
