@@ -198,8 +198,10 @@ local function release(gate, class, entry, ready)
   chosen = nil
 end
 
+-- The tasks keep their order only if all take the queue, because its messages can overtake an assignment.
 -- -> the remaining budget
 local function release_all(gate, budget, ready)
+  if has_withheld(gate) then lazy.free_agents.use_queues(string.match(gate, '^%a+:([^:/]+)')) end
   for class = 0, 3 do
     if budget <= 0 then break end
     for _, entry in ipairs(redis.call('ZRANGE', KEY.withheld(class, gate), 0, budget - 1)) do

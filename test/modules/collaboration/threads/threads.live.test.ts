@@ -115,8 +115,8 @@ it('redelivers a message after a handler failure', async () => {
 });
 
 it('a manager archives an inactive thread', async () => {
-  const thread = await w.client.threads.open('Release 42');
   await w.manager();
+  const thread = await w.client.threads.open('Release 42');
   await w.until('thread.ended', { thread: thread.id, status: 'archived' });
   expect(await w.client.threads.list({ status: 'archived' })).toMatchObject([{ id: thread.id }]);
   await expect(thread.send('x')).rejects.toMatchObject({ code: 'THREAD_CLOSED' });
