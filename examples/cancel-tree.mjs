@@ -21,7 +21,7 @@ const worker = await agent('worker', [research, summarize]).start(client);
 
 const task = await client.submit(research, {});
 await started;
-const { descendants } = await client.cancel(task, { tree: true });
+const { descendants } = await client.cancel(task);
 await client.outcome(`${task.id}.undo-1`);
 console.log(`descendants cancelled: ${descendants}`);
 

@@ -61,7 +61,7 @@ actor({
       for (const release of held.splice(0)) release();
     });
     const began = now();
-    const { descendants } = await client.cancel(root, { tree: true });
+    const { descendants } = await client.cancel(root);
     const sweepMs = now() - began;
     if (descendants < leaves / 2) throw new Error(`Only ${descendants} of ${leaves} leaves were left to cancel.`);
     // Queued behind the messages of the cancelled leaves, so its result shows that none of them is left.

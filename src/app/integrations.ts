@@ -22,6 +22,6 @@ export const chatDepsOf = ({ instance }: Owner): ChatDeps => ({
   isTrial: instance.ports.trials !== undefined,
   identity: () => instance.identity,
   submit: (spec, options) => submitTask(instance, spec, undefined, options),
-  cancelTree: (task, by) => instance.taskCommands.trees.cancelTask(task, by),
+  cancelTree: (task, by) => instance.taskCommands.cancel(task, { by }),
   recover: async (task) => (await instance.backup?.recover(task)) ?? false,
 });

@@ -396,7 +396,8 @@ describe('a tree', () => {
       expect([stream.status, text.includes(MARKER), text.includes('FORBIDDEN')]).toEqual([200, false, true]);
     }
     expect((await ask('bits', `GET /api/v1/tasks/${id}/execution`)).body.detail).toContain('outside the scope');
-    expect((await ask('bits', `POST /api/v1/tasks/${id}/tree/cancel`)).status).toBe(403);
+    for (const path of ['cancel', 'tree/cancel'])
+      expect((await ask('bits', `POST /api/v1/tasks/${id}/${path}`)).status).toBe(403);
     expect((await ask('bits', `GET /api/v1/tasks/${id}/details`)).status).toBe(200);
   });
 });

@@ -3,6 +3,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   '0.2':
     /(MUSTER_DEFAULTS|\/defaults) (does not take|is undefined by default, and was) "0\.2"|DefaultsLevel can no longer be "0\.2"/,
   agents_without_level: /\/agents_without_level is gone/,
+  continuing: /\/continuing is gone/,
   MUSTER_PACK: /\bMUSTER_PACK is gone/,
   packs: /[pP]lan\.packs is gone/,
   'strict=False': /Agent\.workflow, parameters, strict, default was "False"/,

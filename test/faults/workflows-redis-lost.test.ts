@@ -224,8 +224,8 @@ describeWithPostgres('after Redis has lost everything', () => {
     expect(await client.approve(approved, { question: 'Stay?' })).toBe(false);
     expect([await client.approve(approved), await client.refuse(approved, { reason: 'late' })]).toEqual([true, false]);
     expect(await client.refuse(refused, { reason: 'no' })).toBe(true);
-    expect(await client.cancel(cancelled)).toEqual({ cancelled: true, state: 'cancelled' });
-    expect(await client.cancel(completed)).toEqual({ cancelled: false, state: 'completed' });
+    expect(await client.cancel(cancelled)).toEqual({ cancelled: true, state: 'cancelled', descendants: 0 });
+    expect(await client.cancel(completed)).toEqual({ cancelled: false, state: 'completed', descendants: 0 });
     expect(await workflows.postOrStart(chat, 'chat', 'again')).toBe(conversation);
     await expect(submit('repeated', 'nothing')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' });
     expect((await submit('repeated', 'event')).id).toBe(repeated.id);

@@ -43,7 +43,8 @@ import type { Schedules } from '../../core/queue/schedules/client.js';
 import type { Subscribed, SubscribeOptions } from '../../core/queue/subscriptions/subscribe.js';
 import { checkData, type Topic, type TypedEvent } from '../../core/queue/subscriptions/topic.js';
 import type { Budgets } from '../../core/queue/tasks/budget/client.js';
-import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellation/sweep.js';
+import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
+import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
 import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
 import {
   type ApproveOptions,
@@ -646,29 +647,19 @@ export class Client {
   }
 
   /**
-   * Cancels an unfinished task, and aborts its handler's signal in whichever process runs it. Dependent tasks follow
-   * their failure rules. With `tree`, also cancels its descendants, even if the task itself has finished.
+   * Cancels a task, unless it has finished, and its descendants, except detached tasks and compensation. Aborts the
+   * signals of their handlers in whichever process runs them. Dependent tasks follow their failure rules.
    */
-  cancel(task: TaskHandle | string, options?: { readonly tree?: false }): Promise<Cancelled>;
-  cancel(task: TaskHandle | string, options: { readonly tree: true }): Promise<CancelledTree>;
-  cancel(task: TaskHandle | string, options?: { readonly tree?: boolean }): Promise<Cancelled>;
-  async cancel(task: TaskHandle | string, options: { readonly tree?: boolean } = {}): Promise<Cancelled> {
+  async cancel(task: TaskHandle | string, options: CancelOptions = {}): Promise<Cancelled> {
     const { taskCommands, ports } = this.#instance;
-    // Array methods pass an index here, as in tasks.map(cancel).
-    if (typeof options === 'object') checkOptions('cancel', options, { tree: true });
+    checkCancelOptions(options);
     if (this.callerContext.mark !== undefined) {
       await this.#awaitRelay([task]);
       await requireOwnWork(ports.tasks, this.callerContext, {
         task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
       });
     }
-    return this.#withTask(String(task), (id) =>
-      this.#sent<Cancelled>(
-        options.tree === true
-          ? taskCommands.trees.cancelTask(id, this.identity)
-          : taskCommands.cancel(id, 'cancelled_by_request', undefined, this.identity),
-      ),
-    );
+    return this.#withTask(String(task), (id) => this.#sent(taskCommands.cancel(id, { by: this.identity })));
   }
 
   /**

@@ -9,7 +9,8 @@ import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { Topic } from '../../core/queue/subscriptions/topic.js';
-import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellation/sweep.js';
+import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
+import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
 import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
 import type { ApproveOptions, RefuseOptions, RunHandle, SubmitOptions } from '../../core/queue/tasks/client.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
@@ -224,16 +225,13 @@ export class HttpClient {
     return (await this.#api.call<{ token: string }>({ path, body, isRepeatable: true })).token;
   }
 
-  /** Cancels an unfinished task. With `tree`, also cancels its descendants. */
-  cancel(task: TaskHandle | string, options?: { readonly tree?: false }): Promise<Cancelled>;
-  cancel(task: TaskHandle | string, options: { readonly tree: true }): Promise<CancelledTree>;
-  cancel(task: TaskHandle | string, options?: { readonly tree?: boolean }): Promise<Cancelled>;
-  async cancel(task: TaskHandle | string, options: { readonly tree?: boolean } = {}): Promise<Cancelled> {
-    // Array methods pass an index here, as in tasks.map(cancel).
-    if (typeof options === 'object') checkOptions('cancel', options, { tree: true }, 'strict');
-    const path = pathOf('tasks', task, options.tree === true ? '/tree/cancel' : '/cancel');
-    const { cancelled, state, descendants } = await this.#api.call<CancelledTree>({ path, body: {} });
-    return { cancelled, state, ...(options.tree === true && { descendants }) };
+  /** Cancels a task, unless it has finished, and its descendants, except detached tasks and compensation. */
+  async cancel(task: TaskHandle | string, options: CancelOptions = {}): Promise<Cancelled> {
+    checkCancelOptions(options);
+    // An API of 0.6.0 cancels descendants only on this path.
+    const path = pathOf('tasks', task, '/tree/cancel');
+    const { cancelled, state, descendants } = await this.#api.call<Cancelled>({ path, body: {} });
+    return { cancelled, state, descendants };
   }
 
   /** Cancels the unfinished tasks of a run and their descendants. Resolves to the number of the run's own. */

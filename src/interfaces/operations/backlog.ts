@@ -57,11 +57,11 @@ export const cancelTasks = sdkOperation({
   id: 'cancelTasks',
   path: 'POST /api/v1/backlog/cancel',
   command: 'task cancel',
-  summary: 'Cancel the unfinished tasks that match a filter, except compensation',
+  summary: 'Cancel the unfinished tasks that match a filter and their descendants, except compensation',
   input: request,
   run: (caller, given) =>
     run('backlog.cancel', caller, given, (filter) =>
-      cancelling(caller.client.instance, filter, caller.actor, given.reason),
+      cancelling(caller.client.instance, filter, { by: caller.actor, note: given.reason, scope: caller.origin?.scope }),
     ),
 });
 

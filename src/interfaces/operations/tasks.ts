@@ -2,7 +2,6 @@
 
 import { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
-import { reportFailure } from '../../base/async/service.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { json } from '../../base/json/value.js';
@@ -16,7 +15,6 @@ import { HTTP_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { ownCost } from '../../core/queue/costs/read.js';
 import { taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import { logsOfFailure } from '../../core/queue/output/logs/read.js';
-import { countContinuing } from '../../core/queue/tasks/cancellation/members.js';
 import { submitTask } from '../../core/queue/tasks/client.js';
 import { parentTask, risk, singleTaskSpec, type TaskState, task, taskState } from '../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
@@ -62,16 +60,13 @@ const submitted = gives(
       .meta({ description: 'True if nothing was stored because the task with this `id` holds the same unique key.' }),
   }),
 );
-const cancelled = gives(
+export const cancelled = gives(
   'CancelledTask',
   z.strictObject({
     id: taskId,
-    cancelled: z.boolean().meta({ description: 'False if the task had already finished; see `state`.' }),
+    cancelled: z.boolean().meta({ description: 'False if the task itself had already finished; see `state`.' }),
     state: taskState,
-    continuing: z
-      .int()
-      .optional()
-      .meta({ description: 'The number of its descendants that continue, if there are any.' }),
+    descendants: z.int().meta({ description: 'The number of descendants that this call cancelled.' }),
   }),
 );
 const approved = gives(
@@ -291,26 +286,27 @@ export const cancelTask = operation({
   path: 'POST /api/v1/tasks/{task_id}/cancel',
   command: 'task cancel',
   role: 'operator',
-  scope: OF_TASK,
-  summary: 'Cancel an unfinished task',
+  scope: OF_DESCENDANTS,
+  summary: 'Cancel a task and its descendants',
   description:
-    'Its dependents fail, are skipped or continue according to their failure rules. Its descendants continue.',
+    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue. Dependents follow their failure rules.',
   params,
   output: cancelled,
-  answer: 'Whether the task was cancelled, and its state.',
+  answer: 'Whether the task was cancelled, its state, and the number of cancelled descendants.',
   errors: ['TASK_NOT_FOUND'],
   changes: ({ task_id: id }) => changed('task.cancel', id),
   async run({ client }, { task_id: id }) {
     if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; cancel it as a run`);
-    const answer = await client.cancel(id);
-    // The count needs every partition.
-    const continuing = await countContinuing(client.instance.ports.tasks, id).catch((error) => {
-      reportFailure(client.instance.emitter, 'count descendants', error);
-      return 0;
-    });
-    return { id, ...answer, ...(continuing > 0 && { continuing }) };
+    return { id, ...(await client.cancel(id)) };
   },
 });
+
+export const cancelTree: typeof cancelTask = {
+  ...cancelTask,
+  id: 'cancelTree',
+  path: 'POST /api/v1/tasks/{task_id}/tree/cancel',
+  description: 'The same as `POST /api/v1/tasks/{task_id}/cancel`.',
+};
 
 export const setTaskPriority = operation({
   id: 'setTaskPriority',
@@ -349,36 +345,6 @@ export const isRun = async (client: Client, id: string): Promise<boolean> =>
   // In this order, since the relay may store a standalone task between the two reads.
   (await client.instance.ports.tasks.findRun(id)) !== undefined &&
   (await client.instance.ports.tasks.find(id)) === undefined;
-
-export const cancelledTree = gives(
-  'CancelledTree',
-  z.strictObject({
-    id: taskId,
-    cancelled: z.boolean().meta({ description: 'False if the task itself had already finished; see `state`.' }),
-    state: taskState,
-    descendants: z.int().meta({ description: 'The number of descendants that this call cancelled.' }),
-  }),
-);
-
-export const cancelTree = operation({
-  id: 'cancelTree',
-  path: 'POST /api/v1/tasks/{task_id}/tree/cancel',
-  command: 'task cancel',
-  role: 'operator',
-  scope: OF_DESCENDANTS,
-  summary: 'Cancel a task and its descendants',
-  description:
-    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue.',
-  params,
-  output: cancelledTree,
-  answer: 'Whether the task was cancelled, its state, and the number of cancelled descendants.',
-  errors: ['TASK_NOT_FOUND'],
-  changes: ({ task_id: id }) => changed('tree.cancel', id),
-  async run({ client }, { task_id: id }) {
-    if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; cancel it as a run`);
-    return { id, ...(await client.cancel(id, { tree: true })) };
-  },
-});
 
 export const approveTask = operation({
   id: 'approveTask',

@@ -33,7 +33,7 @@ import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../../core/r
 import { schemaChecks } from '../../modules/dead-letters/schema.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
 import { listOf, OF_PARENT, ofWorkflow } from './scoping.js';
-import { cancelledTree, placeOfTask } from './tasks.js';
+import { cancelled, placeOfTask } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
 const storedStep = gives('WorkflowStep', workflowStep);
@@ -217,15 +217,15 @@ export const cancelWorkflow = operation({
   role: 'operator',
   scope: ofWorkflow('below'),
   summary: 'Cancel a workflow and the tasks that it submitted, and undo its steps',
-  description: 'Equivalent to cancelling the tree of its task.',
+  description: 'Equivalent to cancelling its task.',
   params,
-  output: cancelledTree,
+  output: cancelled,
   answer: 'Whether the workflow was cancelled, the state of its task, and the number of cancelled descendants.',
   errors: ['WORKFLOW_NOT_FOUND'],
   changes: changeOf('cancel'),
   async run({ client }, { workflow_id: id }) {
     try {
-      return { id, ...(await client.cancel(id, { tree: true })) };
+      return { id, ...(await client.cancel(id)) };
     } catch (error) {
       if (errorRecord(error).code !== 'TASK_NOT_FOUND') throw error;
       if ((await client.instance.ports.workflows.find(id))?.hasTask !== false) throw WorkflowNotFound(id);

@@ -2,8 +2,11 @@
 import { propertyOf } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
+import type { Scope } from '../../core/queue/access/contract.js';
 import { isFinal, type Task, type TaskMessage, taskState } from '../../core/queue/tasks/contract.js';
+import { rootOfTask } from '../../core/queue/tasks/records.js';
 import { hasUndoKey } from '../../core/queue/tasks/rules/of-workflow.js';
+import { isTreeInScope } from '../../core/queue/tasks/scope.js';
 import type { AsSelected, BacklogAnswer } from '../../core/queue/tasks/store-types.js';
 import { countDependents, countWaitlistedDependents } from './dependents.js';
 import { moveCheck, REFUSALS } from './refusals.js';
@@ -15,10 +18,19 @@ const PAGE = 1000;
 /** By id: the ancestors of each task that has some. */
 type Paths = ReadonlyMap<string, readonly string[]>;
 
-export function cancelling(instance: CoreInstance, filter: RepairFilter, by: string, note?: string): TaskChange {
+interface Canceller {
+  readonly by: string;
+  readonly note?: string | undefined;
+  readonly scope?: Scope | undefined;
+}
+
+export function cancelling(instance: CoreInstance, filter: RepairFilter, { by, note, scope }: Canceller): TaskChange {
+  const leavesScope = scope && scopeCheck(instance, scope);
   let paths: Paths = new Map();
   const isOfCompensation = (id: string): boolean => [id, ...(paths.get(id) ?? [])].some(hasUndoKey);
   const runs = new Set<string>();
+  /** The tasks that were cancelled with descendants, which may be selected too. */
+  const tops = new Set<string>();
   let ended = 0;
   // A call that releases dependents may also get those of unrelated runs.
   const onEnded = (id: string): void => {
@@ -27,8 +39,10 @@ export function cancelling(instance: CoreInstance, filter: RepairFilter, by: str
   const cancel = async (id: string, conditions: AsSelected): Promise<Outcome> => {
     runs.add(splitTaskId(id).run);
     try {
-      const answer = await instance.taskCommands.cancel(id, 'cancelled_by_request', note, by, conditions, onEnded);
-      return { verdict: answer.cancelled ? 'changed' : REFUSALS.changed };
+      const answer = await instance.taskCommands.cancel(id, { ...conditions, note, by, onEnded });
+      if (answer.descendants > 0) tops.add(id);
+      const endedWithAncestor = answer.state === 'cancelled' && paths.get(id)?.some((above) => tops.has(above));
+      return { verdict: answer.cancelled || endedWithAncestor ? 'changed' : REFUSALS.changed };
     } catch (error) {
       // It was deleted since the selection, or its run is still being submitted.
       if (propertyOf(error, 'code') === 'TASK_NOT_FOUND') return { verdict: REFUSALS.changed };
@@ -41,12 +55,31 @@ export function cancelling(instance: CoreInstance, filter: RepairFilter, by: str
       paths = await readPaths(instance, tasks);
       return inCancelOrder(tasks, paths);
     },
-    plan: async ({ id }) => (isOfCompensation(id) ? REFUSALS.compensation : (conditions) => cancel(id, conditions)),
+    async plan(task) {
+      if (isOfCompensation(task.id)) return REFUSALS.compensation;
+      if (await leavesScope?.(task)) return REFUSALS.descendants;
+      return (conditions) => cancel(task.id, conditions);
+    },
     dependents: {
       ofStored: (tasks) => countDependents(instance, filter, tasks),
       ofWaitlisted: countWaitlistedDependents,
       ended: () => ended,
     },
+  };
+}
+
+/** Whether a task has descendants outside the scope. Most trees have no such member, and are read only once. */
+function scopeCheck({ ports: { tasks } }: CoreInstance, scope: Scope): (task: Task) => Promise<boolean> {
+  const wholeTrees = new Map<string, Promise<boolean>>();
+  return async (task) => {
+    const root = rootOfTask(task);
+    if (!wholeTrees.has(root))
+      wholeTrees.set(
+        root,
+        isTreeInScope(tasks, scope, root, () => true),
+      );
+    if (await wholeTrees.get(root)) return false;
+    return !(await isTreeInScope(tasks, scope, root, ({ path }) => path.includes(task.id)));
   };
 }
 

@@ -24,6 +24,7 @@ const AGAIN = 'cancel it and submit it again';
 
 export const REFUSALS = {
   compensation: refusal('COMPENSATION', 'it undoes the steps of a workflow; to give that up, cancel it by its id'),
+  descendants: refusal('SCOPE', 'it has descendants outside the scope of these credentials'),
   started: refusal('STARTED', `it has started, and its recorded work belongs to its handler; ${AGAIN}`),
   addressed: refusal('ADDRESSED', 'it is addressed to one agent; select it by that agent to let any agent run it'),
   approval: refusal('APPROVAL', `its approval is for its present capability and agent; ${AGAIN}`),

@@ -1,7 +1,9 @@
 // Finds the superseded ones among indexed dead letters, without reading their queues.
+
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter, Superseded } from '../../core/queue/dead-letters/contract.js';
+import { BY_DEADLINE } from '../../core/queue/tasks/cancellation/rules.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
 import { adoptedBy } from '../../core/queue/tasks/replay/client-waits.js';
@@ -72,7 +74,8 @@ export function withCancelled<Letter extends Positioned>(
     const { task, root, superseded } = letter;
     if (task === undefined || superseded !== undefined) return letter;
     const [covered] = await tasks.covered(root ?? splitTaskId(task).run, [task]);
-    if (covered === undefined) return letter;
+    // A deadline is a failure, which a replay may repair.
+    if (covered === undefined || covered.mark.by === BY_DEADLINE) return letter;
     return { ...letter, superseded: { by: task, cause: 'cancelled', why: 'its tree or run was cancelled' } };
   };
   return Promise.all(letters.map(judge));

@@ -1,4 +1,4 @@
-// `muster task cancel` with and without --tree, and `muster workflow cancel`.
+// `muster task cancel` and `muster workflow cancel`.
 
 import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
 import { eventually } from '../../support/eventually.js';
@@ -29,13 +29,11 @@ async function started(): Promise<string> {
   return id;
 }
 
-it('says how many descendants continue, and cancels them with --tree', async () => {
+it.each([[[]], [['--tree']]])('cancels a task with its descendants, given %j', async (flags) => {
   const [env, id] = [environmentOf(w), await started()];
-  const plain = await muster(['task', 'cancel', id], env);
-  expect(plain.out).toContain(`${id} cancelled\n3 descendants continue. Run 'muster task cancel ${id} --tree'`);
-  expect(await muster(['task', 'cancel', id, '--tree'], env)).toMatchObject({
+  expect(await muster(['task', 'cancel', id, ...flags], env)).toMatchObject({
     code: 0,
-    out: `3 descendants of ${id} cancelled; the task is already cancelled\n`,
+    out: `${id} and 3 descendants cancelled\n`,
   });
 });
 

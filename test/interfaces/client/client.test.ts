@@ -134,7 +134,7 @@ it('approves, refuses, reprioritizes and cancels', async () => {
   await expect(client.result(refused)).rejects.toMatchObject({ code: 'TASK_CANCELLED' });
   expect(await client.setPriority(cancelled, 'P0')).toBe('P2');
   await expect(clientWith({ apiKey: 'viewer.a' }).cancel(cancelled)).rejects.toMatchObject({ code: 'FORBIDDEN' });
-  expect(await client.cancel(cancelled)).toEqual({ cancelled: true, state: 'cancelled' });
+  expect(await client.cancel(cancelled)).toEqual({ cancelled: true, state: 'cancelled', descendants: 0 });
   expect(await client.cancel(cancelled, { tree: true })).toEqual(await sdk.cancel(cancelled, { tree: true }));
 });
 

@@ -69,9 +69,6 @@ export class ScheduledTrees {
           (task) => isActive(root, task) && ![...task.path, task.id].some(hasUndoKey),
         )
       : [{ id: root }];
-    for (const { id } of tops) {
-      await taskCommands.cancel(id, 'cancelled_by_request', note);
-      await taskCommands.trees.cancelTask(id);
-    }
+    for (const { id } of tops) await taskCommands.cancel(id, { note });
   }
 }

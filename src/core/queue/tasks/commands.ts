@@ -12,7 +12,9 @@ import type { ChargeStore } from '../costs/store.js';
 import type { Journal } from '../journal/store.js';
 import type { Values } from '../values/values.js';
 import { TaskApprovals } from './approvals/approvals.js';
-import { TreeCanceller } from './cancellation/sweep.js';
+import { BY_DEADLINE } from './cancellation/rules.js';
+import type { Marked } from './cancellation/store.js';
+import { type Cancelled, TreeCanceller } from './cancellation/sweep.js';
 import type { TaskMessage, TaskReason } from './contract.js';
 import type { Dispatcher } from './dispatch/dispatcher.js';
 import { PriorityFixed, TaskNotFound } from './errors.js';
@@ -22,7 +24,7 @@ import type { Limits } from './prepare.js';
 import type { TaskBackup } from './recovery/backup.js';
 import { MESSAGE_EXPIRED } from './rules/states.js';
 import type { TaskStore } from './store.js';
-import type { AsSelected, ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
+import type { AsSelected, CancelOptions, ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
 import { Submissions } from './submissions.js';
 import type { Watermark } from './watermark.js';
 
@@ -58,6 +60,16 @@ export interface TaskCommandsDeps extends PlacementDeps {
   readonly backup?: TaskBackup | undefined;
 }
 
+export interface CancelRequest extends AsSelected {
+  /** Default: 'cancelled_by_request'. */
+  readonly reason?: TaskReason;
+  readonly note?: string | undefined;
+  /** The requester. */
+  readonly by?: string | undefined;
+  /** See dispatchReleased(). */
+  readonly onEnded?: (id: string) => void;
+}
+
 /** The number of dependents released per store call. */
 const RELEASE = 250;
 
@@ -72,25 +84,45 @@ export class TaskCommands {
     const { tasks, emitter, backup } = deps;
     this.submissions = new Submissions(deps, this);
     this.approvals = new TaskApprovals(deps, this);
-    this.trees = new TreeCanceller({ tasks, emitter, backup, cancel: (...args) => this.cancel(...args) });
+    this.trees = new TreeCanceller({
+      tasks,
+      emitter,
+      backup,
+      end: async (id, reason, note, by) => (await this.#end(id, { reason, note, by })).cancelled,
+    });
   }
 
   /**
-   * Ends an unfinished task. Its dependents fail, are skipped or continue according to their failure rules. `by` is the
-   * requester. `onEnded`: see dispatchReleased().
+   * Ends an unfinished task, and cancels what it has started, except detached tasks and compensation. Its dependents
+   * fail, are skipped or continue according to their failure rules. Rejects with TASK_NOT_FOUND.
    */
-  async cancel(
+  async cancel(id: string, request: CancelRequest = {}): Promise<Cancelled> {
+    const isLate = request.reason === 'deadline';
+    const by = isLate ? BY_DEADLINE : (request.by ?? '');
+    const { cancelled, state, marked } = await this.#end(id, request, { by });
+    // A task may finish just before the request arrives. Only a deadline or a selection then no longer applies.
+    const isStillMeant = !cancelled && !isLate && request.backlogStates === undefined;
+    const below = isStillMeant ? await this.#markFinished(id, by) : marked;
+    return { cancelled, state, descendants: below === undefined ? 0 : await this.trees.cancelBelow(below) };
+  }
+
+  async #markFinished(id: string, by: string): Promise<Marked | undefined> {
+    const { tasks, backup } = this.#deps;
+    const request = { id, isRun: false, by };
+    let answer = await tasks.markCancelled(request);
+    if (answer.outcome === 'unknown' && (await backup?.recover(id))) answer = await tasks.markCancelled(request);
+    return answer.outcome === 'marked' ? answer : undefined;
+  }
+
+  async #end(
     id: string,
-    reason: TaskReason = 'cancelled_by_request',
-    note?: string,
-    by?: string,
-    { backlogStates, seen }: AsSelected = {},
-    onEnded?: (id: string) => void,
-  ): Promise<{ cancelled: boolean; state: string }> {
-    const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
+    { reason = 'cancelled_by_request', note, by, backlogStates, seen, onEnded }: CancelRequest,
+    descendants?: CancelOptions['descendants'],
+  ): Promise<{ cancelled: boolean; state: string; marked?: Marked | undefined }> {
+    const state = reason === 'deadline' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
     if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
-    const how = { state, reason, note, backlogStates, seen } as const;
+    const how = { state, reason, note, backlogStates, seen, descendants } as const;
     let answer = await tasks.cancel(id, how);
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
@@ -104,7 +136,7 @@ export class TaskCommands {
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
     await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released, onEnded)]);
     if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
-    return { cancelled: true, state };
+    return { cancelled: true, state, marked: answer.marked };
   }
 
   /**

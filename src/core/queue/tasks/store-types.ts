@@ -7,6 +7,7 @@ import type { MemoryUse } from '../../../base/redis/memory.js';
 import type { Capped } from '../backlog/caps.js';
 import type { BreakerState } from '../breakers/store.js';
 import type { Decision } from '../journal/decisions.js';
+import type { Marked } from './cancellation/store.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
 import type { PickKind } from './rules/pick-lists.js';
@@ -709,8 +710,12 @@ export type CancelOptions = AsSelected & {
   readonly onlyUnapproved?: boolean;
   /** Recorded for the journal if this call ends the task. */
   readonly decision?: Decision | undefined;
+  /** Also stores a mark for its descendants, unless the task has never run. */
+  readonly descendants?: { readonly by: string };
 };
 export type CancelAnswer = {
+  /** Set if a mark was stored. The caller should sweep it. */
+  readonly marked?: Marked;
   readonly outcome: 'cancelled' | 'already_final' | 'unknown';
   readonly state: string;
   /** The instance that was running the task. It is notified. */

@@ -79,8 +79,7 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
   ];
   await runAgain(instance, id, by);
   for (const [i, times] of (await ports.tasks.taskTimes(abandoned)).entries())
-    if (times !== undefined && times.finishedAt === undefined)
-      await taskCommands.cancel(abandoned[i]!, 'cancelled_by_request', undefined, by);
+    if (times !== undefined && times.finishedAt === undefined) await taskCommands.cancel(abandoned[i]!, { by });
   // These may have died in the meantime.
   await retire(abandoned);
   return restored;

@@ -80,8 +80,8 @@ function cancel({ task, workflow }: TaskDetails, context: Context | undefined): 
   return [
     {
       label: `${label}…`,
-      command: `muster task cancel ${task.id} --tree`,
-      path: pathOf('tasks', task.id, 'tree/cancel'),
+      command: `muster task cancel ${task.id}`,
+      path: pathOf('tasks', task.id, 'cancel'),
       prompt: { text: `Cancel ${what}?${open === 0 ? '' : ' Detached tasks continue.'}`, kind: 'sure', ok: label },
     },
   ];

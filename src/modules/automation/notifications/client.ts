@@ -108,7 +108,7 @@ export class Notifications {
       return { delivered: false, problem: `its task is ${outcome.status}`, task };
     } catch (error) {
       if (!timeout.signal.aborted) throw error;
-      await taskCommands.cancel(task, 'cancelled_by_request', undefined, this.#identity);
+      await taskCommands.cancel(task, { by: this.#identity });
       const problem = `no manager sent it within ${TEST_TIMEOUT_MS / 1000} s; run 'muster doctor'`;
       return { delivered: false, problem, task };
     } finally {

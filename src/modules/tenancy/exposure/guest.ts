@@ -154,7 +154,7 @@ export class Guest {
   /** Cancels the task and its descendants, unless it has finished. Resolves and rejects like task(). */
   async cancel(id: string): Promise<Task> {
     const { status } = await this.#find(id);
-    if (status !== 'completed' && status !== 'dead') await this.#instance.taskCommands.trees.cancelTask(id, this.name);
+    if (status !== 'completed' && status !== 'dead') await this.#instance.taskCommands.cancel(id, { by: this.name });
     return this.task(id);
   }
 

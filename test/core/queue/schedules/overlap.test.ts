@@ -68,7 +68,7 @@ it.each([0, 1])('skip waits for a replayed child of task %i, scheduled or manual
   await world.until(world.client.schedules.run('crawl'));
   await world.advance(1000);
   const { instance } = world.client;
-  for (const id of children) await world.until(instance.taskCommands.cancel(id, 'deadline'));
+  for (const id of children) await world.until(instance.taskCommands.cancel(id, { reason: 'deadline' }));
   await world.advance(EVERY);
   await cancel(children[2]!);
   const desk = await DeadLetters.of(instance, 'ann');

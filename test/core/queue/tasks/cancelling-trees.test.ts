@@ -26,11 +26,8 @@ it('cancels the tasks of a run while another partition is unavailable, and rejec
   const home = newStores(clock, RETENTION).tasks;
   const down = new Proxy(home, { get: () => () => Promise.reject(new Error('It is down.')) });
   const tasks = joinTaskStores([home, down]);
-  const cancel = async (id: string) => {
-    const { outcome, state } = await tasks.cancel(id, CANCEL);
-    return { cancelled: outcome === 'cancelled', state };
-  };
-  const trees = new TreeCanceller({ tasks, emitter: createEmitter('test', clock), cancel });
+  const end = async (id: string) => (await tasks.cancel(id, CANCEL)).outcome === 'cancelled';
+  const trees = new TreeCanceller({ tasks, emitter: createEmitter('test', clock), end });
   const run = { run: 'r', tasks: aRunOf('r', ['a', 'b after a']), labels: {}, digest: 'd', append: false };
   await tasks.submitRun(run, aContext());
   await tasks.claim({ id: 'r.a', holder: 'ann-1', redelivered: false });
@@ -65,14 +62,14 @@ describe('a cancelled tree', () => {
     const top = await world.client.submit('start');
     const [running, queued, detached] = (await world.until(world.client.result(top))) as [string, string, string];
     await world.advance(1000);
-    const answer = await world.until(world.client.cancel(top, { tree: true }));
+    const answer = await world.until(world.client.cancel(top));
     expect(answer).toEqual({ cancelled: false, state: 'completed', descendants: 2 });
     await world.advance(10_000);
     expect(stopped).toEqual([running]);
     expect(await world.client.task(queued)).toMatchObject({ status: 'cancelled', reason: 'tree_cancelled' });
     expect((await why(queued)).sentence).toContain(`task '${top.id}' was cancelled with its descendants`);
     expect((await world.client.task(detached))?.status).toBe('dispatched');
-    expect(await world.until(world.client.cancel(detached, { tree: true }))).toMatchObject({ cancelled: true });
+    expect(await world.until(world.client.cancel(detached))).toMatchObject({ cancelled: true });
   });
 
   it('cancels a handler whose submission is refused, and leaves the rest to a manager', async () => {
@@ -118,7 +115,7 @@ describe('a cancelled tree', () => {
     const top = await world.client.submit(level, { name: 'r' });
     await world.advance(10_000);
     if (how === 'cancelRun') expect(await world.until(world.client.cancelRun(top.id))).toBe(1);
-    else await world.until<unknown>(how === 'cancel' ? world.client.cancel(top, { tree: true }) : markOnly(top.id));
+    else await world.until<unknown>(how === 'cancel' ? world.client.cancel(top) : markOnly(top.id));
     await world.advance(120_000);
     expect(undone.map(({ length }) => length)).toEqual([3, 3, 3, 3, 2, 2, 1]);
     expect((await world.client.task(`${top.id}.undo-1`))?.status).toBe('completed');
@@ -162,7 +159,7 @@ describe('a cancelled tree', () => {
     const top = await world.client.submit(failing, {}, { retry: { max_attempts: 1 } });
     await world.until(world.client.outcome(top));
     await world.advance(1000);
-    expect(await world.until(world.client.cancel(top, { tree: true }))).toMatchObject({ descendants: 2 });
+    expect(await world.until(world.client.cancel(top))).toMatchObject({ descendants: 2 });
     isBroken = false;
     const letters = await DeadLetters.of(world.client.instance, 'ann');
     await world.until<unknown>(
@@ -211,7 +208,7 @@ describe('a cancelled tree', () => {
       tasks: ['a', 'b', 'c'].map((key) => ({ key, capability: 'costly', ...(key !== 'a' && { after: ['a'] }) })),
     });
     await world.advance(5000);
-    await world.until(world.client.cancel(`${run.id}.b`, { tree: true }));
+    await world.until(world.client.cancel(`${run.id}.b`));
     expect(await world.until(world.client.budgets.raise(run, { usd: 9 }, { replay: true }))).toMatchObject({
       replayed: 1,
     });

@@ -13,9 +13,9 @@ afterAll(() => w.close());
 describe('cancel', () => {
   it('ends a queued task, which never runs', async () => {
     const task = await w.client.submit('unoffered', {});
-    expect(await w.client.cancel(task)).toEqual({ cancelled: true, state: 'cancelled' });
+    expect(await w.client.cancel(task)).toEqual({ cancelled: true, state: 'cancelled', descendants: 0 });
     await expect(w.client.result(task)).rejects.toMatchObject({ code: 'TASK_CANCELLED' });
-    expect(await w.client.cancel(task)).toEqual({ cancelled: false, state: 'cancelled' });
+    expect(await w.client.cancel(task)).toEqual({ cancelled: false, state: 'cancelled', descendants: 0 });
     await expect(w.client.cancel('nobody')).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
   });
 
@@ -81,7 +81,7 @@ describe('cancel', () => {
     await w.spawnAgent('far', { can: ['wait'] });
     const task = await w.client.submit('wait', { untilStopped: true });
     await w.until('task.started', { task: task.id });
-    expect(await w.client.cancel(task)).toEqual({ cancelled: true, state: 'cancelled' });
+    expect(await w.client.cancel(task)).toEqual({ cancelled: true, state: 'cancelled', descendants: 0 });
     expect(await w.until('task.progressed', { task: task.id })).toMatchObject({ note: 'TASK_CANCELLED' });
     expect(await w.client.outcome(task)).toMatchObject({ status: 'cancelled', reason: 'cancelled_by_request' });
     // Its slot is free again.

@@ -37,7 +37,7 @@ const isCancelled = (node: Node | undefined): boolean => node !== undefined && c
 class Crash extends Error {}
 
 /** A canceller whose process dies after `calls` store calls. The last call may be applied without a response. */
-function crashingCanceller(store: TaskStore, calls: number, isApplied: boolean): TreeCanceller {
+function crashingCanceller(store: TaskStore, calls: number, isApplied: boolean) {
   let left = calls;
   const tasks = new Proxy(store, {
     get:
@@ -49,11 +49,16 @@ function crashingCanceller(store: TaskStore, calls: number, isApplied: boolean):
         throw new Crash();
       },
   });
-  const cancel = async (id: string, reason: Parameters<TaskStore['cancel']>[1]['reason']) => {
-    const { outcome, state } = await tasks.cancel(id, { state: 'cancelled', reason });
-    return { cancelled: outcome === 'cancelled', state };
+  const trees = new TreeCanceller({
+    tasks,
+    emitter: createEmitter('test', new ManualClock()),
+    end: async (id, reason) => (await tasks.cancel(id, { state: 'cancelled', reason })).outcome === 'cancelled',
+  });
+  const cancelTask = async (id: string): Promise<void> => {
+    const marked = await tasks.markCancelled({ id, isRun: false, by: '' });
+    if (marked.outcome === 'marked') await trees.cancelBelow(marked);
   };
-  return new TreeCanceller({ tasks, emitter: createEmitter('test', new ManualClock()), cancel });
+  return { trees, cancelTask };
 }
 
 const survives = (work: Promise<unknown>): Promise<boolean> =>
@@ -122,7 +127,7 @@ export async function checkRandomTree(store: TaskStore, pass: (ms: number) => vo
   const sweep = async (calls: number): Promise<void> => {
     pass(SWEEP_LEASE_MS + 1);
     for (const due of await store.dueSweeps(100))
-      await survives(crashingCanceller(store, calls, chance.hit(0.5)).finish(due));
+      await survives(crashingCanceller(store, calls, chance.hit(0.5)).trees.finish(due));
   };
 
   const checkStates = async (): Promise<void> => {
@@ -135,7 +140,7 @@ export async function checkRandomTree(store: TaskStore, pass: (ms: number) => vo
     const top = chance.hit(0.3) ? chance.one(nodes.slice(0, 5)) : chance.one(nodes);
     const isRun = chance.hit(0.4);
     const canceller = crashingCanceller(store, chance.hit(0.3) ? 1e6 : 1 + chance.below(12), chance.hit(0.5));
-    const isDone = await survives(isRun ? canceller.cancelRun(runOf(top)) : canceller.cancelTask(top.id));
+    const isDone = await survives(isRun ? canceller.trees.cancelRun(runOf(top)) : canceller.cancelTask(top.id));
     cancellations += 1;
     for (const node of nodes)
       if (isRun ? runOf(node) === runOf(top) && !node.isUndo : node === top) node.named.push(cancellations);

@@ -37,7 +37,7 @@ describe('a waiting task', () => {
     const moment = Date.now() + 1000;
     const soon = await w.client.submit('later', {}, { notBefore: new Date(moment) });
     expect(await w.client.result(soon)).toBeGreaterThanOrEqual(moment);
-    expect(await w.client.cancel(later)).toEqual({ cancelled: true, state: 'cancelled' });
+    expect(await w.client.cancel(later)).toEqual({ cancelled: true, state: 'cancelled', descendants: 0 });
   });
 
   it('past its deadline is dead without having run', async () => {

@@ -6,6 +6,9 @@ import type { CancelMark, CoveredTask } from './store.js';
 
 const RUN_TOP = '#run:';
 
+/** The requester in the mark of a task that has missed its deadline. */
+export const BY_DEADLINE = 'its deadline';
+
 /** The run that a mark names, or undefined if it names a task. */
 export const runOfTop = (top: string): string | undefined =>
   top.startsWith(RUN_TOP) ? top.slice(RUN_TOP.length) : undefined;

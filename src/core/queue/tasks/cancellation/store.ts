@@ -4,6 +4,9 @@
 // compensation tasks. From the moment a mark is stored, the store refuses new children of a covered task, and grants no
 // attempt to a covered descendant or task of a run. A sweep (sweep.ts) then ends them.
 //
+// The script that cancels a task, or ends it at its deadline, also stores its mark. A task that has never run has no
+// descendants, and gets none.
+//
 // A redrive exempts the tasks that it revives, and their descendants, from the marks that cover them. An exemption is
 // stored and copied like a mark (rules.ts), under the root of its task. It does not apply to a later mark.
 import type { StoredState } from '../rules/states.js';
@@ -29,9 +32,12 @@ export interface MarkRequest {
   readonly by: string;
 }
 
-export type MarkAnswer =
-  | { readonly outcome: 'marked'; readonly root: string; readonly mark: CancelMark }
-  | { readonly outcome: 'unknown' };
+export interface Marked {
+  readonly root: string;
+  readonly mark: CancelMark;
+}
+
+export type MarkAnswer = ({ readonly outcome: 'marked' } & Marked) | { readonly outcome: 'unknown' };
 
 export interface CoveredTask {
   readonly id: string;

@@ -1,8 +1,10 @@
-// Cancels trees: stores a mark (store.ts), and then sweeps the tasks that it covers. Every step is idempotent, and a
-// manager repeats each sweep, so the caller may die at any point after the mark is stored.
+// Cancels the tasks that a mark (store.ts) covers. Every step is idempotent, and a manager repeats each sweep, so the
+// caller may die at any point after the mark is stored.
 
+import { batched } from '../../../../base/async/batch.js';
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { groupBy } from '../../../../base/group-by.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { Emitter } from '../../../emitter.js';
 import { isFinal, type TaskReason } from '../contract.js';
@@ -11,19 +13,19 @@ import type { TaskBackup } from '../recovery/backup.js';
 import type { TaskStore } from '../store.js';
 import { membersOf } from './members.js';
 import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop } from './rules.js';
-import type { CancelMark, CoveredTask, MarkAnswer, MarkRequest, Sweep } from './store.js';
+import type { CancelMark, CoveredTask, Marked, Sweep } from './store.js';
 
 export interface Cancelled {
   /** False if the task had already finished. */
   readonly cancelled: boolean;
   /** The state of the task after the call. */
   readonly state: string;
-}
-
-export interface CancelledTree extends Cancelled {
   /** The number of descendants that this call cancelled. */
   readonly descendants: number;
 }
+
+/** The same type as `Cancelled`. */
+export type CancelledTree = Cancelled;
 
 export interface CancelledRun {
   /** The number of the run's own tasks that this call cancelled. */
@@ -36,39 +38,47 @@ export interface TreeCancellerDeps {
   readonly tasks: TaskStore;
   readonly emitter: Emitter;
   readonly backup?: TaskBackup | undefined;
-  /** Cancels one task. Rejects with TASK_NOT_FOUND. */
-  readonly cancel: (id: string, reason: TaskReason, note?: string, by?: string) => Promise<Cancelled>;
+  /** Ends one task that a mark covers, and resolves to false if it had finished. Rejects with TASK_NOT_FOUND. */
+  readonly end: (id: string, reason: TaskReason, note?: string, by?: string) => Promise<boolean>;
 }
 
 /** The number of tasks that are cancelled concurrently. */
 const BATCH = 100;
+/** The number of marks that share a pass over their trees. */
+const MAX_MARKS = 1000;
 
 export class TreeCanceller {
   readonly #deps: TreeCancellerDeps;
+  /** Concurrent cancellations in one tree read it once, so that a bulk cancellation does not take quadratic time. */
+  readonly #sweepShared = batched(MAX_MARKS, (all: readonly Marked[]) => this.#sweepEach(all));
 
   constructor(deps: TreeCancellerDeps) {
     this.#deps = deps;
   }
 
-  /** Cancels a task, unless it has finished, and its descendants. */
-  async cancelTask(id: string, by?: string): Promise<CancelledTree> {
-    const { backup, cancel } = this.#deps;
-    const request = { id, isRun: false, by: by ?? '' };
-    let marked = await this.#mark(request);
-    if (marked.outcome === 'unknown' && (await backup?.recover(id))) marked = await this.#mark(request);
-    if (marked.outcome !== 'marked') throw TaskNotFound(id);
-    const own = await cancel(id, 'cancelled_by_request', undefined, by);
-    return { ...own, descendants: (await this.#sweep(marked.root, marked.mark)).length };
+  /** Cancels the descendants of a task whose mark is stored. Resolves to their number. */
+  async cancelBelow(marked: Marked): Promise<number> {
+    const descendants = await this.#sweepShared(marked);
+    if (descendants > 0) this.#announce(marked);
+    return descendants;
   }
 
   /** Cancels the tasks of a run and their descendants. */
   async cancelRun(run: string, by?: string): Promise<CancelledRun> {
     const { tasks, backup } = this.#deps;
     if (backup !== undefined && (await tasks.runTasks(run)).length === 0) await backup.recoverUnfinished(run);
-    const marked = await this.#mark({ id: run, isRun: true, by: by ?? '' });
+    const marked = await tasks.markCancelled({ id: run, isRun: true, by: by ?? '' });
     if (marked.outcome !== 'marked') throw TaskNotFound(run);
-    const ended = await this.#sweep(marked.root, marked.mark);
-    const cancelled = ended.filter((id) => id === run || splitTaskId(id).run === run).length;
+    try {
+      await tasks.copyMarks(marked.root, [marked.mark]);
+    } catch (error) {
+      // No sweep succeeds while a partition is unavailable, but the named tasks need only their own partition.
+      await this.#cancelAll(await this.#named(marked.root, [marked.mark]));
+      throw error;
+    }
+    this.#announce(marked);
+    const ended = await this.#sweep(marked.root, [marked.mark]);
+    const cancelled = ended.filter(({ id }) => id === run || splitTaskId(id).run === run).length;
     return { cancelled, descendants: ended.length - cancelled };
   }
 
@@ -97,26 +107,27 @@ export class TreeCanceller {
     await this.#cancelAll(await this.#deps.tasks.covered(root, [parent]));
   }
 
-  async #mark(request: MarkRequest): Promise<MarkAnswer> {
-    const { tasks, emitter } = this.#deps;
-    const marked = await tasks.markCancelled(request);
-    if (marked.outcome !== 'marked') return marked;
-    try {
-      await tasks.copyMarks(marked.root, [marked.mark]);
-    } catch (error) {
-      // No sweep succeeds while a partition is unavailable, but the named tasks need only their own partition.
-      await this.#cancelAll(await this.#named(marked.root, [marked.mark]));
-      throw error;
-    }
-    const { id: top, by } = request;
-    emitter.emit('tree.cancelled', { root: marked.root, top, ...(by !== '' && { by }) });
-    return marked;
+  #announce({ root, mark: { top, by } }: Marked): void {
+    this.#deps.emitter.emit('tree.cancelled', { root, top, ...(by !== '' && { by }) });
   }
 
-  /** Resolves to the ids of the tasks that it cancelled. */
-  async #sweep(root: string, mark: CancelMark): Promise<readonly string[]> {
-    const named = await this.#named(root, [mark]);
-    const ended: (readonly string[])[] = [];
+  /** Resolves to the number of descendants that it cancelled for each mark. */
+  async #sweepEach(all: readonly Marked[]): Promise<readonly number[]> {
+    const sweeps = [...groupBy(all, ({ root }) => root)].map(([root, ofRoot]) =>
+      this.#sweep(
+        root,
+        ofRoot.map(({ mark }) => mark),
+      ),
+    );
+    const descendants = (await waitForAll(sweeps)).flat().filter((task) => !isNamed(task));
+    const byTop = groupBy(descendants, ({ mark }) => mark.top);
+    return all.map(({ mark }) => byTop.get(mark.top)?.length ?? 0);
+  }
+
+  /** Resolves to the tasks that it cancelled. */
+  async #sweep(root: string, marks: readonly CancelMark[]): Promise<readonly CoveredTask[]> {
+    const named = await this.#named(root, marks);
+    const ended: (readonly CoveredTask[])[] = [];
     for (const each of await this.#spread(root, named)) {
       const covered = await this.#covered(each, named, false);
       const own = covered.filter((task) => task.root === each);
@@ -159,26 +170,26 @@ export class TreeCanceller {
     return [...named, ...(await tasks.covered(root, others))];
   }
 
-  async #cancelAll(covered: readonly CoveredTask[], beforeBatch?: () => Promise<void>): Promise<readonly string[]> {
+  async #cancelAll(covered: readonly CoveredTask[], beforeBatch?: () => Promise<void>): Promise<CoveredTask[]> {
     const ordered = cancelOrder(covered);
-    const ended: string[] = [];
+    const ended: CoveredTask[] = [];
     for (let from = 0; from < ordered.length; from += BATCH) {
       await beforeBatch?.();
       const batch = ordered.slice(from, from + BATCH);
       const answers = await waitForAll(batch.map((task) => this.#cancel(task)));
-      ended.push(...batch.filter((_, i) => answers[i]).map(({ id }) => id));
+      ended.push(...batch.filter((_, i) => answers[i]));
     }
     return ended;
   }
 
   async #cancel(task: CoveredTask): Promise<boolean> {
     const { id, mark } = task;
-    const { cancel } = this.#deps;
+    const { end } = this.#deps;
     const answer = isNamed(task)
-      ? cancel(id, 'cancelled_by_request', undefined, mark.by || undefined)
-      : cancel(id, 'tree_cancelled', `Its tree is cancelled: ${cancelledText(mark)}.`);
+      ? end(id, 'cancelled_by_request', undefined, mark.by || undefined)
+      : end(id, 'tree_cancelled', `Its tree is cancelled: ${cancelledText(mark)}.`);
     try {
-      return (await answer).cancelled;
+      return await answer;
     } catch (error) {
       // It has finished since it was read, and retention has deleted it.
       if (errorRecord(error).code === 'TASK_NOT_FOUND') return false;

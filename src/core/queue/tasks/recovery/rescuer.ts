@@ -88,7 +88,10 @@ class Rescuer {
   async #end(task: Overdue | Expiring): Promise<void> {
     if (task.cause === 'expiration') return this.#deps.taskCommands.expire(task.id);
     if (task.cause === 'deadline') {
-      await this.#deps.taskCommands.cancel(task.id, 'deadline', `Task ${task.id} was not done by its deadline.`);
+      await this.#deps.taskCommands.cancel(task.id, {
+        reason: 'deadline',
+        note: `Task ${task.id} was not done by its deadline.`,
+      });
       return;
     }
     const error = errorRecord(TimedOut(`Task '${task.id}'`, task.timeoutMs));

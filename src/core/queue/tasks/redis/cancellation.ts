@@ -24,7 +24,7 @@ const BATCH = 250;
 
 const markText = ({ at, size, top, by }: CancelMark): string => `${at} ${size} ${top} ${by}`;
 
-function markOf(text: string): CancelMark {
+export function markOf(text: string): CancelMark {
   const [at, size, top, ...by] = text.split(' ');
   return { top: top!, at: Number(at), size: Number(size), by: by.join(' ') };
 }

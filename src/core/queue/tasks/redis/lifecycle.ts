@@ -69,6 +69,7 @@ import {
   runHead,
   span,
 } from './arguments.js';
+import { markOf } from './cancellation.js';
 import type { TaskConnection } from './connection.js';
 import {
   approvalAnswered,
@@ -373,15 +374,25 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
         cancelCondition(how),
         JSON.stringify(how.decision) ?? '',
         how.fingerprint ?? '',
+        how.descendants === undefined ? 0 : 1,
+        how.descendants?.by ?? '',
         ...asSelected(how),
       ];
-      const [outcome, state, holder, capability, ...released] = (await cancel(args)) as [
+      const [outcome, state, holder, capability, [root, mark] = [], ...released] = (await cancel(args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
+        ...[marked: [root?: string, mark?: string] | undefined],
         ...Released,
       ];
       if (outcome === 'unknown')
         return { outcome, state: '', released: { outcome, ready: [], ended: [], more: false } };
-      return { outcome, state, ...(holder === '' ? {} : { holder }), capability, released: releasedTasks(released) };
+      return {
+        outcome,
+        state,
+        ...(holder !== '' && { holder }),
+        capability,
+        ...(root !== undefined && { marked: { root, mark: markOf(mark!) } }),
+        released: releasedTasks(released),
+      };
     },
 
     async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {

@@ -38,7 +38,11 @@ export async function admitUntrusted(
   if (obstacle === undefined) return undefined;
   if (obstacle === 'refuse') return failedWith(UntrustedRefused(capability, chainText(mark)), { retryable: false });
   if (obstacle !== 'ask') {
-    await instance.taskCommands.cancel(id, 'refused', `${obstacle.by} refused it: ${obstacle.note}`, obstacle.by);
+    await instance.taskCommands.cancel(id, {
+      reason: 'refused',
+      note: `${obstacle.by} refused it: ${obstacle.note}`,
+      by: obstacle.by,
+    });
     return 'cancelled';
   }
   const key = UNTRUSTED_APPROVAL + capability;

@@ -36,7 +36,7 @@ async function askToContinue(host: Host, view: TaskView, { workflow }: History, 
   if (refusal !== undefined) {
     const { by, note } = JSON.parse(refusal) as StoredAnswer;
     await view.call(() =>
-      host.client.instance.taskCommands.cancel(host.id, 'refused', `${by} refused it: ${note}`, by),
+      host.client.instance.taskCommands.cancel(host.id, { reason: 'refused', note: `${by} refused it: ${note}`, by }),
     );
     throw lose(host);
   }

@@ -103,8 +103,10 @@ export function registerTasks(program: Command): void {
   withAction(
     asRepair(task.command('cancel'))
       .argument('[id]', 'a task; omit it to select by filter')
-      .description('cancel an unfinished task, or all that match a filter; dependents follow their failure rules')
-      .option('--tree', 'also cancel its descendants, even if the task has finished')
+      .description(
+        'cancel a task, or all that match a filter, with their descendants; dependents follow their failure rules',
+      )
+      .option('--tree', 'accept the id of a run too, and succeed if the task has finished')
       .option('--run', 'cancel all unfinished tasks of its run, and their descendants'),
     async () => (await import('./repair.js')).taskCancel,
   );

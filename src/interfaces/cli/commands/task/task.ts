@@ -39,7 +39,6 @@ import { cancelRun, showRun, showRunSummary, showWaterfall } from '../../../oper
 import {
   approveTask,
   cancelTask,
-  cancelTree,
   getReadyTasks,
   isRun,
   refuseTask,
@@ -267,9 +266,11 @@ export async function cancelById(output: Output, word: string, options: Options)
     }
     if (isWholeRun) throw InvalidInput('The id', `'${id}' is a run of several tasks; add --run to cancel all of them`);
     try {
-      if (options.tree === true)
-        return reportCancelled(output, await perform(cancelTree, cliCaller(client), { task_id: id }));
-      return reportCancelled(output, await perform(cancelTask, cliCaller(client), { task_id: id }));
+      return reportCancelled(
+        output,
+        await perform(cancelTask, cliCaller(client), { task_id: id }),
+        options.tree === true,
+      );
     } catch (error) {
       const isUnknown = propertyOf(error, 'code') === 'TASK_NOT_FOUND';
       if (isUnknown && (await client.instance.ports.tasks.waitlists()).size > 0)

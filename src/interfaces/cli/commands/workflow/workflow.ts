@@ -66,7 +66,9 @@ export async function workflowStart(output: Output, [word, given]: Args, options
 
 export async function workflowCancel(output: Output, [word]: Args): Promise<number> {
   const given = checked(cancelWorkflow, { workflow_id: word }, 'The workflow');
-  return withClient(async (client) => reportCancelled(output, await perform(cancelWorkflow, cliCaller(client), given)));
+  return withClient(async (client) =>
+    reportCancelled(output, await perform(cancelWorkflow, cliCaller(client), given), true),
+  );
 }
 
 /** Waits for the result of a workflow, showing its progress. */

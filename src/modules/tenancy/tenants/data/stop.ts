@@ -141,7 +141,7 @@ export async function visitUnfinished(visit: Visit): Promise<Survey> {
 
 async function cancel({ instance, actor }: Visit, tasks: readonly Task[]): Promise<void> {
   const one = ({ id }: Task) =>
-    instance.taskCommands.cancel(id, 'cancelled_by_request', undefined, actor).catch((error) => {
+    instance.taskCommands.cancel(id, { by: actor }).catch((error) => {
       // Its run is not completely submitted, or it has been deleted since.
       if (errorRecord(error).code !== 'TASK_NOT_FOUND') throw error;
     });

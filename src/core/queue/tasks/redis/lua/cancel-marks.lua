@@ -1,4 +1,4 @@
--- Reads the marks of cancelled trees. A lazy module (see cancel-gate.lua).
+-- Reads and writes the marks of cancelled trees. A lazy module (see cancel-gate.lua).
 --
 -- A mark is '<ms> <size> <top> <requester>'. `size`: for a run, the number of tasks that it had.
 -- An exemption is stored like the mark that it refers to, with '<top>><task id>' as its top.
@@ -24,6 +24,17 @@ end
 
 local function time_of(mark) return (decode_mark(mark)) end
 local function top(mark) return mark and select(3, decode_mark(mark)) end
+
+-- Stores a mark, and schedules its sweep. -> the mark
+local function add(root, name, size, requester)
+  request_sweep(root)
+  -- Later than the previous mark even within one ms, so that no exemption from that one applies.
+  local previous = redis.call('HGET', KEY.cancelled(root), name)
+  local at = previous and math.max(now, time_of(previous) + 1) or now
+  local mark = encode_mark(at, size, name, requester)
+  redis.call('HSET', KEY.cancelled(root), name, mark)
+  return mark
+end
 
 -- After retention has deleted a task or run, another one may have its id.
 local function is_about(mark, submitted_at) return not submitted_at or tonumber(submitted_at) <= time_of(mark) end
@@ -136,7 +147,7 @@ return {
   covering = covering,
   stops = stops,
   exempt = exempt,
-  encode = encode_mark,
+  add = add,
   top = top,
   time_of = time_of,
 }

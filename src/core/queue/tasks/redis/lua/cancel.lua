@@ -10,11 +10,14 @@
 --     "expiring": only if the expiry of its message still applies | ''
 --   decision: JSON for the journal | ''
 --   fingerprint: with "expiring", that of the message which has expired | ''
+--   with_descendants: 1 | 0
+--   requester: for the mark of its descendants | ''
 --   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
 --   seen: see as-selected.lua
 -- Its reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
---     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
+--     {root, mark} | {} if no mark was stored, {tasks that are now ready}, {dependents that ended},
+--     1 if more dependents must be released | 0}
 --   {"unknown"}
 
 -- @include prelude
@@ -22,13 +25,15 @@
 -- @include core/queue/ledger/outbox
 -- @lazy suspended
 -- @include finish-task
+-- @include cancel-gate
 -- @include as-selected
 -- @include calls
 
 local budget = BUDGET
 
 local function cancel(given)
-  local id, ends_as, reason, err, only, decision, fingerprint, backlog_states, seen = unpack(given)
+  local id, ends_as, reason, err, only, decision, fingerprint = unpack(given, 1, 7)
+  local with_descendants, requester, backlog_states, seen = unpack(given, 8)
   local task = read_task(id)
   local state = task.state
   local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
@@ -50,12 +55,13 @@ local function cancel(given)
     is_eligible = is_as_selected(task, backlog_states, seen)
   end
   if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
-    return { 'already_final', state, '', capability, {}, {}, 0 }
+    return { 'already_final', state, '', capability, {}, {}, {}, 0 }
   end
   record_decision(decision)
   -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
   if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
   local is_stopping = state == 'running' and lazy.grace.begin(id, task)
+  local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
   end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
   local holder = ''
@@ -66,7 +72,7 @@ local function cancel(given)
   local more, left = release_dependents(parents, budget, ready, ended)
   budget = admit_freed(left, ready)
   resume_waiters(ready)
-  return { 'cancelled', state, holder, capability, ready, ended, more }
+  return { 'cancelled', state, holder, capability, marked, ready, ended, more }
 end
 
 local replies = each_call(cancel)

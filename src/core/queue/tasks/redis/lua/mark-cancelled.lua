@@ -18,11 +18,4 @@ end
 local task = HMGET(KEY.task(first), TASK.state, TASK.root)
 if not task.state or is_open(first) then return { 'unknown' } end
 local root = task.root or split(first)
-local marks = lazy.cancel_marks
-marks.request_sweep(root)
--- Later than the previous mark even within one ms, so that no exemption from that one applies.
-local previous = redis.call('HGET', KEY.cancelled(root), top)
-local at = previous and math.max(now, marks.time_of(previous) + 1) or now
-local mark = marks.encode(at, size, top, by)
-redis.call('HSET', KEY.cancelled(root), top, mark)
-return { 'marked', root, mark }
+return { 'marked', root, lazy.cancel_marks.add(root, top, size, by) }

@@ -4,6 +4,7 @@
 -- `changes`: collects `ready` and `parents`. A verdict may also set `delayed`, `delay_ms` and `is_late`.
 
 -- @include finish-task
+-- @include cancel-gate
 -- @include core/queue/admission/start
 -- @lazy suspended
 -- @lazy free-agents
@@ -58,6 +59,7 @@ local verdicts = {}
 
 function verdicts.die(settlement, task, changes)
   count_failure(settlement, task)
+  if settlement.reason == 'deadline' then cancel_descendants(settlement.id, task, BY_DEADLINE) end
   end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
 end
 
