@@ -15,6 +15,7 @@ import { TaskApprovals } from './approvals/approvals.js';
 import { BY_DEADLINE } from './cancellation/rules.js';
 import type { Marked } from './cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './cancellation/sweep.js';
+import type { FindUndoable } from './cancellation/undoable.js';
 import type { TaskMessage, TaskReason } from './contract.js';
 import type { Dispatcher } from './dispatch/dispatcher.js';
 import { PriorityFixed, TaskNotFound } from './errors.js';
@@ -35,6 +36,7 @@ export interface HistoryRecorder {
   restoreCompletion(id: string): Promise<void>;
   /** Never rejects: a task can be cancelled while the history store is unavailable. */
   end(id: string): Promise<void>;
+  readonly findUndoable: FindUndoable;
 }
 
 export interface TaskCommandsDeps extends PlacementDeps {
@@ -88,6 +90,7 @@ export class TaskCommands {
       tasks,
       emitter,
       backup,
+      findUndoable: (workflow, ids) => deps.history.findUndoable(workflow, ids),
       end: async (id, reason, note, by) => (await this.#end(id, { reason, note, by })).cancelled,
     });
   }

@@ -16,6 +16,7 @@ import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { requireStoreOf } from './needs-database.js';
 import { adopt, writeOwn } from './ownership.js';
+import { readProgress } from './read-progress.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
@@ -117,7 +118,18 @@ export function historyRecorder(instance: CoreInstance): HistoryRecorder {
     },
     restoreCompletion: (id) => briefly('read the end of a workflow', restoreCompletion(instance, id)),
     end: (id) => briefly('record the end of a workflow', recordEnd(instance, id)),
+    findUndoable: (workflow, tasks) => findUndoable(instance, workflow, tasks),
   };
+}
+
+/** Omits child workflows, which undo their own steps when they are cancelled. */
+async function findUndoable({ ports: { workflows } }: CoreInstance, id: string, tasks: readonly string[]) {
+  const history = await workflows.find(id);
+  const waits = history === undefined ? [] : [...(await readProgress(workflows, history)).waits.values()];
+  const targets = new Set(waits.filter(({ undo }) => undo).map(({ target }) => target));
+  const undoable = tasks.filter((task) => targets.has(task));
+  const histories = await Promise.all(undoable.map((task) => workflows.find(task)));
+  return undoable.filter((_, i) => histories[i] === undefined || histories[i].isHidden === true);
 }
 
 /** Completes a task whose completion Redis has lost, and which a recovery has missed. */

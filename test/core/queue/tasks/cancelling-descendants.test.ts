@@ -74,6 +74,24 @@ it('cancels the children of a task whose retry would miss its deadline', async (
   expect(await effectsOnceOffered()).toEqual([]);
 });
 
+it('grants no further attempt to an undoable task that it has let finish its attempt', async () => {
+  const slow = capability('slow').handle(async () => {
+    effects.push('attempt');
+    await new Promise<void>((resolve) => world.client.instance.ports.clock.after(20_000, resolve));
+    throw new Error('Try again.');
+  });
+  const trip = workflow('trip', async (_, flow) => {
+    await flow.step('book', () => null, { undo: () => void effects.push('released') });
+    await flow.task('pay', 'slow', {}, { undo: () => void effects.push('refunded') });
+  });
+  await agent('travel', [slow, trip]).start(world.client);
+  const { id } = await world.client.submit(trip, {});
+  await world.advance(1000);
+  await world.until(world.client.cancel(id));
+  await world.advance(120_000);
+  expect(effects).toEqual(['attempt', 'released']);
+});
+
 it('stores nothing for a task that has never run', async () => {
   const { id } = await world.client.submit('charge');
   await world.until(world.client.cancel(id));

@@ -27,7 +27,7 @@ it('cancels the tasks of a run while another partition is unavailable, and rejec
   const down = new Proxy(home, { get: () => () => Promise.reject(new Error('It is down.')) });
   const tasks = joinTaskStores([home, down]);
   const end = async (id: string) => (await tasks.cancel(id, CANCEL)).outcome === 'cancelled';
-  const trees = new TreeCanceller({ tasks, emitter: createEmitter('test', clock), end });
+  const trees = new TreeCanceller({ tasks, emitter: createEmitter('test', clock), end, findUndoable: async () => [] });
   const run = { run: 'r', tasks: aRunOf('r', ['a', 'b after a']), labels: {}, digest: 'd', append: false };
   await tasks.submitRun(run, aContext());
   await tasks.claim({ id: 'r.a', holder: 'ann-1', redelivered: false });

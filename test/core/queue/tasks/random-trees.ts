@@ -52,6 +52,7 @@ function crashingCanceller(store: TaskStore, calls: number, isApplied: boolean) 
   const trees = new TreeCanceller({
     tasks,
     emitter: createEmitter('test', new ManualClock()),
+    findUndoable: async () => [],
     end: async (id, reason) => (await tasks.cancel(id, { state: 'cancelled', reason })).outcome === 'cancelled',
   });
   const cancelTask = async (id: string): Promise<void> => {

@@ -514,7 +514,7 @@ describe('compensation', () => {
     expect(undone).toEqual([7]);
   });
 
-  it('does not hold earlier steps back for a task that waits for days', async () => {
+  it('cancels a task that waits for days, and undoes the earlier steps', async () => {
     await offer(
       capability('order').handle((_, context) => context.sleep('delivery', 3 * DAY).then(() => 'parcel')),
       workflow('trip', async (_, flow) => {
@@ -527,7 +527,7 @@ describe('compensation', () => {
     await world.advance(5000);
     expect(undone).toEqual(['room']);
     await world.advance(3 * DAY + HOUR);
-    expect(undone).toEqual(['room', 'parcel']);
+    expect(undone).toEqual(['room']);
   });
 
   it('continues past an undo that fails, reports it, and repeats only that one when it is replayed', async () => {

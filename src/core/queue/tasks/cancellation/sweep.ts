@@ -14,6 +14,7 @@ import type { TaskStore } from '../store.js';
 import { membersOf } from './members.js';
 import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop } from './rules.js';
 import type { CancelMark, CoveredTask, Marked, Sweep } from './store.js';
+import { type FindUndoable, runningUndoable } from './undoable.js';
 
 export interface Cancelled {
   /** False if the task had already finished. */
@@ -38,6 +39,7 @@ export interface TreeCancellerDeps {
   readonly tasks: TaskStore;
   readonly emitter: Emitter;
   readonly backup?: TaskBackup | undefined;
+  readonly findUndoable: FindUndoable;
   /** Ends one task that a mark covers, and resolves to false if it had finished. Rejects with TASK_NOT_FOUND. */
   readonly end: (id: string, reason: TaskReason, note?: string, by?: string) => Promise<boolean>;
 }
@@ -91,8 +93,9 @@ export class TreeCanceller {
     const named = await this.#named(root, marks);
     // The caller may have died before every partition had the mark.
     await this.#spread(root, named);
-    const covered = await this.#covered(root, named, true);
-    await this.#cancelAll(covered);
+    const { covered, due } = await this.#covered(root, named, true);
+    await this.#cancelAll(due);
+    if (due.length < covered.length) return tasks.postponeSweep(root);
     // Another root may have the same mark, so an exemption must last as long as its task.
     const exempt = entries.flatMap((entry) => exemptTask(entry) ?? []);
     const isNeeded = covered.length > 0 || (exempt.length > 0 && (await tasks.missing(exempt)).length < exempt.length);
@@ -129,8 +132,8 @@ export class TreeCanceller {
     const named = await this.#named(root, marks);
     const ended: (readonly CoveredTask[])[] = [];
     for (const each of await this.#spread(root, named)) {
-      const covered = await this.#covered(each, named, false);
-      const own = covered.filter((task) => task.root === each);
+      const { due } = await this.#covered(each, named, false);
+      const own = due.filter((task) => task.root === each);
       ended.push(await this.#cancelAll(own, () => this.#deps.tasks.postponeSweep(each)));
     }
     return ended.flat();
@@ -160,14 +163,23 @@ export class TreeCanceller {
     return [...byRoot.keys()];
   }
 
-  /** No covered task can be added once every partition has the mark, so one pass finds them all. */
-  async #covered(root: string, named: readonly CoveredTask[], withFinished: boolean): Promise<readonly CoveredTask[]> {
-    const { tasks } = this.#deps;
+  /**
+   * No covered task can be added once every partition has the mark, so one pass finds them all. `due`: without those
+   * that may finish their attempt.
+   */
+  async #covered(root: string, named: readonly CoveredTask[], withFinished: boolean) {
+    const { tasks, findUndoable } = this.#deps;
     const known = new Set(named.map(({ id }) => id));
-    const others = (await membersOf(tasks, root))
-      .filter(({ id, status }) => !known.has(id) && (withFinished || !isFinal(status)))
-      .map(({ id }) => id);
-    return [...named, ...(await tasks.covered(root, others))];
+    const members = await membersOf(tasks, root);
+    const others = members.filter(({ id, status }) => !known.has(id) && (withFinished || !isFinal(status)));
+    const below = await tasks.covered(
+      root,
+      others.map(({ id }) => id),
+    );
+    const spared = below.some(({ state }) => state === 'running')
+      ? await runningUndoable(members, findUndoable)
+      : undefined;
+    return { covered: [...named, ...below], due: [...named, ...below.filter(({ id }) => !spared?.has(id))] };
   }
 
   async #cancelAll(covered: readonly CoveredTask[], beforeBatch?: () => Promise<void>): Promise<CoveredTask[]> {
