@@ -1,4 +1,4 @@
-// Makes the SDK's writes to sessions, threads, votes and handoffs take effect once, even if a handler runs again.
+// Makes the SDK's writes take effect once, even if a handler runs again.
 
 export interface CallSpec {
   /** The SDK function, such as 'threads.send'. */
@@ -7,10 +7,12 @@ export interface CallSpec {
   readonly content: unknown;
   /** The identity of the current caller. */
   readonly by: string;
-  /**
-   * The call creates something that the handler waits for. If each attempt created it again, the wait would never end.
-   */
-  readonly isAwaited?: boolean;
+  /** The capability, topic or agent that the call addresses. See call-series.ts. */
+  readonly target?: unknown;
+  /** Other arguments in a later attempt are intended: the call has a key, or its content derives from stored state. */
+  readonly mayVary?: boolean;
+  /** The call only waits, so the task may be suspended meanwhile. */
+  readonly isWait?: boolean;
 }
 
 /** A write may be repeated after a crash. It then gets the same values, which lets its store deduplicate it. */
@@ -35,6 +37,26 @@ export interface Calls {
   reachedEarlier?(point: string): Promise<boolean>;
   /** Performs a write, or returns its result if an earlier attempt made the same call. The result must be JSON. */
   once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T>;
+}
+
+/** Hides a suspension from the code of a handler. */
+export interface Gate {
+  /** Makes the call. After a suspension, it does not begin or does not settle. */
+  pass<T>(call: () => Promise<T>): Promise<T>;
+  /** For code around which Muster holds a resource: the returned function rejects when the task is suspended. */
+  section<Args extends unknown[], T>(work: (...args: Args) => T | Promise<T>): (...args: Args) => Promise<T>;
+}
+
+/** The calls of `context.client` in an attempt. */
+export interface HandlerCalls extends Pick<Calls, 'step' | 'once'> {
+  readonly capability: string;
+  readonly gate: Gate;
+  /** Makes a write through the gate, and returns the promise to give to the code. `name`: its first argument. */
+  watch<T>(method: string, name: unknown, write: () => Promise<T>): Promise<T>;
+  /** The attempt lets this write finish before it is suspended or fails. */
+  finishing<T>(write: Promise<T>): Promise<T>;
+  /** Every later attempt gets these tasks and runs from the same call. */
+  onSubmitted(ids: readonly string[]): void;
 }
 
 /** For code that runs once: every call is performed. */

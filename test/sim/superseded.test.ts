@@ -68,7 +68,7 @@ async function openShop() {
     const timer = () => (calls === 'flow' ? context.sleep('late', 300) : sleep(world.clock, 300));
     const late = () => (does === 'races' ? timer() : context.subtask('late', 'timer', {}).then(() => false));
     const isPaid = await (does.startsWith('races') ? Promise.race([paying, late()]) : paying).catch((error) => {
-      if (does === 'throws' || does === 'asks first' || error.code === 'SUSPENDED') throw error;
+      if (does === 'throws' || does === 'asks first') throw error;
     });
     if (isPaid) return;
     await (calls === 'flow' ? context.subtask('debit', 'debit', next) : debit(next));
@@ -215,9 +215,6 @@ interface Tools {
   readonly pay: Pay;
   readonly debit: (usd: number) => Promise<unknown>;
 }
-/** Like catch(), but lets a suspension through. */
-const onFailure = (handle: (error: Error) => unknown) => (error: Error & { code?: string }) =>
-  error.code === 'SUSPENDED' ? Promise.reject(error) : handle(error);
 
 /** An order that has died in an outage. Its debits are recorded. */
 async function withOrder(
@@ -257,7 +254,7 @@ describe.each(['subtask', 'keyed', 'once', 'flow'] as const)('an order that pays
     [
       'a fallback for the later of two failures',
       ({ pay, debit }) => {
-        const both = [pay(1, 0), pay(2, 500).catch(onFailure(() => debit(2)))];
+        const both = [pay(1, 0), pay(2, 500).catch(() => debit(2))];
         return Promise.allSettled(both).then(() => both[0]);
       },
       ['card 1', 'debit 2'],
@@ -265,7 +262,7 @@ describe.each(['subtask', 'keyed', 'once', 'flow'] as const)('an order that pays
     ],
     [
       'a fallback for the earlier of two failures',
-      ({ pay, debit }) => Promise.all([pay(1, 500), pay(2, 0).catch(onFailure(() => debit(2)))]),
+      ({ pay, debit }) => Promise.all([pay(1, 500), pay(2, 0).catch(() => debit(2))]),
       ['card 1', 'debit 2'],
       1,
     ],
@@ -328,12 +325,10 @@ it('completes a handler that reported the failure of a group of subtasks', () =>
           [1, 2].map((usd) => ({ usd, ms: 0 })),
           ONCE,
         )
-        .catch(
-          onFailure(async (cause) => {
-            await context.once('notify', () => undefined);
-            throw new Error('not paid', { cause });
-          }),
-        ),
+        .catch(async (cause) => {
+          await context.once('notify', () => undefined);
+          throw new Error('not paid', { cause });
+        }),
     async ({ replay, paid }) => {
       await replay();
       expect(paid.sort()).toEqual(['card 1', 'card 2']);
@@ -345,7 +340,7 @@ it.each(['subtask', 'keyed', 'once'] as const)(
   (calls) =>
     withOrder(
       calls,
-      ({ pay }) => Promise.all([pay(1, 0), pay(2, 900)]).catch(onFailure(() => Promise.reject(new Error('not paid')))),
+      ({ pay }) => Promise.all([pay(1, 0), pay(2, 900)]).catch(() => Promise.reject(new Error('not paid'))),
       async ({ world, letters, replay, paid }, order) => {
         const { instance } = world.client;
         await replay();
@@ -505,8 +500,7 @@ describe.each(['step', 'client'])('a parent that learns of a failure through its
         return context.client.result(card);
       };
       const late = capability('late').handle((_, context) =>
-        pay(context).catch((error) => {
-          if (error.code === 'SUSPENDED') throw error;
+        pay(context).catch(() => {
           paid.push('debit 10');
         }),
       );

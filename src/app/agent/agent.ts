@@ -34,6 +34,7 @@ import { Lease } from '../../core/runtime/agent/lease/lease.js';
 import { NOT_RENEWED } from '../../core/runtime/agent/lease/renewal.js';
 import { Responder } from '../../core/runtime/agent/responder.js';
 import { Client } from '../client/client.js';
+import { clientOfHandler } from '../client/of-handler.js';
 import { endOnSignal } from '../client/signals.js';
 import { Instance } from '../instance.js';
 import { checkOffer } from './check-offer.js';
@@ -126,7 +127,8 @@ export class RunningAgent {
         stopping: this.#stopRequested.signal,
         stop: () => this.#grace && { elapsedMs: ports.clock.monotonic() - this.#grace.since, graceMs: this.#grace.ms },
         assigns: () => instance.dispatcher.assigns,
-        clientFor: (...about) => this.client.onBehalfOf(...about),
+        clientFor: (origin, during, holder, calls, ofHandler) =>
+          clientOfHandler(this.client.onBehalfOf(origin, during, holder, calls), ofHandler),
       },
       onBusy: (busy) => {
         for (const listener of this.#busyListeners) listener(busy);

@@ -15,7 +15,7 @@ type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Las
   ? Required<First | Last>['length']
   : never;
 type Arities<T> = { readonly [Name in MethodName<T>]: Arity<T[Name]> };
-type Feature<Client> = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'identity' | 'instance'>;
+type Feature<Client> = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'direct' | 'identity' | 'instance'>;
 interface Tables<Client> {
   readonly client: Arities<Client>;
   readonly features: { readonly [Name in Feature<Client>]: Arities<Client[Name]> };

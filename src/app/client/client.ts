@@ -440,6 +440,11 @@ export class Client {
     return withCheckedArguments('sessions', this.#sessions);
   }
 
+  /** @internal For the engine, which keeps its own records: `context.client` without its wrapper. */
+  get direct(): Client {
+    return this;
+  }
+
   /** @internal The services and stores of this process. */
   get instance(): Instance {
     return this.#instance;
@@ -504,7 +509,7 @@ export class Client {
       return withOutputTypes(await submit(), named);
     // A handler may run again after the surviving task and its aliases were deleted, and would then submit its old
     // input after newer ones. A step records its own result.
-    const call = { name: 'submit', content: [idempotencyKey, spec], by: this.identity };
+    const call = { name: 'submit', content: [idempotencyKey, spec], by: this.identity, mayVary: true };
     const { id, deduplicated } = await this.#calls.once(call, async () => {
       const task = await submit();
       return { id: task.id, deduplicated: task.deduplicated };

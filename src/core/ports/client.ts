@@ -6,9 +6,11 @@ import type { CoreInstance } from '../instance.js';
 export type { Client };
 
 /** The part that the workflow engine uses. */
-export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks' | 'submit'> {
+export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks'> {
   /** @internal */
   readonly instance: CoreInstance;
+  /** @internal */
+  readonly direct: Pick<Client, 'submit'>;
   /** @internal */
   readonly callerContext: Client['callerContext'];
 }

@@ -38,7 +38,7 @@ export class Chunks {
     try {
       // Nothing may come between the pieces of a chunk.
       const emitted = fitted(chunk.type === 'tool-output-available' ? (asJson(chunk) as Part) : chunk, room).map(
-        (each) => context.emit(each),
+        (each) => output.emit(each),
       );
       await (emitted.length === 1 ? emitted[0] : Promise.all(emitted));
     } catch (error) {
@@ -48,7 +48,7 @@ export class Chunks {
       if (propertyOf(error, 'code') !== 'OUTPUT_TOO_LARGE') return;
       const emitAnyway = (each: Part): Promise<boolean> =>
         output
-          .withReserve(() => context.emit(each))
+          .withReserve(() => output.emit(each))
           .then(
             () => true,
             () => false,

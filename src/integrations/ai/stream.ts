@@ -32,7 +32,8 @@ export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): P
     return await Promise.race([aborted, pipes.with((pipe) => run(steps, pipe, make))]);
   } catch (error) {
     // As with a step, the code of a workflow must not mistake the end of its attempt for a failure.
-    if (signal.aborted) return steps.isWorkflow && steps.pass() === undefined ? new Promise(() => undefined) : aborted;
+    if (signal.aborted && steps.isWorkflow && steps.pass() === undefined) return new Promise(() => undefined);
+    if (signal.aborted) return steps.haltIfSuspended() ?? aborted;
     throw error;
   } finally {
     off();

@@ -58,16 +58,6 @@ export class RecordedAsks {
     this.#steps = steps;
   }
 
-  async ask(call: AskCall): Promise<unknown> {
-    try {
-      return await this.#ask(call);
-    } catch (error) {
-      // Node code must not take a suspension for a failure. The node runs again in the next attempt.
-      if (errorRecord(this.#context.signal.reason).code === 'SUSPENDED') return new Promise<never>(() => undefined);
-      throw error;
-    }
-  }
-
   /** Call it before LangGraph stores that a node has ended. */
   async onNodeEnd(taskId: string, end: 'completed' | 'failed' | 'interrupted'): Promise<void> {
     const run = this.#current.get(taskId);
@@ -80,7 +70,7 @@ export class RecordedAsks {
     await (await this.#steps.open()).finalize([...run.called].filter((name) => received.has(name)));
   }
 
-  async #ask(call: AskCall): Promise<unknown> {
+  async ask(call: AskCall): Promise<unknown> {
     const { named, input, options, signal } = call;
     signal?.throwIfAborted();
     checkJson(input, `The input of '${named.name}'`);

@@ -97,13 +97,13 @@ export const Suspended = defineError(
   'SUSPENDED',
   { status: 409, retryable: true, exit: 'failed' },
   (id: string, what: string) =>
-    `The handler of task '${id}' is waiting for ${what}, so this attempt is suspended. The handler reruns from the start when the wait completes. Let this error propagate.`,
+    `The handler of task '${id}' is waiting for ${what}, so this attempt is suspended. The handler reruns from the start when the wait completes.`,
 );
 export const CallNotRepeatable = defineError(
   'CALL_NOT_REPEATABLE',
   { status: 409, retryable: false },
-  (id: string, call: string, attempts: number) =>
-    `The handler of task '${id}' called ${call}() with different arguments in each of ${attempts} attempts, so it starts new work whenever it resumes. Make the call inside context.once(), or pass arguments that do not depend on the time or on random values.`,
+  (id: string, call: string) =>
+    `The handler of task '${id}' called ${call}() with other arguments than in an earlier attempt, so Muster cannot tell a repeated effect from a new one. The call had no effect. Write context.once('NAME', () => ${call}(...)), with one name for each intended effect.`,
 );
 export const WaitCycle = defineError(
   'WAIT_CIRCLE',

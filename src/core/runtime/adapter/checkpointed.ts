@@ -50,7 +50,7 @@ export interface OpenHistory {
   recordNode(entry: Omit<NodeEntry, 'kind' | 'at'>, agoMs: number): Promise<void>;
 }
 
-/** A graph resumes after its finished nodes, so an equal call of the client in a later attempt is another call. */
+/** A graph resumes after its finished nodes, so outside nodes an equal call in a later attempt is another call. */
 export const asGraph = <T>(context: Context, run: () => T): T =>
   attemptOf(context).calls.within(`graph ${context.token}`, run);
 
@@ -102,7 +102,7 @@ export class GraphSteps {
     return this.#opened;
   }
 
-  /** Waits while no node runs. Rejects with SUSPENDED if the wait does not end soon. */
+  /** Waits while no node runs. If the wait does not end soon, the task is suspended and this never settles. */
   async whileStopped(wait: Promise<unknown>): Promise<void> {
     await this.open();
     this.#release();

@@ -31,6 +31,11 @@ export class Output {
     return this.#attempt.calls.run;
   }
 
+  /** Like context.emit(), but rejects after a suspension, so that the adapter can clean up. */
+  emit(chunk: unknown): Promise<void> {
+    return this.#attempt.emitChunk(chunk);
+  }
+
   /** Runs code whose chunks belong to `run`. */
   within<T>(run: StepRun, code: () => T): T {
     return this.#attempt.calls.withRun(run, code);

@@ -99,6 +99,8 @@ interface Control {
   replay(): Promise<never>;
   /** Fails the attempt, even if the caller catches the error. */
   abort(error: unknown): Promise<never>;
+  /** See Host.haltIfSuspended. */
+  haltIfSuspended(): Promise<never> | undefined;
   /** See Probation.assume. */
   assume(doubt: Error): void;
   /** A request has no rules. */
@@ -214,6 +216,7 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
       if (execution !== undefined) execution.rules = rules;
     },
     abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
+    haltIfSuspended: () => attempt.haltIfSuspended(),
   };
   if (isFlow(target))
     return {
@@ -296,6 +299,7 @@ function unrecorded(context: Context): Steps {
     reportToolError: (tool, error) => context.log.warn(toolErrorLine(tool, error), error),
     holding: (promise) => promise,
     enforce: () => undefined,
+    haltIfSuspended: () => undefined,
     abort(error) {
       failure ??= { error };
       return Promise.reject(error);

@@ -20,8 +20,8 @@ const READ_BATCH = 5000;
 const MIN_DISTINCT_ID = 12;
 /** Takes the position of an entry that is not copied. */
 const BLANK: Entry = encodeNote('steps', []);
-/** The two records of a call; see agent/attempt/recorded-calls.ts. */
-const CALL_RECORD = new RegExp(`^(${CALL}[^:]+:\\d+)(?::result)?$`);
+/** The records of a call; see agent/attempt/recorded-calls.ts. */
+const CALL_RECORD = new RegExp(`^(${CALL}[^:]+:\\d+)(?::result|:failure \\d+)?$`);
 
 export interface ForkSource {
   readonly original: StoredWorkflow;

@@ -116,7 +116,7 @@ export class RemoteHost implements Host {
     this.budget = isUnderBudget(message) ? budgetPolicyFor(client.instance, running) : undefined;
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
-    this.calls = new RecordedCalls({ ...shared, suspension: () => undefined, storeOutput: () => undefined });
+    this.calls = new RecordedCalls({ ...shared, storeOutput: () => undefined });
     this.effects = new Effects({
       ...shared,
       root,

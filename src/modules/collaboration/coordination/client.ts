@@ -67,7 +67,7 @@ export class Coordination {
     const joining = { key: 'join', capability: join, parameters: input, after: parts.map(({ key }) => key) };
     const tasks = [...parts, ...(join === undefined ? [] : [{ ...joining, on_failure: onFailure }])];
     checkJson({ tasks }, 'The run');
-    const call = { name: 'coordination.split', content: tasks, by: this.#parts.identity, isAwaited: true };
+    const call = { name: 'coordination.split', content: tasks, by: this.#parts.identity, target: capability };
     const named = tasks.map((task, i) => ({ ...task, step: i < parts.length ? `${capability} ${i + 1}` : 'join' }));
     const run = await this.#parts.calls.once(call, async ({ key }) => {
       const { id } = await this.#parts.run({

@@ -57,7 +57,7 @@ export async function sync(
   }
 
   const sorted = parties.toSorted();
-  const arrival = { name: 'coordination.arrive', content: [name, sorted, atLeast], by: identity };
+  const arrival = { name: 'coordination.arrive', content: [name, sorted, atLeast], by: identity, target: name };
   const round = await calls.once(arrival, async ({ by, key }) => {
     const terms = { id, parties: sorted, atLeast, timeoutMs, tenant: callerContext.tenant };
     const answer = await ports.syncs.arrive({ ...terms, party: by, key, task, ...marked(callerContext.mark) });
@@ -76,9 +76,8 @@ export async function sync(
     return answer.round;
   });
   // The outcome is recorded too, since a handler may run again after the round has expired from the store.
-  const ended = await calls.once({ name: 'coordination.pass', content: [name, round], by: identity }, () =>
-    deps.wait(id, (signal) => endOf(instance, id, round, signal)),
-  );
+  const pass = { name: 'coordination.pass', content: [name, round], by: identity, mayVary: true, isWait: true };
+  const ended = await calls.once(pass, () => deps.wait(id, (signal) => endOf(instance, id, round, signal)));
   if (ended.status !== 'passed') return undefined;
   // As with a dependency in a run: the parties usually go on to read what the others have produced.
   await callerContext.read(ended.untrusted);

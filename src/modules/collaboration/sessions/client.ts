@@ -495,8 +495,9 @@ export class Session {
    * them.
    */
   #once<T>(name: string, content: unknown, write: (call: Call) => Promise<T>): Promise<T> {
+    const mayVary = name === 'read' || name === 'update' || name === 'replace';
     return this.#calls.once(
-      { name: `session.${name}`, content: [this.id, content], by: this.#author },
+      { name: `session.${name}`, content: [this.id, content], by: this.#author, target: this.id, mayVary },
       async (call) => {
         if (name !== 'read') await markWritten(this.#instance, this.id, this.#callerContext);
         return write(call);

@@ -228,7 +228,13 @@ export class Threads {
     const { ports, emitter } = this.#instance;
     const { calls, callerContext, identity: by } = this.#deps;
     const { to, type } = content;
-    const spec = { name: 'threads.send', content: [id, content, idempotencyKey], by };
+    const spec = {
+      name: 'threads.send',
+      content: [id, content, idempotencyKey],
+      by,
+      target: id,
+      mayVary: idempotencyKey !== undefined,
+    };
     const number = await calls.once(spec, async ({ by: from, key }) => {
       const { tenant = callerContext.tenant } = await this.#found(id);
       const sent = { ...content, from, ...ownedBy(tenant), ...marked(callerContext.mark) };
@@ -249,7 +255,7 @@ export class Threads {
     const place = readMessageId(message);
     if (place === undefined) throw MessageNotFound(message);
     const { calls, identity } = this.#deps;
-    await calls.once({ name: 'threads.read', content: message, by: identity }, async ({ by }) => {
+    await calls.once({ name: 'threads.read', content: message, by: identity, mayVary: true }, async ({ by }) => {
       const outcome = await this.#instance.ports.threads.read(place.thread, place.number, by);
       if (outcome === 'unknown') throw MessageNotFound(message);
       if (outcome === 'stranger') throw NotARecipient(by, message);

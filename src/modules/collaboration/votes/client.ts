@@ -75,7 +75,7 @@ export class Votes {
     const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
     const { calls, callerContext, caller, identity: by } = this.#deps;
     const find = (stored: string) => this.#instance.ports.votes.find(idOfKey(stored, caller));
-    const call = { name: 'votes.open', content: spec, by, isAwaited: true };
+    const call = { name: 'votes.open', content: spec, by };
     const id =
       key === undefined
         ? await calls.once(call, (own) => this.#open(spec, own))

@@ -39,6 +39,20 @@ async function onTwoAgents(handler: (context: Context) => unknown): Promise<unkn
   return world.until(world.client.result(task));
 }
 
+/** Runs the handler on ann, fails that attempt, and retries it on ben. */
+async function retriedOnBen(handler: (context: Context) => unknown): Promise<unknown> {
+  await start('ann', (context) => Promise.resolve(handler(context)).then(() => Promise.reject(new Error('try again'))));
+  const task = await world.client.submit(
+    'work',
+    {},
+    { retry: { max_attempts: 2, base_ms: 10 * 60_000, cap_ms: HOUR } },
+  );
+  await world.advance(60_000);
+  await world.until(running.pop()!.stop());
+  await start('ben', handler);
+  return world.until(world.client.result(task));
+}
+
 const increment = (context: Record<string, unknown>) => ({ count: Number(context.count ?? 0) + 1 });
 
 /** Makes every kind of write, some of them twice, and returns what the calls returned. */
@@ -125,25 +139,23 @@ it('can repeat every write whose result was not recorded', async () => {
 
 it('repeats an interrupted write with its first author and key', async () => {
   const seen: unknown[] = [];
-  await onTwoAgents(async (context) => {
+  await retriedOnBen(async (context) => {
     const { calls } = context as unknown as { calls: Calls };
     const write = calls.once({ name: 'write', content: 1, by: context.agent }, async (call) => {
       seen.push(call);
       if (context.agent === 'ann') await new Promise(() => undefined);
     });
-    await context.sleep('pause', HOUR);
-    await write;
+    if (context.agent === 'ben') await write;
   });
   expect(seen).toEqual([{ by: 'ann', key: expect.any(String) }, seen[0]]);
 });
 
 it('lets another agent make a call that was refused to the first', async () => {
   const vote = await world.client.votes.open('Ship?', { voters: ['ben'], timeoutMs: 10 * HOUR });
-  await onTwoAgents(async (context) => {
+  await retriedOnBen(async (context) => {
     const cast = context.client.votes.cast(vote, { choice: 'yes' });
     if (context.agent === 'ann') await expect(cast).rejects.toMatchObject({ code: 'NOT_A_VOTER' });
     else await cast;
-    await context.sleep('pause', HOUR);
   });
   expect(await world.client.votes.get(vote)).toMatchObject({ decision: 'approved' });
 });
@@ -193,7 +205,7 @@ it('fails a handler that splits different inputs in every attempt', async () => 
   expect(outcome).toMatchObject({ status: 'dead', error: { code: 'CALL_NOT_REPEATABLE' } });
 }, 30_000);
 
-it('refuses a write after SUSPENDED was caught', async () => {
+it('makes the write of a finally block only after the wait', async () => {
   const thread = await world.client.threads.open('t');
   await onTwoAgents((context) =>
     context.sleep('pause', HOUR).finally(() => context.client.threads.send(thread.id, 'over')),

@@ -10,7 +10,9 @@ export const CALL = '#call:';
  * that of the task that has adopted it, if any; see replay/client-waits.ts.
  */
 export const FAILURE_READER = '#failure:';
-export const MAX_CALL_RECORDS = 200_000;
+export const MAX_CALLS = 100_000;
+/** A call has an intent, a result, and a position in its series. */
+export const MAX_CALL_RECORDS = 3 * MAX_CALLS;
 
 /** The prefix of the effects that record artifacts. A number from 1 follows it. */
 export const ARTIFACT = '#artifact:';

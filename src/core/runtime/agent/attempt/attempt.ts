@@ -4,7 +4,7 @@
 import { markHandled } from '../../../../base/async/mark-handled.js';
 import type { RetryPolicy } from '../../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../../base/async/service.js';
-import type { Calls } from '../../../../base/calls.js';
+import type { Calls, HandlerCalls } from '../../../../base/calls.js';
 import type { StoredLevel } from '../../../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
@@ -20,6 +20,7 @@ import type { LockOptions } from '../../../queue/locks/client.js';
 import type { HeldLock, LockHolder } from '../../../queue/locks/keeper.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import { failureOf } from '../../../queue/tasks/attempts/settle.js';
 import { storeWarning } from '../../../queue/tasks/attempts/warnings.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
@@ -47,6 +48,7 @@ import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
 import { dependenciesOf } from './dependencies.js';
 import { Effects } from './effects.js';
+import { AttemptGate } from './gate.js';
 import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
 import type { AttemptHolder } from './lock-holder.js';
@@ -71,7 +73,13 @@ export interface AttemptDeps extends WaitDeps {
   /** Aborts when the agent starts to shut down. Handlers continue for up to MUSTER_DRAIN_MS. */
   readonly stopping: AbortSignal;
   readonly stop: () => Stop | undefined;
-  readonly clientFor: (origin: Origin, during: Await, holder: LockHolder, calls: Calls) => Client;
+  readonly clientFor: (
+    origin: Origin,
+    during: Await,
+    holder: LockHolder,
+    calls: Calls,
+    ofHandler: HandlerCalls,
+  ) => Client;
 }
 
 type Caching = Pick<Host, 'mayCache' | 'cache' | 'isCached'>;
@@ -116,7 +124,7 @@ export class Attempt implements Context, Host {
   readonly #resources: Resources;
   #client: Client | undefined;
   #log: Log | undefined;
-  #calls: RecordedCalls | undefined;
+  #gate: AttemptGate | undefined;
   #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
@@ -205,8 +213,39 @@ export class Attempt implements Context, Host {
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
       this.lockHolder,
       this.calls,
+      this.#handlerCalls(),
     );
     return this.#client;
+  }
+
+  #handlerCalls(): HandlerCalls {
+    const { calls, gate, capability } = this;
+    return {
+      capability,
+      gate,
+      get step() {
+        return calls.step;
+      },
+      once: (spec, write) => calls.once(spec, write),
+      watch: (method, name, write) => this.watch(method, name, gate.write(write)),
+      finishing: (write) => calls.finishing(write),
+      onSubmitted: (ids) => {
+        for (const id of ids) this.recordedWaits.submitted.add(id);
+      },
+    };
+  }
+
+  get gate(): AttemptGate {
+    this.#gate ??= new AttemptGate({
+      lifetime: this.#lifetime,
+      run: () => this.calls.run,
+      leaveCache: () => this.#resources.steps?.workflow?.execution.leaveCache(),
+    });
+    return this.#gate;
+  }
+
+  haltIfSuspended(): Promise<never> | undefined {
+    return this.#lifetime.isSuspended ? this.gate.halt() : undefined;
   }
 
   /** The waits of other clients. They outlast the attempt, because cleanup code and shared queues make them too. */
@@ -225,21 +264,27 @@ export class Attempt implements Context, Host {
   /** Deduplicates the writes of `client` across attempts. */
   get calls(): RecordedCalls {
     const { tasks, clock, emitter } = this.#deps;
-    this.#calls ??= new RecordedCalls({
+    this.#resources.calls ??= new RecordedCalls({
       id: this.id,
       token: this.token,
       tasks,
       clock,
       emitter,
       isOver: () => this.#lifetime.isAborted,
-      suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : this.#lifetime.overrun),
+      handler: {
+        gated: (write) => this.gate.write(write),
+        overrun: () => this.#lifetime.overrun,
+        epoch: () => [this.capability, this.message.edited_in, this.#resources.steps?.workflow?.execution.reached],
+        refuse: (error) =>
+          this.#lifetime.isAborted ? error : this.#lifetime.leave(error, failureOf(error, clock.now())),
+      },
       reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
       storeOutput: () => {
         this.#resources.log?.send();
         return this.#resources.chunks?.stored();
       },
     });
-    return this.#calls;
+    return this.#resources.calls;
   }
 
   get #waits(): AttemptWaits {
@@ -276,7 +321,7 @@ export class Attempt implements Context, Host {
 
   get spender(): Spender {
     const { capability, step, labels, tenant } = this.#task.message;
-    const innerStep = this.#calls?.stepOrNode;
+    const innerStep = this.#resources.calls?.stepOrNode;
     return { root: this.#task.root, task: this.id, capability, step, innerStep, labels, tenant };
   }
 
@@ -285,7 +330,7 @@ export class Attempt implements Context, Host {
     // Loaded on first use, since many handlers never log.
     const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
     const { id, run, attempt, traceparent, agent } = this;
-    const step = () => this.#calls?.stepOrNode;
+    const step = () => this.#resources.calls?.stepOrNode;
     const mayResume = attempt > 1 && this.failedAttempts === 0 && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
     this.#resources.log ??= new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
     if (!this.#lifetime.isOpen) void this.#resources.log.end();
@@ -296,9 +341,11 @@ export class Attempt implements Context, Host {
   }
 
   readonly dependencies = (): Promise<Record<string, unknown>> =>
-    dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted);
+    this.gate.pass(() => dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted));
 
-  readonly progress = async (fraction: number, note?: string): Promise<void> => {
+  readonly progress: Context['progress'] = (fraction, note) => this.gate.pass(() => this.#progress(fraction, note));
+
+  async #progress(fraction: number, note?: string): Promise<void> {
     if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
     this.#waits.progress = { fraction, note };
     if (!(await this.#deps.tasks.progress(this.id, this.token, fraction, note))) throw this.#lifetime.lose();
@@ -309,9 +356,12 @@ export class Attempt implements Context, Host {
       fraction,
       note,
     });
-  };
+  }
 
-  readonly emit = (chunk: unknown): Promise<void> => {
+  readonly emit: Context['emit'] = (chunk) => markHandled(this.gate.pass(() => this.emitChunk(chunk)));
+
+  /** emit() for an adapter, which must clean up after a suspension: it then rejects. */
+  readonly emitChunk = (chunk: unknown): Promise<void> => {
     try {
       if (this.#lifetime.isAborted) throw this.#lifetime.abortReason;
       if (!this.#lifetime.isOpen)
@@ -336,7 +386,10 @@ export class Attempt implements Context, Host {
     this.#resources.chunks?.discardStep(run);
     for (const watcher of this.#watchers ?? []) watcher.onBegun(run);
     try {
-      const value = await this.#lifetime.track(this.calls.withRun(run, code), run.abandoned);
+      const value = await this.#lifetime.track(
+        this.gate.step(run, () => this.calls.withRun(run, code)),
+        run.abandoned,
+      );
       run.hasEnded = true;
       run.returned = { value };
       if (run.verify !== undefined) await run.verify();
@@ -393,11 +446,13 @@ export class Attempt implements Context, Host {
     return this.#resources.chunks;
   }
 
-  readonly extend = async (ms: number): Promise<void> => {
+  readonly extend: Context['extend'] = (ms) => this.gate.pass(() => this.#extend(ms));
+
+  async #extend(ms: number): Promise<void> {
     if (!(ms > 0 && ms <= MAX_MS)) throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
     if (!(await this.#deps.tasks.extend(this.id, this.token, ms))) throw this.#lifetime.lose();
     this.#lifetime.timeLimit.extend(ms);
-  };
+  }
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> =>
     this.watch('context.once', key, this.#once(key, act));
@@ -415,10 +470,8 @@ export class Attempt implements Context, Host {
     const workflow = this.#resources.steps?.workflow;
     this.reachChunks(`once ${key}`);
     if (workflow !== undefined) return workflow.steps.once(key, once) as Promise<Stored<T>>;
-    // The handler caught SUSPENDED, or code that it started is still running. An effect now would react to a failure
-    // that did not happen.
-    if (this.#lifetime.isSuspended) return markHandled(Promise.reject(this.#lifetime.abortReason));
-    // Likewise if a library has swallowed the error that fails this attempt, and returned an incomplete result.
+    if (this.#lifetime.isSuspended) return this.gate.halt();
+    // A library has swallowed the error that fails this attempt, and returned an incomplete result.
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
     const guard = this.workGuard;
@@ -430,7 +483,7 @@ export class Attempt implements Context, Host {
     const effect = guard === undefined ? once(key) : guard.around(() => this.effects.once(key, guarded, this.files));
     const receive = (): void => this.order.receive(work);
     effect.then(receive, receive);
-    return effect;
+    return this.gate.result(effect);
   }
 
   /** Lets the budget stop the handler before each step or effect. */
@@ -492,13 +545,14 @@ export class Attempt implements Context, Host {
   }
 
   #step<T>(method: string, key: unknown, use: (open: OpenSteps) => Promise<T>): Promise<T> {
-    return this.watch(method, key, this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use)));
+    const begin = () => this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use));
+    return this.watch(method, key, this.haltIfSuspended() ?? begin());
   }
 
   /** Returns the promise to give to the code. See unawaited.ts. */
   readonly watch = <T>(method: string, name: unknown, promise: Promise<T>): Promise<T> => {
     // Compensation stops the replay at any point.
-    if (this.#calls?.isReplaying) return markHandled(promise);
+    if (this.#resources.calls?.isReplaying) return markHandled(promise);
     this.#resources.operations ??= new Operations();
     return this.#resources.operations.watch(method, name, promise);
   };
@@ -542,14 +596,17 @@ export class Attempt implements Context, Host {
     this.#step('context.decision', key, ({ steps }) => steps.decision(key, options));
   readonly askCaller: Context['askCaller'] = (...args) =>
     this.#step('context.askCaller', args[0], ({ steps }) => steps.askCaller(...args));
-  readonly handOff: Context['handOff'] = (to, options) => this.watch('context.handOff', to, this.#handOff(to, options));
+  readonly handOff: Context['handOff'] = (to, options) =>
+    this.watch('context.handOff', to, this.gate.result(this.#handOff(to, options)));
   readonly #handOff: Context['handOff'] = async (to, options) => {
     const declined = await this.#step('context.handOff', to, ({ handOffs }) => handOffs.handOff(to, options));
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;
   };
-  readonly spend: Context['spend'] = (used, options) => this.openBudget().spend(used, options);
-  readonly reserve: Context['reserve'] = (amounts, options) => this.openBudget().reserve(amounts, options);
+  // The usage has occurred, so it is charged even after a suspension.
+  readonly spend: Context['spend'] = (used, options) => this.gate.result(this.openBudget().spend(used, options));
+  readonly reserve: Context['reserve'] = (amounts, options) =>
+    this.gate.pass(() => this.openBudget().reserve(amounts, options));
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
   readonly recentOutcomes: Context['recentOutcomes'] = (options) => {
@@ -567,7 +624,11 @@ export class Attempt implements Context, Host {
     const { writeArtifact } = require('../../artifacts/write.js') as typeof import('../../artifacts/write.js');
     const { id, token, root, signal, effects } = this;
     const retry = effects.retryUntilStored.bind(effects);
-    return markHandled(writeArtifact(this.client.instance, { id, token, root, signal, retry }, name, content, options));
+    const write = () =>
+      this.calls.finishing(
+        writeArtifact(this.client.instance, { id, token, root, signal, retry }, name, content, options),
+      );
+    return this.watch('context.artifact', name, this.gate.pass(write));
   };
 
   readonly resetFailureCount = (): void => {
@@ -614,7 +675,9 @@ export class Attempt implements Context, Host {
   }
 
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
-    underBreaker(this.client.instance, name, call, options, () => this.#lifetime.isAborted);
+    this.gate.pass(() =>
+      underBreaker(this.client.instance, name, this.gate.section(call), options, () => this.#lifetime.isAborted),
+    );
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> =>
     this.watch(
@@ -662,7 +725,8 @@ export class Attempt implements Context, Host {
     return this.#untrusted;
   }
 
-  readonly markUntrusted = (source: string): Promise<void> => this.readUntrusted(untrustedFrom(String(source)));
+  readonly markUntrusted = (source: string): Promise<void> =>
+    markHandled(this.gate.pass(() => this.readUntrusted(untrustedFrom(String(source)))));
 
   readonly readUntrusted = (mark: Untrusted): Promise<void> => {
     if (this.#untrusted !== undefined) return this.#resources.marking ?? Promise.resolve();

@@ -53,7 +53,7 @@ export interface Context {
   /**
    * Marks the task as untrusted. Call it before the handler uses text from outside, such as a web page. `source` says
    * where that came from, such as 'web:example.com'. A task keeps its first mark. Resolves once the mark is stored.
-   * Rejects with SUSPENDED if the capability is itself guarded with the option `untrusted`.
+   * If the capability is itself guarded with the option `untrusted`, the task is suspended until the guard has decided.
    */
   markUntrusted(this: void, source: string): Promise<void>;
   /** P0 to P3. */
@@ -73,7 +73,7 @@ export interface Context {
   readonly traceHeaders: Record<string, string>;
   /**
    * Aborts when the task is cancelled, times out or loses its lease, or when the agent stops. `signal.reason` is the
-   * corresponding error.
+   * corresponding error. It also aborts with SUSPENDED when a suspension abandons this run of the handler.
    */
   readonly signal: AbortSignal;
   /**
@@ -125,8 +125,8 @@ export interface Context {
    *
    * Waiting steps (subtask, subtasks, result, sleep and approval) hold no slot: after a second the attempt ends and the
    * task is suspended. When the wait completes, the handler runs again from the start on any agent, as after a crash,
-   * and completed steps return their recorded results. Put every side effect in a step or in once(), and let SUSPENDED
-   * propagate.
+   * and completed steps return their recorded results. The promise of a suspended wait never settles, so no `catch` or
+   * `finally` block runs for it. Put every side effect outside Muster in a step or in once().
    */
   subtask<In, Out, H, R>(
     this: void,
@@ -185,7 +185,7 @@ export interface Context {
   ): Promise<Answer | undefined>;
   /**
    * Hands the task off to another capability. The task is queued for an agent that offers the capability, and keeps its
-   * id and its recorded steps and effects. The attempt ends with SUSPENDED. With `ask`, the receiver must accept the
+   * id and its recorded steps and effects. The promise then never settles. With `ask`, the receiver must accept the
    * handoff; if it is declined or expires, this resolves and the handler continues. Rejects with TOO_MANY_HANDOFFS
    * after MUSTER_MAX_HOPS handoffs.
    */
@@ -203,8 +203,8 @@ export interface Context {
   spend(this: void, used: Amounts, options?: UsageOptions): Promise<Amounts>;
   /**
    * Sets aside the most that a call may cost, so that concurrent tasks cannot overshoot their budget. Waits while other
-   * reservations are in the way. Rejects with BUDGET_SPENT if the amounts no longer fit, or with SUSPENDED if the
-   * budget asks for more. Rejects with NOT_SUPPORTED in a request.
+   * reservations are in the way. Rejects with BUDGET_SPENT if the amounts no longer fit. A budget that asks for more
+   * suspends the task instead. Rejects with NOT_SUPPORTED in a request.
    */
   reserve(this: void, amounts: Amounts, options?: ReserveOptions): Promise<Reservation>;
   /**
@@ -238,7 +238,7 @@ export interface Context {
    * or waits. The lines of a request go to stderr only.
    */
   readonly log: Log;
-  /** Submits tasks and sends requests on behalf of this task, in the same trace and under the same root. */
+  /** Submits tasks and sends requests on behalf of this task, in the same trace and under the same root. Each write takes effect once, however often the handler runs. */
   readonly client: Client;
 }
 

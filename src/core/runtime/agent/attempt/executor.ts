@@ -38,6 +38,7 @@ import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
 import type { CheckedOffer, OfferedTask } from './offered-task.js';
 import { Resources } from './resources.js';
+import { awaitSiblings } from './siblings.js';
 import { AttemptWork } from './untrusted.js';
 
 export interface ExecutorDeps extends AttemptDeps {
@@ -128,7 +129,8 @@ export class Executor {
   #invoke(offer: Offer, input: unknown): Promise<unknown> {
     const { attempt } = this;
     const { middleware } = this.#deps;
-    if (middleware === undefined) return offer.invoke(input, attempt);
+    const invoke = () => this.#lifetime.untilSuspended(offer.invoke(input, attempt));
+    if (middleware === undefined) return invoke();
     const { capability: name, id, tenant } = attempt;
     const kind = this.isWorkflow ? 'workflow' : 'task';
     const describe = (): HandlerCall => ({
@@ -140,7 +142,7 @@ export class Executor {
       input: structuredClone(input),
     });
     const handler = async (): Promise<unknown> => {
-      const returned = await offer.invoke(input, attempt);
+      const returned = await invoke();
       // Within the chain, so that a middleware sees a result that is refused, and cannot change one that is not.
       this.#output = encodeResult(returned, this.#resultName);
       if (this.#deps.values.isLarge(this.#output)) await this.#checkSize(this.#output);
@@ -285,6 +287,8 @@ export class Executor {
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
     if (recorded !== undefined) await recorded;
+    if (resources.calls !== undefined)
+      await awaitSiblings(resources.calls.inProgress, this.#deps.clock, this.attempt.signal);
     const blamed = tasksBlamedBy(error);
     if (resources.waits !== undefined || blamed.length > 0) await this.#closeWaits(blamed);
     this.attempt.explain?.(failure);
@@ -325,6 +329,8 @@ export class Executor {
     if (resources.log !== undefined) await (isCached ? resources.log.flush() : resources.log.end());
     try {
       if (end === 'abandoned') return end;
+      if (end.kind === 'suspended' || end.kind === 'handed_back')
+        await resources.calls?.keepFailures(() => this.#lifetime.isAbandoned);
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
       const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps);

@@ -14,8 +14,8 @@ export async function lessonsOf(
     const outcomes = await recentOutcomes(options);
     return describeOutcomes(select === undefined || outcomes.length === 0 ? outcomes : await select(outcomes));
   } catch (error) {
-    const { code, message } = errorRecord(error);
-    if (signal.aborted || code === 'SUSPENDED') throw error;
+    const { message } = errorRecord(error);
+    if (signal.aborted) throw error;
     log.warn(`Continuing without the outcomes of earlier requests, which could not be read: ${message}`);
     return '';
   }

@@ -37,6 +37,8 @@ export class Lifetime {
   /** The code of steps that is running. It may outlive the handler. */
   #steps: Set<Promise<unknown>> | undefined;
   #suspension: AttemptEnd | Promise<AttemptEnd> | undefined;
+  /** Reject the promises of untilSuspended(). */
+  #leaving: Set<(why: Error) => void> | undefined;
   #timeout: AttemptEnd | undefined;
   #cancelLinger: Cancel | undefined;
   #endListeners: (() => void)[] | undefined;
@@ -94,7 +96,6 @@ export class Lifetime {
     this.#work = work;
     return new Promise((resolve) => {
       this.#end = resolve;
-      // The handler may have caught SUSPENDED, and then returned or thrown a different error.
       this.#handler = runAs(work, handler).then((returned) => {
         this.hasHandlerEnded = true;
         const end = this.#timeout ?? this.#suspension ?? returned;
@@ -120,19 +121,41 @@ export class Lifetime {
     else listener();
   }
 
-  /**
-   * The attempt ends only when its handler has returned, so that the next attempt does not overlap with it, and when
-   * `prepared` has resolved.
-   */
+  /** Ends the attempt once `prepared` has resolved. The handler does not notice: see gate.ts. */
   suspend(end: EarlyEnd, prepared: AttemptEnd | Promise<AttemptEnd> = end): Error {
+    return this.leave(Suspended(this.#id, awaitedBy(end)), prepared);
+  }
+
+  /** Like suspend(), for any end that the handler must not react to. */
+  leave(why: Error, end: AttemptEnd | Promise<AttemptEnd>): Error {
     if (this.#timeout !== undefined) return this.abortReason!;
-    const why = Suspended(this.#id, awaitedBy(end));
-    this.#suspension = prepared;
+    this.#suspension = end;
     this.#abortWith(why);
+    for (const reject of this.#leaving ?? []) reject(why);
     const endNow = this.#end;
-    // undefined: the handler has returned without awaiting a step.
-    if (endNow !== undefined) this.#cancelLinger = this.#clock.after(LINGER_MS, () => endNow(prepared));
+    // The application's middleware may still be running. undefined: the attempt has ended already.
+    if (endNow !== undefined) this.#cancelLinger = this.#clock.after(LINGER_MS, () => endNow(end));
     return why;
+  }
+
+  /** Settles like the code, or rejects when the task is suspended, after which the code may never continue. */
+  untilSuspended<T>(code: Promise<T>): Promise<T> {
+    this.#leaving ??= new Set();
+    const leaving = this.#leaving;
+    return new Promise((resolve, reject) => {
+      if (this.isSuspended) reject(this.abortReason);
+      leaving.add(reject);
+      code.then(
+        (value) => {
+          leaving.delete(reject);
+          resolve(value);
+        },
+        (error) => {
+          leaving.delete(reject);
+          reject(error);
+        },
+      );
+    });
   }
 
   /** Ends the attempt immediately. */

@@ -22,5 +22,8 @@ export function recentOutcomes(
       readOutcomes(instance.ports.tasks, { ...message, untrusted: attempt.untrusted }, options, readUntrusted),
     );
   if (workflow !== undefined && calls.pass === undefined) return workflow.outcomes(read);
-  return calls.once({ name: 'recentOutcomes', content: [message.capability, options], by: attempt.agent }, read);
+  return calls.once(
+    { name: 'recentOutcomes', content: [message.capability, options], by: attempt.agent, mayVary: true },
+    read,
+  );
 }

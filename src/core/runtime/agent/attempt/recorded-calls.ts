@@ -1,9 +1,10 @@
-// Makes the writes of `context.client` to sessions, threads, votes and handoffs take effect once per task.
+// Makes the writes of `context.client` take effect once per task.
 //
 // A call is identified by its scope, its name, its content, and the number of equal calls before it in this attempt.
 // Two records are stored with the task. The first, before the write, fixes the author and an idempotency key, so that
 // any agent can repeat an interrupted write in a form that the feature's store recognizes. The second holds the result,
-// so that later attempts skip the write, even when the feature's store has forgotten it.
+// so that later attempts skip the write, even when the feature's store has forgotten it. A failed call is made
+// again by a retry, but not after a suspension, since the code has continued with that failure.
 
 import { ContextVariable } from '../../../../base/async/context-variable.js';
 import { untilStored } from '../../../../base/async/retry-call.js';
@@ -16,13 +17,12 @@ import type { Emitter } from '../../../emitter.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import { MAX_STEP } from '../../../queue/tasks/contract.js';
 import { CallNotRepeatable, LeaseLost } from '../../../queue/tasks/errors.js';
-import { CALL, MAX_CALL_RECORDS } from '../../../queue/tasks/rules/reserved-keys.js';
+import { CALL, MAX_CALLS } from '../../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
 import type { EffectStore, TaskLookup } from '../../../queue/tasks/store.js';
 import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
-
-/** How many attempts may begin with a new awaited call. A handler that resumes from outside state needs a few. */
-const MAX_FRESH_STARTS = 20;
+import { decodeValue, ErrorClasses, encodeError } from '../durable/values.js';
+import { CallSeries } from './call-series.js';
 
 export interface RecordedCallsDeps {
   readonly id: string;
@@ -32,8 +32,17 @@ export interface RecordedCallsDeps {
   readonly emitter: Emitter;
   /** Whether the attempt was aborted. */
   readonly isOver: () => boolean;
-  /** The SUSPENDED error, once the task is being suspended, or TIMED_OUT during the grace period. */
-  readonly suspension: () => unknown;
+  /** Unset if the code runs in an HTTP agent. */
+  readonly handler?: {
+    /** See AttemptGate.write. */
+    readonly gated: <T>(write: () => Promise<T>) => Promise<T>;
+    /** See Lifetime.overrun. */
+    readonly overrun: () => Error | undefined;
+    /** Differs wherever the code is meant to make other calls than before, as after an edit of its input. */
+    readonly epoch: () => unknown;
+    /** Fails the attempt, without letting the code react. Returns the error. */
+    readonly refuse: (error: Error) => Error;
+  };
   readonly storeOutput: () => Promise<unknown> | undefined;
   /** For a workflow: the step whose end its code has received last. A fork decides by it which calls it inherits. */
   readonly reachedStep?: () => string | undefined;
@@ -56,6 +65,14 @@ interface Scope {
   occurrences?: Map<string, { next: number; readonly free: number[] }>;
 }
 
+/** One call, in all attempts. */
+interface Occurrence {
+  readonly record: string;
+  readonly series: CallSeries | undefined;
+  /** See Scope. */
+  readonly of: string | undefined;
+}
+
 const currentScope = new ContextVariable<Scope>();
 
 /** The nodes of a graph, which are work that the engine cannot see. */
@@ -74,8 +91,11 @@ export class RecordedCalls implements Calls {
   graph: GraphNodes | undefined;
   readonly #deps: RecordedCallsDeps;
   readonly #root: Scope = { owner: this, key: '' };
-  /** The names of the awaited calls that this attempt has made outside any scope. */
-  readonly #awaited = new Set<string>();
+  readonly #nodes = new WeakMap<StepRun, Scope>();
+  readonly #series = new Map<string, CallSeries>();
+  /** By record: the errors that the call has had in this attempt, in order. */
+  readonly #failures = new Map<string, { readonly errors: unknown[]; readonly series: CallSeries | undefined }>();
+  readonly #inProgress = new Set<Promise<unknown>>();
 
   constructor(deps: RecordedCallsDeps) {
     this.#deps = deps;
@@ -150,29 +170,78 @@ export class RecordedCalls implements Calls {
     return currentScope.run({ owner: this, key: key ?? this.#root.key, of: task }, code);
   }
 
-  async once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
-    // The handler caught SUSPENDED. A write now would react to a failure that did not happen.
-    const suspension = this.#deps.suspension();
-    if (suspension !== undefined) throw suspension;
-    const scope = this.#scope;
+  get inProgress(): readonly Promise<unknown>[] {
+    return [...this.#inProgress];
+  }
+
+  /** See HandlerCalls.finishing. */
+  finishing<T>(write: Promise<T>): Promise<T> {
+    const forget = (): boolean => this.#inProgress.delete(write);
+    this.#inProgress.add(write);
+    write.then(forget, forget);
+    return write;
+  }
+
+  once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
+    const call = (): Promise<T> => (spec.isWait ? this.#once(spec, write) : this.finishing(this.#once(spec, write)));
+    return this.#deps.handler?.gated(call) ?? call();
+  }
+
+  async #once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
+    const overrun = this.#deps.handler?.overrun();
+    if (overrun !== undefined) throw overrun;
+    const scope = this.#scopeOfNode() ?? this.#scope;
     const digest = digestOf([scope.key, spec.name, spec.content]);
     scope.occurrences ??= new Map();
     const seen = scope.occurrences.get(digest) ?? { next: 1, free: [] };
     scope.occurrences.set(digest, seen);
-    const occurrence = seen.free.shift() ?? seen.next++;
-    const isFirstAwaited =
-      spec.isAwaited === true &&
-      scope.key === this.#root.key &&
-      scope.of === undefined &&
-      !this.#awaited.has(spec.name);
-    if (isFirstAwaited) this.#awaited.add(spec.name);
+    const number = seen.free.shift() ?? seen.next++;
+    const record = `${CALL}${digest}:${number}`;
+    // The code of a step is the declaration of one effect, and may run again as a whole.
+    const isCompared = scope.key === this.#root.key && scope.of === undefined && !spec.mayVary;
+    const series = isCompared ? this.#seriesOf(spec) : undefined;
     try {
-      return await this.#perform(`${CALL}${digest}:${occurrence}`, spec, write, { isFirstAwaited, of: scope.of });
+      return await this.#perform({ record, series, of: scope.of }, spec, write);
     } catch (error) {
+      if (!this.#deps.isOver() && scope.pass === undefined)
+        this.#failures.set(record, { errors: [...(this.#failures.get(record)?.errors ?? []), error], series });
       // A retry by the handler counts as the same call, since the next attempt may succeed on the first try.
-      seen.free.push(occurrence);
+      seen.free.push(number);
       seen.free.sort((a, b) => a - b);
       throw error;
+    }
+  }
+
+  /** A node that runs again repeats its calls, whereas the graph around it continues. */
+  #scopeOfNode(): Scope | undefined {
+    const { node } = this;
+    if (node === undefined) return undefined;
+    if (!this.#nodes.has(node)) this.#nodes.set(node, { owner: this, key: node.scope, pass: { key: node.scope } });
+    return this.#nodes.get(node);
+  }
+
+  #seriesOf({ name, target }: CallSpec): CallSeries | undefined {
+    const { id, tasks, clock, handler } = this.#deps;
+    if (handler === undefined) return undefined;
+    const prefix = `${CALL}${digestOf([name, target, handler.epoch()])} `;
+    const read = async (positions: readonly number[]) => {
+      const found = await tasks.observe({ id, keys: positions.map((position) => prefix + position) });
+      return positions.map((_, i) => {
+        const json = found.outcome === 'seen' ? found.values[i] : undefined;
+        return json === undefined ? undefined : (JSON.parse(json) as string);
+      });
+    };
+    const write = (position: number, call: string) => this.#keep(prefix + position, call);
+    if (!this.#series.has(prefix)) this.#series.set(prefix, new CallSeries({ read, write }, clock));
+    return this.#series.get(prefix);
+  }
+
+  /** Call before the task is suspended. */
+  async keepFailures(isOver: () => boolean): Promise<void> {
+    for (const [record, { errors, series }] of this.#failures) {
+      for (const [i, error] of errors.entries())
+        await this.#keep(failureRecord(record, i), encodeError(error, new ErrorClasses()), isOver);
+      await series?.add(record);
     }
   }
 
@@ -185,19 +254,17 @@ export class RecordedCalls implements Calls {
     return found.outcome === 'kept' && JSON.parse(found.result) !== this.#deps.token;
   }
 
-  async #perform<T>(
-    record: string,
-    spec: CallSpec,
-    write: (call: Call) => Promise<T>,
-    { isFirstAwaited, of }: { readonly isFirstAwaited: boolean; readonly of: string | undefined },
-  ): Promise<T> {
-    const { id, token, tasks, clock, emitter, isOver } = this.#deps;
+  async #perform<T>({ record, series, of }: Occurrence, spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
+    const { id, token, tasks, handler } = this.#deps;
+    const failed = failureRecord(record, this.#failures.get(record)?.errors.length ?? 0);
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();
-    const original = of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
-    const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
+    const original =
+      of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord, failed] });
+    const [originalIntent, originalResult, originalFailure] = original?.outcome === 'seen' ? original.values : [];
+    if (originalFailure !== undefined) throw errorOf(originalFailure);
     if (originalResult !== undefined) return resultOf<T>(originalResult);
-    if (isFirstAwaited && (await this.#record(record)).outcome === 'none') await this.#countFreshStart(spec.name);
+    if (series !== undefined && !(await series.admits(record))) throw handler!.refuse(CallNotRepeatable(id, spec.name));
     // The key starts with the task id, so that a run created from it is in the same partition. The token distinguishes
     // it from the keys of an expired task that had the same id.
     const intent: Call =
@@ -208,11 +275,12 @@ export class RecordedCalls implements Calls {
     if (begun.outcome === 'stale') return this.#afterAttempt(spec, write);
     if (begun.outcome === 'full')
       throw NotSupported(
-        `Task '${id}' has reached its limit of ${MAX_CALL_RECORDS / 2} recorded calls, so ${spec.name}() was refused`,
+        `Task '${id}' has reached its limit of ${MAX_CALLS} recorded calls, so ${spec.name}() was refused`,
         'Divide the work among several tasks',
       );
     if (begun.outcome === 'kept') {
-      const done = await this.#record(resultRecord);
+      const [failure, done] = await Promise.all([this.#record(failed), this.#record(resultRecord)]);
+      if (failure.outcome === 'kept') throw errorOf(failure.result);
       if (done.outcome === 'kept') return resultOf<T>(done.result);
       if (done.outcome === 'stale') throw LeaseLost(id);
     }
@@ -224,7 +292,7 @@ export class RecordedCalls implements Calls {
       throw error;
     });
     // If the attempt has ended meanwhile, nothing is recorded, and the next one repeats the write with the same key.
-    await untilStored({ what: 'record a call', clock, emitter, isOver }, () => this.#record(resultRecord, { value }));
+    await Promise.all([series?.add(record), this.#keep(resultRecord, { value })]);
     return value;
   }
 
@@ -236,11 +304,9 @@ export class RecordedCalls implements Calls {
     return write({ by });
   }
 
-  /** Stops a handler whose arguments differ in every attempt, since it would start a new wait each time. */
-  async #countFreshStart(name: string): Promise<void> {
-    for (let count = 1; count <= MAX_FRESH_STARTS; count++)
-      if ((await this.#record(`${CALL}fresh:${name}:${count}`, true)).outcome !== 'kept') return;
-    throw CallNotRepeatable(this.#deps.id, name, MAX_FRESH_STARTS);
+  #keep(key: string, value: unknown, isOver = this.#deps.isOver): Promise<OnceAnswer> {
+    const { clock, emitter } = this.#deps;
+    return untilStored({ what: 'record a call', clock, emitter, isOver }, () => this.#record(key, value));
   }
 
   #record(key: string, value?: unknown): Promise<OnceAnswer> {
@@ -249,4 +315,6 @@ export class RecordedCalls implements Calls {
   }
 }
 
+const failureRecord = (record: string, earlier: number): string => `${record}:failure ${earlier + 1}`;
+const errorOf = (failure: string): unknown => decodeValue(JSON.parse(failure), new ErrorClasses());
 const resultOf = <T>(result: string): T => (JSON.parse(result) as { value: T }).value;

@@ -49,6 +49,8 @@ export class RecordedWaits {
   readonly #lifetime: Lifetime;
   /** By id. A task is removed when it completes. */
   readonly #waits = new Map<string, Begun>();
+  /** The tasks and runs of recorded calls. Like those with a key, the next attempt waits for the same ones. */
+  readonly submitted = new Set<string>();
   readonly #order: WaitOrder;
   #turn = Promise.resolve();
 
@@ -108,7 +110,7 @@ export class RecordedWaits {
     const work = this.#order.beginWait(id, clock.monotonic());
     const wait = this.#waits.get(id) ?? { work, stored: undefined };
     this.#waits.set(id, wait);
-    const record = { isKeyed: isIdOfKey(id), attempt: this.#grant.attempt };
+    const record = { isKeyed: isIdOfKey(id) || this.submitted.has(id), attempt: this.#grant.attempt };
     const adopts = wait.stored === undefined && isStartedWithoutParent(id);
     wait.stored ??= markHandled(this.#store(() => recordWait(tasks, this.#grant, id, record, adopts)));
     return wait;

@@ -9,6 +9,7 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
+import type { RecordedCalls } from './recorded-calls.js';
 import type { Operations } from './unawaited.js';
 import { WaitOrder } from './wait-order.js';
 import type { AttemptWaits } from './waits.js';
@@ -18,6 +19,7 @@ export class Resources {
   /** Resolves when the warnings so far are stored. */
   warnings: Promise<unknown> | undefined;
   budget: AttemptBudget | undefined;
+  calls: RecordedCalls | undefined;
   chunks: AttemptChunks | undefined;
   /** The chunks of earlier attempts count after a suspension, although this attempt has not repeated them. */
   keepsChunks = false;

@@ -245,7 +245,8 @@ export function submission(
   // The type omits debouncing, but JavaScript may ask for it. The result might be that of another input.
   if (Object((how as SubmitOptions).unique).debounceMs !== undefined)
     return () => Promise.reject(InvalidInput('The task of a step', 'it cannot be debounced: use client.submit()'));
-  const submit = (idempotencyKey: string) => client.submit(named as never, given, extended(how, { idempotencyKey }));
+  const submit = (idempotencyKey: string) =>
+    client.direct.submit(named as never, given, extended(how, { idempotencyKey }));
   return beforeSubmit === undefined ? submit : (key) => beforeSubmit(runIdOfKey(key)).then(() => submit(key));
 }
 

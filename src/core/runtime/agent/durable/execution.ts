@@ -163,12 +163,16 @@ export class Execution implements Engine {
 
   begin<T>(given: Step<T>): Promise<T> {
     const step = inherited(given, this.#host.id, this.inheritance);
-    // A branch has awaited something that is not a step.
-    if (this.#host.isCached) this.#host.suspend(this.#cached!.end);
+    this.leaveCache();
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#steps.disturb(this.#interruption.error);
     if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of, step.role.label);
     return this.#steps.begin(step);
+  }
+
+  /** A branch of cached code continues, because it has awaited something that is not a step. */
+  leaveCache(): void {
+    if (this.#host.isCached) this.#host.suspend(this.#cached!.end);
   }
 
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
@@ -390,7 +394,7 @@ export class Execution implements Engine {
   }
 
   #isBusy(): boolean {
-    if (this.#steps.isBusy || this.#host.effects.isBusy) return true;
+    if (this.#steps.isBusy || this.#host.effects.isBusy || this.#host.calls.inProgress.length > 0) return true;
     if (this.#host.calls.graph?.isWorking()) return true;
     this.#steps.activity.flush();
     if (!this.#steps.isHandingOver && !this.#host.stopping.aborted && this.#outside.size === 0) this.changes.onIdle();

@@ -111,6 +111,8 @@ export interface Host {
   readUntrusted(mark: Untrusted): Promise<void>;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: EarlyEnd): Error;
+  /** After a suspension: stops the calling code permanently. Unset if the code runs in an HTTP agent. */
+  haltIfSuspended?(): Promise<never> | undefined;
   /** Whether the agent would keep the code in memory through a suspension. `bytes`: the estimated size. */
   mayCache(bytes: number): boolean;
   /**

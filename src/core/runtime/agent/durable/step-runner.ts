@@ -566,7 +566,7 @@ export class StepRunner {
   }
 
   /**
-   * Passes the interruption to the code of a plain handler. What the steps around that code then throw or return is
+   * Passes an interruption other than a suspension to a plain handler. What the steps around that code then throw or return is
    * not their own outcome, so they run again in the next attempt.
    */
   readonly disturb = (error: unknown): Promise<never> => {
@@ -575,7 +575,7 @@ export class StepRunner {
       for (const name of [within, ...this.#nested.around(within)]) this.#disturbed.add(name);
       this.#nested.abandon(within);
     }
-    return Promise.reject(error);
+    return this.#host.haltIfSuspended?.() ?? Promise.reject(error);
   };
 
   /** The name of the step whose code is calling. */

@@ -45,7 +45,7 @@ export class TaskSteps {
   with<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
     if (this.#open !== undefined) return use(this.#open);
     this.#opening ??= openHistory(this.host, false).then((opened) => this.#adopt(new Execution(this.host, opened)));
-    return this.#opening.then(use);
+    return this.#opening.then(use, (error) => this.host.haltIfSuspended?.() ?? Promise.reject(error));
   }
 
   /** The handler has returned. */

@@ -42,7 +42,7 @@ async function submit({ id, capability, client, signal, message, agentRelease }:
   const { retry, limits, requires } = message;
   const options = { after: [id], onFailure: 'continue', key, step: 'undo', priority, retry, limits, requires } as const;
   try {
-    await throughOutages(client.instance, signal, () => client.submit(capability, { $undo: id }, options));
+    await throughOutages(client.instance, signal, () => client.direct.submit(capability, { $undo: id }, options));
   } catch (error) {
     // An earlier attempt submitted the task, but ended before it could record that.
     if (errorRecord(error).code !== 'DUPLICATE_TASK') throw error;
