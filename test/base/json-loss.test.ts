@@ -28,8 +28,4 @@ describe('jsonLoss', () => {
   ])('reports values that JSON loses (%#)', (value, why) => {
     expect(jsonLoss(value)).toMatch(why);
   });
-
-  it('can ignore values that become null', () => {
-    expect(jsonLoss({ a: Number.NaN }, false)).toBeUndefined();
-  });
 });

@@ -11,7 +11,7 @@ import { rosterLoginOf } from '../../core/queue/access/identity.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import { requireInboxOrManager } from '../../core/runtime/agent/intake/agent-queues.js';
-import { warnOfOptions } from '../client/arguments.js';
+import { refuseOptions } from '../client/arguments.js';
 import type { Client } from '../client/client.js';
 import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
@@ -59,7 +59,7 @@ export function agent(
   };
   const start = async (over: Client | ConnectOptions, surplus: unknown): Promise<RunningAgent> => {
     const hasHooks = propertyOf(surplus, 'hooks') !== undefined;
-    warnOfOptions(hasHooks ? 'start, whose hooks are those that you pass to connect(),' : 'start', surplus);
+    refuseOptions(hasHooks ? 'start, whose hooks are those that you pass to connect(),' : 'start', surplus);
     // The id becomes part of queue, key and connection names.
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {

@@ -1,11 +1,11 @@
 // Checks the arguments of every method of the client and its features.
 //
 // Invariant: no method silently ignores an object of options. A `transaction` is joined or refused, and options behind
-// the last parameter cause a warning. A promise in place of the first argument is refused.
+// the last parameter are refused, as is a promise in place of the first argument.
 // The compiler requires each method, with its number of parameters, in the tables.
 
 import { types } from 'node:util';
-import { warnOnce } from '../../base/errors/warn-once.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 
@@ -123,7 +123,7 @@ function addChecks(owner: string, target: object, arities: Readonly<Record<strin
           if (arity > 0) refusePromise(first, args[0]);
           for (const [i, argument] of args.entries()) {
             if (i !== joinsAt) refuseTransaction(of, argument);
-            if (i >= arity) warnOfOptions(of, argument);
+            if (i >= arity) refuseOptions(of, argument);
           }
         } catch (error) {
           if (types.isAsyncFunction(method)) return Promise.reject(error);
@@ -137,7 +137,8 @@ function addChecks(owner: string, target: object, arities: Readonly<Record<strin
 }
 
 /** Array methods and event emitters pass further arguments too, so only an object literal counts. */
-export function warnOfOptions(of: string, argument: unknown): void {
+export function refuseOptions(of: string, argument: unknown): void {
   const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];
-  if (names.length > 0) warnOnce(`${of} takes no options in this position, and ignores: ${names.join(', ')}`);
+  if (names.length > 0)
+    throw InvalidInput(`The call of ${of}`, `it takes no options in this position; remove ${names.join(', ')}`);
 }

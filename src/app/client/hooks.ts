@@ -1,10 +1,6 @@
 // The option with which an application plugs its own middleware, logger and metrics into Muster.
-//
-// Programs pass their whole configuration to connect(). The three are nested, because a `middleware` or `logger` at its
-// top level is usually that of a web framework, and no check could tell it from one that is meant for Muster.
-import { warnOnce } from '../../base/errors/warn-once.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import type { Middleware } from '../../base/middleware.js';
-import { closest } from '../../base/validation/closest.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { LOGGER_METHODS, type Logger } from '../telemetry/app-logger.js';
 import type { MetricsRegistry } from '../telemetry/app-registry.js';
@@ -19,37 +15,20 @@ export interface Hooks {
   readonly metrics?: MetricsRegistry;
 }
 
-const NAMES = ['middleware', 'logger', 'metrics'];
-
-const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null;
 const hasMethods = (value: unknown, names: readonly string[]): boolean =>
   names.every((name) => typeof Object(value)[name] === 'function');
 
-/** Ignores, with a warning, a value that may be meant for another component. */
-function ifValid<T>(option: string, value: T | undefined, isValid: boolean, expected: string): T | undefined {
-  if (value === undefined || isValid) return value;
-  warnOnce(`The option '${option}' is ignored: it must be ${expected}`);
-  return undefined;
+function check(name: keyof Hooks, value: unknown, isValid: boolean, expected: string): void {
+  if (value !== undefined && !isValid) throw InvalidInput(`The option 'hooks.${name}'`, `it must be ${expected}`);
 }
 
-/** Each hook is read separately, since a middleware may be a guard. `middleware` is never empty. */
-export function readHooks(given: Hooks = {}) {
-  const isOwn = isObject(given) && Object.keys(given).every((name) => closest(name, NAMES) !== undefined);
-  const hooks = ifValid('hooks', given, isOwn, `an object with only ${NAMES.join(', ')}`) ?? {};
+/** `middleware` is never empty. */
+export function readHooks(hooks: Hooks = {}) {
   checkOptions('hooks', hooks, { middleware: true, logger: true, metrics: true });
   const { middleware, logger, metrics } = hooks;
-  const chain = [middleware]
-    .flat()
-    .flatMap((one) => ifValid('hooks.middleware', one, typeof one === 'function', 'a function') ?? []);
-  const isRegistry = hasMethods(metrics, ['registerMetric', 'removeSingleMetric']);
-  return {
-    middleware: chain.length === 0 ? undefined : chain,
-    logger: ifValid(
-      'hooks.logger',
-      logger,
-      hasMethods(logger, LOGGER_METHODS),
-      `a logger with ${LOGGER_METHODS.join(', ')}`,
-    ),
-    metrics: ifValid('hooks.metrics', metrics, isRegistry, 'a Registry of prom-client'),
-  };
+  const chain = [middleware].flat().filter((one) => one !== undefined);
+  for (const one of chain) check('middleware', one, typeof one === 'function', 'a function');
+  check('logger', logger, hasMethods(logger, LOGGER_METHODS), `a logger with ${LOGGER_METHODS.join(', ')}`);
+  check('metrics', metrics, hasMethods(metrics, ['registerMetric', 'removeSingleMetric']), 'a Registry of prom-client');
+  return { middleware: chain.length === 0 ? undefined : chain, logger, metrics };
 }

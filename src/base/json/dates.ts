@@ -42,7 +42,7 @@ const known = { input: new WeakMap<Schema, Restore | 'none'>(), output: new Weak
 export function dateRestorer(schema: Schema | undefined, side: Side): Restore | undefined {
   if (schema === undefined) return undefined;
   const restore =
-    known[side].get(schema) ?? (hasType(schema, side, ['date']) ? (value) => withDates(schema, side, value) : 'none');
+    known[side].get(schema) ?? (hasDate(schema, side) ? (value) => withDates(schema, side, value) : 'none');
   known[side].set(schema, restore);
   return restore === 'none' ? undefined : restore;
 }
@@ -57,8 +57,7 @@ function innerSchema(schema: Schema, side: Side): Schema {
   return inner === undefined ? schema : innerSchema(inner, side);
 }
 
-/** Whether any part of a schema has one of these zod types. */
-export function hasType(schema: Schema, side: Side, types: readonly string[], seen = new Set<Schema>()): boolean {
+function hasDate(schema: Schema, side: Side, seen = new Set<Schema>()): boolean {
   if (seen.has(schema)) return false;
   seen.add(schema);
   const bare = innerSchema(schema, side);
@@ -74,9 +73,9 @@ export function hasType(schema: Schema, side: Side, types: readonly string[], se
     left,
     right,
   } = definitionOf(bare);
-  if (types.includes(type)) return true;
+  if (type === 'date') return true;
   const parts = [element, ...Object.values(shape), catchall, valueType, ...items, rest, ...options, left, right];
-  return parts.some((part) => part !== undefined && part !== null && hasType(part, side, types, seen));
+  return parts.some((part) => part !== undefined && part !== null && hasDate(part, side, seen));
 }
 
 function withDates(schema: Schema, side: Side, value: unknown): unknown {

@@ -2,22 +2,18 @@
 import type { Bytes } from '../bytes.js';
 import { InvalidInput, ResultNotJson } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
-import { warnOnce } from '../errors/warn-once.js';
 import { jsonLoss } from './loss.js';
 
-/**
- * Throws INVALID_INPUT, naming the field, for a value that JSON cannot represent, such as a BigInt or a Map. Only warns
- * about NaN and Infinity, which every JSON serializer turns into null.
- */
+/** A result is not validated recursively, so it may be deeper than an input. */
+const MAX_RESULT_DEPTH = 1000;
+
+/** Throws INVALID_INPUT, naming the field, for a value that JSON would change, such as a Map or NaN. */
 export function checkJson(value: unknown, what: string): void {
   const loss = jsonLoss(value);
-  if (loss === undefined) return;
-  const refused = jsonLoss(value, false);
-  if (refused !== undefined) throw InvalidInput(what, refused);
-  warnOnce(`${what}: ${loss}`);
+  if (loss !== undefined) throw InvalidInput(what, loss);
 }
 
-/** The value after a JSON round trip: dates become strings and functions are omitted. Throws like checkJson(). */
+/** The value after a JSON round trip: dates become strings. Throws like checkJson(). */
 export function asJson<T>(value: T, what: string): T {
   checkJson(value, what);
   return JSON.parse(stringify(value, what)) as T;
@@ -34,11 +30,15 @@ export function encodeBody(value: unknown, what: string): Bytes {
  * its handler has already done its work.
  */
 export function encodeResult(value: unknown, what: string): string {
+  let loss: string | undefined;
   try {
-    return JSON.stringify(value) ?? 'null';
+    loss = jsonLoss(value, MAX_RESULT_DEPTH);
+    if (loss === undefined) return JSON.stringify(value) ?? 'null';
   } catch (error) {
-    throw ResultNotJson(what, jsonLoss(value) ?? errorMessage(error), { cause: error });
+    // A getter or a toJSON method has thrown.
+    throw ResultNotJson(what, errorMessage(error), { cause: error });
   }
+  throw ResultNotJson(what, loss);
 }
 
 /** Throws INVALID_INPUT where JSON.stringify throws: for BigInts, and if a toJSON method does. */

@@ -1,5 +1,6 @@
-// Finds values that JSON cannot represent or silently changes: JSON.stringify throws for a BigInt or a cycle, a Map
-// becomes {}, and NaN becomes null. Dead-letter fingerprints hash the messages here, so do not reword them.
+// Finds the values that JSON cannot represent or silently changes: JSON.stringify throws for a BigInt or a cycle, a Map
+// becomes {}, and NaN becomes null. The ordinary conversions are no loss: `toJSON`, as of a date, and omitted `undefined`.
+// Dead-letter fingerprints hash the messages here, so do not reword them.
 
 /** Deeper values are either cyclic or rejected as too deep. */
 const MAX_DEPTH = 64;
@@ -10,59 +11,41 @@ interface Loss {
   readonly why: string;
 }
 
-const lost = (why: string): Loss => ({ path: [], why });
-const TOO_DEEP = lost(`it is nested more than ${MAX_DEPTH} levels deep`);
+const lost = (why: string | undefined): Loss | undefined => (why === undefined ? undefined : { path: [], why });
+const TOO_DEEP: Loss = { path: [], why: '' };
 
-/**
- * The first such value, as 'path: what it is and what to write instead'. `nulls`: also report the values that
- * callers only warn about, such as NaN and promises.
- * Written for speed: it runs on every submission.
- */
-export function jsonLoss(value: unknown, nulls = true): string | undefined {
-  const found = lossIn(value, 0, nulls);
-  const loss = found === TOO_DEEP ? (findCycle(value, []) ?? found) : found;
-  if (loss === undefined) return undefined;
-  const path = loss.path.reverse().join('.');
-  return path === '' ? loss.why : `${path}: ${loss.why}`;
+/** The first such value, as 'path: what it is and what to write instead'. Written for speed: it runs for every task. */
+export function jsonLoss(value: unknown, maxDepth = MAX_DEPTH): string | undefined {
+  const found = lossIn(value, maxDepth, false);
+  const loss = found === TOO_DEEP ? findCycle(value, [], maxDepth) : found;
+  if (loss === undefined) return found && `it is nested more than ${maxDepth} levels deep`;
+  return atPath(loss.path.reverse(), loss.why);
 }
 
-function lossIn(value: unknown, depth: number, nulls: boolean): Loss | undefined {
+export const atPath = (path: readonly (string | number)[], why: string): string =>
+  path.length === 0 ? why : `${path.join('.')}: ${why}`;
+
+/** `isInInstance`: the value belongs to an instance of a class, whose functions are its methods rather than its data. */
+function lossIn(value: unknown, levels: number, isInInstance: boolean): Loss | undefined {
   if (typeof value === 'number')
-    return Number.isFinite(value) || !nulls ? undefined : lost(`${value} is null in JSON; write null, or a text`);
-  if (typeof value !== 'object' && typeof value !== 'bigint') return undefined;
-  if (value === null) return undefined;
-  if (isPlain(value) && depth <= MAX_DEPTH) return lossInside(value, depth, nulls);
-  // Not util.types, which `muster/client` cannot load. Unlike instanceof, this also works for values of another realm.
-  const kind = Object.prototype.toString.call(value);
-  if (kind === '[object Date]')
-    return nulls && Number.isNaN((value as Date).getTime()) ? lost('an invalid Date is null in JSON') : undefined;
-  // The value defines its own JSON. Some programs add toJSON to BigInt.
-  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
+    return Number.isFinite(value) ? undefined : lost(`${value} is null in JSON; write null, or a text`);
+  if (typeof value === 'function' || typeof value === 'symbol') return isInInstance ? undefined : lost(codeLoss(value));
+  if (value === null || (typeof value !== 'object' && typeof value !== 'bigint')) return undefined;
+  // Some programs add toJSON to BigInt.
+  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return lost(dateLoss(value));
   if (typeof value === 'bigint')
     return lost('a BigInt has no JSON; write String(value), and read it with z.coerce.bigint()');
-  if (kind === '[object Set]') return lost('a Set is {} in JSON; write an array, [...set]');
-  if (kind === '[object Map]') return lost('a Map is {} in JSON; write Object.fromEntries(map)');
-  if (nulls && typeof (value as { then?: unknown }).then === 'function')
-    return lost('a promise is {} in JSON; await it');
-  if (nulls && kind === '[object Response]') return lost('a Response is {} in JSON; write await response.json()');
-  if (depth > MAX_DEPTH) return TOO_DEEP;
-  // Skipped for speed: a typed array may have a million numbers.
-  if (ArrayBuffer.isView(value)) return undefined;
-  return lossInside(value, depth, nulls);
+  if (levels < 0) return TOO_DEEP;
+  if (Array.isArray(value)) return lossInList(value, levels, isInInstance);
+  if (!isInstance(value)) return lossInFields(value, levels, isInInstance);
+  return lost(builtInLoss(value) ?? instanceLoss(value)) ?? lossInFields(value, levels, true);
 }
 
-/** Whether it is an array or an object literal, as nearly all values are: none of the special cases can apply. */
-function isPlain(value: object | bigint): value is object {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return (prototype === Object.prototype || prototype === Array.prototype) && !('toJSON' in (value as object));
-}
-
-function lossInside(value: object | bigint, depth: number, nulls: boolean): Loss | undefined {
-  if (Array.isArray(value)) return lossInList(value, depth, nulls);
-  for (const name in value as object) {
+function lossInFields(value: object, levels: number, isInInstance: boolean): Loss | undefined {
+  for (const name in value) {
     const inner = (value as Record<string, unknown>)[name];
     if (typeof inner === 'string' || typeof inner === 'boolean' || Number.isFinite(inner)) continue;
-    const loss = lossIn(inner, depth + 1, nulls);
+    const loss = lossIn(inner, levels - 1, isInInstance);
     if (loss === undefined) continue;
     if (loss !== TOO_DEEP) loss.path.push(name);
     return loss;
@@ -71,9 +54,9 @@ function lossInside(value: object | bigint, depth: number, nulls: boolean): Loss
 }
 
 /** Iterates by index, since `for in` would convert each index to a string. */
-function lossInList(list: readonly unknown[], depth: number, nulls: boolean): Loss | undefined {
+function lossInList(list: readonly unknown[], levels: number, isInInstance: boolean): Loss | undefined {
   for (let i = 0; i < list.length; i++) {
-    const loss = lossIn(list[i], depth + 1, nulls);
+    const loss = lossIn(list[i], levels - 1, isInInstance);
     if (loss === undefined) continue;
     if (loss !== TOO_DEEP) loss.path.push(String(i));
     return loss;
@@ -81,21 +64,68 @@ function lossInList(list: readonly unknown[], depth: number, nulls: boolean): Lo
   return undefined;
 }
 
+/** Not util.types, which `muster/client` cannot load. Unlike instanceof, this also works for values of another realm. */
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice('[object '.length, -1);
+
+/** Whether it has a class other than Object. */
+export function isInstance(value: object): boolean {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  return prototype !== Object.prototype && prototype !== null && Object.getPrototypeOf(prototype) !== null;
+}
+
+export const codeLoss = (value: unknown): string =>
+  typeof value === 'function' ? 'a function is omitted in JSON; call it, or leave it out' : 'a symbol has no JSON';
+
+export const dateLoss = (value: unknown): string | undefined =>
+  tagOf(value) === 'Date' && Number.isNaN((value as Date).getTime()) ? 'an invalid Date is null in JSON' : undefined;
+
+/** The classes that the record of a step keeps, but JSON does not. */
+function builtInLoss(value: object): string | undefined {
+  const tag = tagOf(value);
+  if (tag === 'Set') return 'a Set is {} in JSON; write an array, [...set]';
+  if (tag === 'Map') return 'a Map is {} in JSON; write Object.fromEntries(map)';
+  if (tag === 'Error') return 'an Error has no message in JSON; throw it, or write error.message';
+  if (ArrayBuffer.isView(value)) return `a ${tag} is an object in JSON; write Array.from(value)`;
+  return undefined;
+}
+
+/** What a copy of its own fields would lose. A private field shows only through a getter, or by the lack of other fields. */
+export function instanceLoss(value: object): string | undefined {
+  if (typeof (value as { then?: unknown }).then === 'function') return 'a promise is {} in JSON; await it';
+  if (tagOf(value) === 'Response') return 'a Response is {} in JSON; write await response.json()';
+  const instance = `an instance of ${value.constructor?.name || 'a class'}`;
+  const getter = gettersOf(value).find((name) => !Object.hasOwn(value, name));
+  const advice = 'write an object with the fields that you need, or give the class a toJSON()';
+  if (getter !== undefined) return `${instance} has no '${getter}' in JSON; ${advice}`;
+  return Object.keys(value).length === 0 ? `${instance} is {} in JSON; ${advice}` : undefined;
+}
+
+/** The nearest first, without Object.prototype. */
+export function prototypesOf(value: object): object[] {
+  const at: object | null = Object.getPrototypeOf(value);
+  return at === null || Object.getPrototypeOf(at) === null ? [] : [at, ...prototypesOf(at)];
+}
+
+/** The names of the getters of its classes. */
+export const gettersOf = (value: object): string[] =>
+  prototypesOf(value).flatMap((at) =>
+    Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
+  );
+
 /** Whether a value survives JSON unchanged, apart from undefined properties. */
 export function isJson(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null) return typeof value !== 'undefined' || depth === 0;
   if (depth > MAX_DEPTH) return false;
   if (Array.isArray(value)) return value.every((item) => isJson(item, depth + 1));
-  const prototype = Object.getPrototypeOf(value);
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
+  if (isInstance(value)) return false;
   return Object.values(value).every((item) => item === undefined || isJson(item, depth + 1));
 }
 
-function findCycle(value: unknown, ancestors: readonly unknown[]): Loss | undefined {
-  if (typeof value !== 'object' || value === null || ancestors.length > MAX_DEPTH) return undefined;
+function findCycle(value: unknown, ancestors: readonly unknown[], maxDepth: number): Loss | undefined {
+  if (typeof value !== 'object' || value === null || ancestors.length > maxDepth) return undefined;
   if (ancestors.includes(value)) return lost('it holds itself');
   for (const [name, inner] of Object.entries(value)) {
-    const loss = findCycle(inner, [...ancestors, value]);
+    const loss = findCycle(inner, [...ancestors, value], maxDepth);
     if (loss === undefined) continue;
     loss.path.push(name);
     return loss;

@@ -117,7 +117,7 @@ export function modelsOf(models: Models, options: CallOptions): readonly Model[]
     throw InvalidInput('The list of models', `it has ${entries.length} entries; give 1 to ${MAX_MODELS}`);
   for (const entry of entries) {
     const names = { model: true, complexity: true, limit: true, breaker: true, timeoutMs: true } as const;
-    checkOptions('a model in a list', entry, names, 'strict');
+    checkOptions('a model in a list', entry, names);
     validate(entryOptions, entry, 'The options of a model in a list');
   }
   // The SDK builds requests and reads answers in the version of the first model.

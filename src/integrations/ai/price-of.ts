@@ -35,7 +35,7 @@ export function priceOf(
   tokens: TokenCounts,
   options: { readonly prices?: Readonly<Record<string, Price>> } = {},
 ): { usd: number; tokens: number } {
-  checkOptions('priceOf', options, { prices: true }, 'strict');
+  checkOptions('priceOf', options, { prices: true });
   const counts = validate(tokenCounts, tokens, 'The token count');
   const modelId = validate(z.string().min(1), model, 'The model');
   const pricing = pricingOf({ provider: '', modelId }, options.prices, systemClock.now());

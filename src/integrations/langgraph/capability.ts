@@ -3,7 +3,6 @@
 import { RunControl } from '@langchain/langgraph';
 import type { z } from 'zod';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
-import { warnOnce } from '../../base/errors/warn-once.js';
 import { name as nameSchema } from '../../base/names.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -64,7 +63,10 @@ export function graphCapability<
   if (thread !== undefined && typeof thread !== 'function')
     throw InvalidInput(`The option 'thread' of graph '${name}'`, "it must be a function of the task's input");
   if (Object(config.configurable).thread_id !== undefined)
-    warnOnce(`Graph '${name}' ignores the thread_id in its config. Name a conversation with the option 'thread'`);
+    throw InvalidInput(
+      `The config of graph '${name}'`,
+      "it has a thread_id; name a conversation with the option 'thread', as in { thread: (input) => input.user }",
+    );
   validate(nameSchema, version, `The version of graph '${name}'`);
   for (const stop of ['interruptBefore', 'interruptAfter'] as const)
     if (isSet(graph[stop]) || isSet(config[stop]))

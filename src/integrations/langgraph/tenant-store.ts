@@ -27,7 +27,7 @@ export class TenantStore extends BaseStore {
   /** `tenant` selects a tenant outside a task. The tasks of other tenants are refused. */
   constructor(shared: BaseStore, options: { readonly tenant?: string } = {}) {
     super();
-    checkOptions('TenantStore', options, { tenant: true }, 'strict');
+    checkOptions('TenantStore', options, { tenant: true });
     this.#shared = shared;
     this.#tenant = validate(tenantName.optional(), options.tenant, 'The tenant');
   }

@@ -151,7 +151,7 @@ export class HttpClient {
     given: WaitOptions | AbortSignal = {},
   ): Promise<T> {
     const options: WaitOptions = 'aborted' in Object(given) ? { signal: given as AbortSignal } : (given as WaitOptions);
-    checkOptions('result and outcome', options, { timeoutMs: true, signal: true }, 'strict');
+    checkOptions('result and outcome', options, { timeoutMs: true, signal: true });
     const { timeoutMs, signal } = options;
     if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
       throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
@@ -213,7 +213,7 @@ export class HttpClient {
   ): AsyncGenerator<StreamEntry<Chunk>, void>;
   stream(task: TaskHandle | RunHandle | string, options?: StreamOptions): AsyncGenerator<StreamEntry, void>;
   stream(task: Ref, options: StreamOptions = {}): AsyncGenerator<StreamEntry, void> {
-    checkOptions('stream', options, { after: true, tree: true, signal: true }, 'strict');
+    checkOptions('stream', options, { after: true, tree: true, signal: true });
     return readStream(this.#api, pathOf('tasks', task, '/stream'), options);
   }
 
@@ -285,7 +285,7 @@ export class HttpClient {
       data: unknown = null,
       options: { readonly idempotencyKey?: string } = {},
     ): Promise<boolean> => {
-      checkOptions('workflows.post', options, { idempotencyKey: true }, 'strict');
+      checkOptions('workflows.post', options, { idempotencyKey: true });
       const { posted } = await this.#api.call<{ posted: boolean }>({
         path: pathOf('workflows', workflow, '/messages'),
         body: { inbox, data },

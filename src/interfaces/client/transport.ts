@@ -53,12 +53,13 @@ export class Transport {
   readonly #options: HttpClientOptions;
 
   constructor(options: HttpClientOptions) {
-    checkOptions(
-      'createClient',
-      options,
-      { url: true, apiKey: true, retryForMs: true, requestTimeoutMs: true, fetch: true },
-      'strict',
-    );
+    checkOptions('createClient', options, {
+      url: true,
+      apiKey: true,
+      retryForMs: true,
+      requestTimeoutMs: true,
+      fetch: true,
+    });
     const { url = '', apiKey = '', retryForMs = 0, requestTimeoutMs = 1 } = options;
     if (!/^https?:\/\/[^\s@?#/][^\s@?#]*$/.test(url))
       throw InvalidConfig("'url' must be the address of the HTTP API without a login, such as https://muster.example");
@@ -166,7 +167,7 @@ export class Transport {
       headers['idempotency-key'] = String(idempotencyKey).replace(/[^!-~]+/g, encodeURIComponent);
     // A redirect would turn a POST into a GET.
     if (body === undefined) return { headers, redirect: 'manual' };
-    const loss = jsonLoss(body, false);
+    const loss = jsonLoss(body);
     if (loss !== undefined) throw InvalidInput('The request', loss);
     headers['content-type'] = 'application/json';
     return { method: 'POST', headers, body: JSON.stringify(body), redirect: 'manual' };

@@ -102,12 +102,7 @@ export class Backlog {
     options: BacklogOptions = {},
     target = {},
   ) {
-    checkOptions(
-      'backlog',
-      options,
-      { dryRun: true, limit: true, reason: true, signal: true, onProgress: true },
-      'strict',
-    );
+    checkOptions('backlog', options, { dryRun: true, limit: true, reason: true, signal: true, onProgress: true });
     const { dryRun: dry_run, signal, onProgress, ...rest } = options;
     return call(
       this.#client,

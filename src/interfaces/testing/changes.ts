@@ -40,7 +40,7 @@ export async function checkWorkflows(
   code: WorkflowCode,
   options: Histories & CheckOptions,
 ): Promise<Printable<CheckReport>> {
-  checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true, release: true }, 'strict');
+  checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true, release: true });
   const { from, types, tenant, ids, last, ...rest } = options;
   const report = await checkRecords(startTrialAgent, offersOf(code), sourceOf(from), {
     ...rest,
@@ -56,7 +56,7 @@ export async function rehearseWorkflows(
   options: Histories & RehearsalOptions<WorkflowCode>,
 ): Promise<Printable<RehearsalReport>> {
   const own = { budget: true, baseline: true, score: true, ignore: true, concurrency: true, onCase: true } as const;
-  checkOptions('rehearseWorkflows', options, { ...SHARED, ...own }, 'strict');
+  checkOptions('rehearseWorkflows', options, { ...SHARED, ...own });
   const { from, types, tenant, ids, last = DEFAULT_LAST, baseline, ...rest } = options;
   const report = await rehearseRecords(startTrialAgent, offersOf(code), sourceOf(from), {
     ...rest,

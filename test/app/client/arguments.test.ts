@@ -59,26 +59,18 @@ it('data may have a field named transaction', async () => {
   expect(await client.task(await client.submit('book', input))).toMatchObject({ parameters: input });
 });
 
-// A process warns at most 100 times.
-it('the methods of the client and of its workflows warn of options behind their parameters', async () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation();
-  for (const [name, call] of methodsOf(client).filter(
-    ([name]) => /^(workflows\.)?\w+$/.test(name) && name !== 'close',
-  )) {
-    void failureOf(call, [...Array(4).fill(undefined), { hooks: {} }]);
-    expect(warn.mock.calls.join()).toContain(`${name} takes no options`);
-  }
-  warn.mockRestore();
+it('every method refuses options behind its parameters', async () => {
+  for (const [name, call] of methodsOf(client).filter(([name]) => name !== 'close'))
+    expect(await failureOf(call, [...Array(4).fill(undefined), { hooks: {} }])).toMatch(
+      new RegExp(`${name} .*takes no options`),
+    );
 });
 
-it('an agent that starts on a client warns that it ignores hooks', async () => {
+it('an agent that starts on a client refuses hooks', async () => {
   const { start } = agent(
     'shop',
     capability('book').handle(() => 1),
   );
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation();
-  const running = await (start as (...args: unknown[]) => ReturnType<typeof start>)(client, { hooks: {} });
-  expect(warn.mock.calls.join()).toMatch(/pass to connect\(\).*ignores: hooks/);
-  warn.mockRestore();
-  await running.stop();
+  const starting = (start as (...args: unknown[]) => ReturnType<typeof start>)(client, { hooks: {} });
+  await expect(starting).rejects.toThrow(/pass to connect\(\).*remove hooks/);
 });

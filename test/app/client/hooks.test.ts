@@ -203,20 +203,6 @@ describe('a middleware', () => {
     expect(statuses).toEqual(['completed', 'failed']);
   });
 
-  it.each<object>([{ middleware: [false, fail] }, { metrics: false }])(
-    'still guards with the hooks %p',
-    async (hooks) => {
-      const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-      const client = await start(
-        { middleware: fail, ...hooks },
-        capability('work').handle(() => 'done'),
-      );
-      for (const [text] of warn.mock.calls) warnings.add(String(text));
-      warn.mockRestore();
-      await expect(client.result(await client.submit('work'))).rejects.toThrow('out of stock');
-    },
-  );
-
   it('passes its asynchronous context to the steps of a workflow', async () => {
     const storage = new AsyncLocalStorage<string>();
     const flow = workflow('flow', (_, { step }) => step('read', () => storage.getStore()));
@@ -278,28 +264,16 @@ it('counts the work of several connections in one registry', async () => {
   expect(text).not.toContain('process_cpu');
 });
 
-/** Each text is emitted once per process. */
-const warnings = new Set<string>();
 it.each<object>([
-  { middleware: [fail], logger: { debug: fail, info: fail, warn: fail, error: fail }, metrics: true },
-  { middlewares: [fail], metric: 'latency' },
+  { middleware: [fail] },
+  { hooks: { middleware: [false, fail] } },
   ...[null, true, [fail], { beforeSave: fail, middleware: fail }].map((hooks) => ({ hooks })),
   ...['middleware', 'logger', 'metrics'].map((name) => ({ hooks: { [name]: true } })),
-])('ignores, with a warning, the configuration of other components: %j', async (whole) => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const client = await connect({ ...whole, memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  const running = await agent(
-    'ann',
-    capability('work').handle(() => 'done'),
-  ).start(client);
-  cleanups.push(
-    () => running.stop(),
-    () => client.close(),
-  );
-  expect(await client.result(await client.submit('work'))).toBe('done');
-  for (const [text] of warn.mock.calls) warnings.add(String(text));
-  warn.mockRestore();
-  expect([...warnings].join()).toContain(Object.keys(whole)[0]);
+])('refuses a hook that would have no effect: %j', async (options) => {
+  await expect(connect({ ...options, memory: true })).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    message: expect.stringContaining(Object.keys(options)[0]!),
+  });
 });
 
 it.each([

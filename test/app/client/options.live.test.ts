@@ -1,8 +1,6 @@
 /**
  * Mistyped options and loosely formatted values from JavaScript: unambiguous input works, and the rest is rejected by
  * name.
- *
- * @isolated It needs the first warning of a process.
  */
 import { agent, type Client, capability, connect, serve } from '../../../src/index.js';
 
@@ -44,6 +42,8 @@ const mistyped: readonly [string, (client: Client) => unknown, string][] = [
     (c) => c.schedules.add({ name: 'a', every_ms: 1000, task: { capability: 'x', timeout: 5 } as never }),
     "task: unknown 'timeout'",
   ],
+  ['connect', () => connect({ memory: true, database: 'postgres://db' } as never), "unknown 'database'; known are"],
+  ['capability', () => capability('a', { title: 'A' } as never), "unknown 'title'"],
   ['limits.set', (c) => c.limits.set('gpu', { concurency: 1 } as never), "did you mean 'concurrency'?"],
 ];
 
@@ -54,26 +54,12 @@ it.each(mistyped)('%s rejects an unknown option: %#', async (_, call, message) =
   });
 });
 
-it('ignores options meant for other components, and warns once', async () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+it('accepts the whole environment as settings', async () => {
   process.env.REDIS_PORT = 'tcp://10.0.0.1:6379';
-  try {
-    const whole = { memory: true, database: 'postgres://db', logger: console } as never;
-    const settings = { ...process.env, MUSTER_PREFIX: 'own' };
-    for (let i = 0; i < 2; i++) await (await connect({ ...(whole as object), settings })).close();
-    agent('a', [], whole);
-    capability('a', { title: 'A' } as never);
-    expect(warn.mock.calls.map(([text]) => text)).toEqual([
-      'muster: connect ignores unknown options: database, logger. Valid options are settings, memory, name, signals, defaults, hooks',
-      expect.stringMatching(
-        /^muster: agent ignores unknown options: memory, database, logger. Valid options are name,/,
-      ),
-      expect.stringMatching(/^muster: capability ignores unknown options: title. Valid options are input,/),
-    ]);
-  } finally {
-    delete process.env.REDIS_PORT;
-    warn.mockRestore();
-  }
+  const settings = { ...process.env, MUSTER_PREFIX: 'own' };
+  const other = await connect({ memory: true, settings });
+  expect(await other.tasks()).toEqual([]);
+  await other.close();
 });
 
 it('accepts common spellings of priorities and times', async () => {

@@ -12,13 +12,10 @@ beforeAll(async () => {
 });
 afterAll(() => stage.close());
 
-it('refuses mistyped options, and warns about one that has no effect', () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+it('refuses mistyped options, and one that would have no effect', () => {
   const graph = parallel({ idle: () => ({}) });
   expect(() => graphCapability('typo', graph, { thraed: () => 'ann' } as object)).toThrow("did you mean 'thread'");
-  graphCapability('named', graph, { config: { configurable: { thread_id: 'ann' } } });
+  const config = { configurable: { thread_id: 'ann' } };
+  expect(() => graphCapability('named', graph, { config })).toThrow("with the option 'thread'");
   expect(() => new MusterSaver(stage.client, { perTenants: true } as object)).toThrow("did you mean 'perTenant'");
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining("Graph 'named' ignores the thread_id"),
-  ]);
 });

@@ -26,7 +26,7 @@ export function topic<Data extends z.ZodType>(
   options: { readonly data: Data },
 ): Topic<z.input<Data>, z.output<Data>> {
   checkTopic(name);
-  checkOptions('topic', options, { data: true }, 'strict');
+  checkOptions('topic', options, { data: true });
   requireZod(options.data ?? null, `The data schema of '${name}'`);
   return { name, data: options.data as z.ZodType<z.output<Data>, z.input<Data>> };
 }

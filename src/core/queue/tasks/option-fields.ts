@@ -41,7 +41,7 @@ const SDK_ALTERNATIVES = { id: "use 'idempotencyKey'", callbackUrl: "wait for th
 
 /** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
 export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {
-  checkOptions('submit', options, SUBMIT_OPTIONS, 'strict', SDK_ALTERNATIVES);
+  checkOptions('submit', options, SUBMIT_OPTIONS, SDK_ALTERNATIVES);
   if (options.unique !== undefined && options.after !== undefined && options.after.length > 0) {
     throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
   }

@@ -3,9 +3,7 @@
 
 import type { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
-import { ResultNotJson } from '../../../base/errors/errors.js';
-import { dateRestorer, hasType } from '../../../base/json/dates.js';
-import { jsonLoss } from '../../../base/json/loss.js';
+import { dateRestorer } from '../../../base/json/dates.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
 import { variationOf } from '../../../base/json/schema-variation.js';
 import { name as nameSchema } from '../../../base/names.js';
@@ -116,9 +114,6 @@ function offer(
   const { input, output } = options;
   const result = output === undefined ? undefined : publishedSchema(output, 'output');
   const withDates = dateRestorer(input, 'input');
-  // Otherwise the caller would get {} for a Map or Set.
-  const isStrict = output !== undefined && hasType(output, 'output', ['map', 'set']);
-  let isWarned = false;
   return {
     name,
     record: {
@@ -157,15 +152,7 @@ function offer(
       pulse();
       if (context?.kind === 'task') (context as Attempt).hasCalledHandler = true;
       const returned = await handler(checked, context);
-      const what = `What the handler of '${name}' returned`;
-      const result = output === undefined ? returned : validate(output, returned, what);
-      const loss = jsonLoss(result);
-      if (loss === undefined) return result;
-      if (isStrict) throw ResultNotJson(what, loss);
-      if (context.kind === 'task' && (context as Attempt).warnOfPromise(what, result)) return result;
-      if (!isWarned) context.log.warn(`${what} changes when it is stored: ${loss}`);
-      isWarned = true;
-      return result;
+      return output === undefined ? returned : validate(output, returned, `What the handler of '${name}' returned`);
     },
   };
 }

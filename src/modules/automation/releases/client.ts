@@ -62,10 +62,10 @@ export class Releases {
 
   /** Sets a release's share of new work. Below 100 percent, it need not have had an agent yet. */
   async promote(name: string, options: PromoteOptions = {}): Promise<Release> {
-    checkOptions('releases.promote', options, { percent: true, rollbackIf: true, capability: true }, 'strict');
+    checkOptions('releases.promote', options, { percent: true, rollbackIf: true, capability: true });
     const { percent, rollbackIf: rule, capability } = options;
     const limits = { maxExtraFailures: true, maxDurationRatio: true, maxCostRatio: true, minRequests: true } as const;
-    if (rule !== undefined) checkOptions('rollbackIf', rule, limits, 'strict');
+    if (rule !== undefined) checkOptions('rollbackIf', rule, limits);
     const rollback_if = rule && {
       max_extra_failures: rule.maxExtraFailures,
       max_duration_ratio: rule.maxDurationRatio,
@@ -80,13 +80,13 @@ export class Releases {
     name: string,
     options: { readonly reason?: string; readonly capability?: string } = {},
   ): Promise<Release> {
-    checkOptions('releases.rollback', options, { reason: true, capability: true }, 'strict');
+    checkOptions('releases.rollback', options, { reason: true, capability: true });
     return rollBackRelease(this.#instance, name, this.#client.identity, options);
   }
 
   /** Moves the pinned tasks that provably fit the code of another release, and gives the reason why each other stays. */
   async move(name: string, options: MoveOptions = {}): Promise<MoveReport> {
-    checkOptions('releases.move', options, { to: true, ids: true, force: true, dryRun: true, signal: true }, 'strict');
+    checkOptions('releases.move', options, { to: true, ids: true, force: true, dryRun: true, signal: true });
     const { to, ids, force, dryRun, signal } = options;
     const by = { actor: this.#client.identity, checker: remoteChecker(this.#client, signal), signal };
     return moveRelease(this.#instance, name, { to, ids: ids && [...ids], force, dry_run: dryRun }, by);

@@ -53,7 +53,7 @@ export function storedBodyOf(body: RawBody, event: unknown, maxBytes: number): S
 
 function* formsOf({ bytes, encoding }: RawBody, event: unknown): Generator<StoredBody> {
   // A task's input has a lower limit of nesting than a body.
-  if (event !== undefined && jsonLoss({ event }, false) === undefined) yield { event };
+  if (event !== undefined && jsonLoss({ event }) === undefined) yield { event };
   if (encoding === undefined && isUtf8(bytes)) yield { text: bytes.toString() };
   yield { bytes: bytes.toString('base64'), encoding };
   if (encoding === undefined) yield { bytes: gzipSync(bytes).toString('base64'), encoding: 'gzip' };

@@ -117,7 +117,7 @@ async function contentOf({ values }: TriggerHost, given: Undelivered, about: obj
   const bytes = (await values.maxBytes()) - Buffer.byteLength(JSON.stringify(about)) - ENVELOPE_BYTES;
   if (body !== undefined) return storedBodyOf(body, event, bytes);
   // A task's input has a lower limit of nesting than a body.
-  const text = given.text ?? (jsonLoss({ event }, false) === undefined ? undefined : JSON.stringify(event));
+  const text = given.text ?? (jsonLoss({ event }) === undefined ? undefined : JSON.stringify(event));
   const { event: kept, partial } = trim(text ?? event, bytes);
   if (partial.length > 0) return { event: kept, partial: partial.map((path) => [...path]) };
   return text === undefined ? { event } : { text };

@@ -41,9 +41,6 @@ it.each<[string, Offer]>([
       await flow.sleep('later', 60_000);
     }),
   ],
-  ["returned has a promise at 'orders.0'", inHandler(() => ({ ratio: Number.NaN, orders: [load()] }))],
-  ["step 'load' has a promise at 'order'", inFlow((flow) => flow.step('load', () => ({ order: load() })))],
-  ["returned has a promise at 'order'", inHandler((context) => context.once('load', () => ({ order: load() })))],
 ])('reports: %s', async (warning, job) => {
   const { status, task, log } = await run(job);
   expect(status).toBe('completed');
@@ -97,9 +94,4 @@ it('a promise in place of an id is named', async () => {
   await expect(async () => world.client.workflows.getState(task)).rejects.toMatchObject(refusal);
   await expect(world.client.submit('other', {}, { dependencies: { task } })).rejects.toMatchObject(refusal);
   expect((await run(inHandler((context) => context.result(task)))).error).toMatchObject(refusal);
-});
-
-it('a promise in an input is accepted with a warning', async () => {
-  await world.client.submit('other', { order: load() } as never);
-  expect(process.emitWarning).toHaveBeenCalledWith(expect.stringContaining('order: a promise is {} in JSON'));
 });

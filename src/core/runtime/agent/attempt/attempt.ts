@@ -56,7 +56,7 @@ import type { OfferedTask } from './offered-task.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
-import { Operations, promiseWarning } from './unawaited.js';
+import { Operations } from './unawaited.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 import type { WaitOrder } from './wait-order.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
@@ -524,7 +524,6 @@ export class Attempt implements Context, Host {
       signal: () => this.signal,
       overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
-      onLossy: (what, result) => this.warnOfPromise(what, result),
     });
     return this.#resources.effects;
   }
@@ -556,13 +555,6 @@ export class Attempt implements Context, Host {
     this.#resources.operations ??= new Operations();
     return this.#resources.operations.watch(method, name, promise);
   };
-
-  /** Returns whether the result has a promise. */
-  warnOfPromise(what: string, result: unknown): boolean {
-    const warning = promiseWarning(what, result);
-    if (warning !== undefined) this.warn(warning);
-    return warning !== undefined;
-  }
 
   /** Reports a mistake in the code, which does not fail the task. */
   warn(warning: string): void {

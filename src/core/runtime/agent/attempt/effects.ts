@@ -23,8 +23,6 @@ const MAX_BYTES = 64 * 1024;
 const MAX_KEY = 128;
 
 export interface EffectsDeps {
-  /** See encodeValue(). */
-  readonly onLossy?: (what: string, result: unknown) => void;
   readonly id: string;
   readonly token: number;
   readonly root: string;
@@ -123,7 +121,7 @@ export class Effects {
   /** Stores the result of an effect that has run, unless the key has one. Resolves to the one that counts, encoded. */
   async record(key: string, value: unknown, workspace?: Workspace): Promise<string> {
     const { id } = this.#deps;
-    const result = encode(value, `What once('${key}') of task '${id}' returned`, this.#deps.onLossy);
+    const result = encode(value, `What once('${key}') of task '${id}' returned`);
     let stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
     const saving = workspace?.save(`${id}/${key}`, workspace.isNamedIn(result));
     if (saving !== undefined) stored = withFiles(stored, await saving);
@@ -145,7 +143,7 @@ export class Effects {
     if (max !== undefined && !exceeds(result, max))
       return BLOB + JSON.stringify(await this.#throughOutages(() => values.put(root, result)));
     // The effect has run, so a result that fits only as plain JSON is recorded in that form rather than rejected.
-    const plain = result.startsWith(TYPED) && jsonLoss(value, false) === undefined ? JSON.stringify(value) : result;
+    const plain = result.startsWith(TYPED) && jsonLoss(value) === undefined ? JSON.stringify(value) : result;
     if (!exceeds(plain, MAX_BYTES)) return plain;
     throw NotSupported(
       `The effect '${key}' of task '${id}' has run, but its result of ${Buffer.byteLength(plain)} bytes is too large to be recorded`,
@@ -185,8 +183,8 @@ const TYPED = ' ';
 /** Precedes the reference to a result in the blob store. No JSON begins with it. */
 const BLOB = '@';
 
-function encode(value: unknown, what: string, onLossy: EffectsDeps['onLossy']): string {
-  const encoded = encodeValue(value, what, onLossy);
+function encode(value: unknown, what: string): string {
+  const encoded = encodeValue(value, what);
   // Undefined fields are common, and agents of the first release must be able to read such a result.
   if (encoded.types?.every(([, type]) => type === 'fields') ?? true) return JSON.stringify(encoded.output ?? null);
   return TYPED + JSON.stringify(encoded);

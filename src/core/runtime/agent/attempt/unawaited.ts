@@ -7,7 +7,6 @@ import { WatchedPromise } from '../../../../base/async/watched-promise.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { withoutReassurance } from '../../../queue/tasks/attempts/begun-work.js';
 import { MAX_TOOL_ERRORS } from '../../../queue/tasks/rules/tool-errors.js';
-import { promisePathIn } from './promise-path.js';
 
 interface Operation {
   /** Such as 'flow.step'. */
@@ -42,10 +41,4 @@ export class Operations {
         : `${call} was never awaited, and has failed: ${withoutReassurance(errorRecord(failure.error)).message}`;
     });
   }
-}
-
-/** The warning about a promise in a result, if it has one. `what`: begins the sentence. */
-export function promiseWarning(what: string, result: unknown): string | undefined {
-  const path = promisePathIn(result);
-  return path && `${what} has a promise at '${path}' that was never awaited, so its value is lost. Add 'await'`;
 }

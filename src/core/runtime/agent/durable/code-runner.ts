@@ -215,14 +215,12 @@ export class CodeRunner {
     await this.#deps.finish(step, saving === undefined ? end : { ...end, files: await saving }, beganAt);
   }
 
-  readonly #onLossy = (what: string, value: unknown): unknown => this.#deps.host.warnOfPromise?.(what, value);
-
   /** The step fails if its result cannot be stored. */
   #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
     const { name, undo, checksum } = step;
     try {
       return {
-        ...encodeValue(value, `The result of step '${name}'`, this.#onLossy),
+        ...encodeValue(value, `The result of step '${name}'`),
         ...(checksum && typeof value === 'object' && value !== null && { checksum: checksum() }),
         ...(undo !== undefined && { undo: true }),
       };

@@ -36,8 +36,6 @@ export interface WorkGuard {
 }
 
 export interface Host {
-  /** Unset for an HTTP agent, whose results are JSON. */
-  warnOfPromise?(what: string, result: unknown): void;
   readonly id: string;
   readonly token: number;
   readonly attempt: number;

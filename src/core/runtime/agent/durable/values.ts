@@ -1,9 +1,19 @@
 // Encodes the results and errors of steps as JSON, and decodes a new copy each time.
+
 import { EventEmitter } from 'node:events';
 import { types as is } from 'node:util';
 import { ResultNotJson } from '../../../../base/errors/errors.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import {
+  atPath,
+  codeLoss,
+  dateLoss,
+  gettersOf,
+  instanceLoss,
+  isInstance,
+  prototypesOf,
+} from '../../../../base/json/loss.js';
 import type { Json } from '../../../../base/json/value.js';
 import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { EncodedValue, TypedPart } from '../../workflows/history.js';
@@ -124,17 +134,6 @@ function classNameOf(value: unknown): string | undefined {
   return typeof name === 'string' && name !== 'Object' ? name : undefined;
 }
 
-/** The nearest first, without Object.prototype. */
-function prototypesOf(value: object): object[] {
-  const at: object | null = Object.getPrototypeOf(value);
-  return at === null || Object.getPrototypeOf(at) === null ? [] : [at, ...prototypesOf(at)];
-}
-
-const gettersOf = (value: object): string[] =>
-  prototypesOf(value).flatMap((at) =>
-    Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
-  );
-
 /** Stands for a result that the code of an HTTP agent has returned, and that the agent could not send. */
 export class Unstorable {
   readonly error: unknown;
@@ -147,23 +146,15 @@ export class Unstorable {
   }
 }
 
-/**
- * Throws RESULT_NOT_JSON for a value that contains itself, or whose `toJSON` throws. `what`: begins that message.
- * `onLossy`: called for a value that is not plain JSON.
- */
-export function encodeValue(
-  value: unknown,
-  what: string,
-  onLossy?: (what: string, value: unknown) => void,
-): EncodedValue {
+/** Throws RESULT_NOT_JSON for a value whose copy would lose data. `what`: begins that message. */
+export function encodeValue(value: unknown, what: string): EncodedValue {
   if (value === undefined) return {};
   if (value instanceof Unstorable) throw value.error;
   try {
     if (isPlainJson(value, 0)) return { output: asJson(value) };
-    onLossy?.(what, value);
     return new Encoder({ isStrict: true }).encode(value);
   } catch (error) {
-    throw ResultNotJson(what, error instanceof Cycle ? error.message : errorMessage(error), { cause: error });
+    throw ResultNotJson(what, errorMessage(error), { cause: error });
   }
 }
 
@@ -186,14 +177,8 @@ function isPlainJson(value: unknown, depth: number): boolean {
   if (typeof value !== 'object') return Number.isFinite(value);
   if (depth > MAX_DEPTH || 'toJSON' in value) return false;
   if (Array.isArray(value)) return value.findIndex((item) => !isPlainJson(item, depth + 1)) < 0;
-  if (prototypesOf(value).length > 0) return false;
+  if (isInstance(value)) return false;
   return Object.values(value).every((field) => isPlainJson(field, depth + 1));
-}
-
-class Cycle extends Error {
-  constructor(path: Path) {
-    super(`${path.join('.')}: it holds itself`);
-  }
 }
 
 class Encoder {
@@ -205,6 +190,8 @@ class Encoder {
   /** Whether what cannot be stored is an error. Otherwise it is left out, and so is what exceeds the budget. */
   #isStrict: boolean;
   #budget: number;
+  /** Inside an instance of a class, functions are methods rather than data. */
+  #isInInstance = false;
 
   constructor({ isStrict, classes }: { readonly isStrict: boolean; readonly classes?: ErrorClasses }) {
     this.#classes = classes;
@@ -219,16 +206,20 @@ class Encoder {
 
   #value(value: unknown, path: Path): unknown {
     this.#budget -= 1;
-    if (typeof value === 'function' || typeof value === 'symbol' || this.#budget < 0) return undefined;
+    const isCode = typeof value === 'function' || typeof value === 'symbol';
+    if (isCode && !this.#isInInstance) this.#refuse(path, codeLoss(value));
+    if (isCode || this.#budget < 0) return undefined;
     if (typeof value === 'bigint') return this.#typed(path, 'bigint', String(value));
     if (typeof value === 'number' && !Number.isFinite(value)) return this.#typed(path, 'number', String(value));
     if (typeof value !== 'object' || value === null) return value;
     if (this.#isStrict) {
-      if (this.#ancestors.has(value)) throw new Cycle(path);
+      if (this.#ancestors.has(value)) throw new Error(atPath(path, 'it holds itself'));
       if (path.length > MAX_DEPTH) return asJson(value);
     } else if (this.#ancestors.has(value) || path.length > MAX_ERROR_DEPTH) return undefined;
     this.#ancestors.add(value);
     const typed = this.#types.length;
+    const wasInInstance = this.#isInInstance;
+    this.#isInInstance ||= !isCollection(value) && isInstance(value);
     try {
       return this.#classes === undefined ? this.#returned(value, path) : this.#thrown(value, path, this.#classes);
     } catch (error) {
@@ -237,16 +228,24 @@ class Encoder {
       return undefined;
     } finally {
       this.#ancestors.delete(value);
+      this.#isInInstance = wasInInstance;
     }
+  }
+
+  #refuse(path: Path, loss: string | undefined): void {
+    if (this.#isStrict && loss !== undefined) throw new Error(atPath(path, loss));
   }
 
   /** An object in a result. The order of the cases is that of `Stored`. */
   #returned(value: object, path: Path): unknown {
+    this.#refuse(path, dateLoss(value));
     const converted = convert(value, path);
     if (converted !== value) return this.#value(converted, path);
     if (isError(value)) return this.#typed(path, 'error', this.#returnedError(value, path));
     if (is.isBoxedPrimitive(value)) return this.#value(value.valueOf(), path);
-    return isCollection(value) ? this.#collection(value, path) : this.#data(value, path);
+    if (isCollection(value)) return this.#collection(value, path);
+    if (isInstance(value)) this.#refuse(path, instanceLoss(value));
+    return this.#data(value, path);
   }
 
   /** An object in an error. */
