@@ -54,12 +54,6 @@ export const chronologicalKey = ({ id, openedAt }: { readonly id: string; readon
 /** A position in a chronological list, as stored in a cursor. */
 export const chronologicalCursor = z.strictObject({ id: runId, openedAt: z.int().min(0).max(9_999_999_999_999) });
 
-/** The option `limit` of a list in the SDK. Throws INVALID_INPUT. */
-export function listLimit(limit = 100): number {
-  if (Number.isInteger(limit) && limit >= 1 && limit <= 1000) return limit;
-  throw InvalidInput('The limit', 'it must be a whole number from 1 to 1000');
-}
-
 /** A page of an in-memory list, ordered by an immutable key. */
 export function pageByKey<T>(
   list: string,

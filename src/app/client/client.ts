@@ -7,10 +7,11 @@ import { type Calls, directCalls } from '../../base/calls.js';
 import { Closed, InvalidInput } from '../../base/errors/errors.js';
 import { checkJson } from '../../base/json/encode.js';
 import { limitKey, splitTaskId } from '../../base/names.js';
-import { listLimit, listTenant } from '../../base/paging.js';
+import { listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
 import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
+import { readList } from '../../base/read-list.js';
 import { currentExtras, currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -68,7 +69,7 @@ import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/c
 import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
 import { forOperators, requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
 import { chainText } from '../../core/queue/tasks/untrusted/rules.js';
-import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../../core/queue/tasks/views/list.js';
+import { type LabelFilter, listTasks, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
 import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
 import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
 import type { Stored } from '../../core/runtime/agent/durable/values.js';
@@ -732,7 +733,7 @@ export class Client {
     );
   }
 
-  /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */
+  /** Lists the tasks that await approval, longest waiting first. Without `limit`, the list is complete. */
   async approvals(
     options: { readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WaitingApproval[]> {
@@ -740,7 +741,8 @@ export class Client {
     const { tasks } = this.#instance.ports;
     const { listApprovals } =
       require('../../modules/views/tasks/approvals.js') as typeof import('../../modules/views/tasks/approvals.js');
-    const { items } = await listApprovals(tasks, listLimit(options.limit), undefined, listTenant(options.tenant));
+    const tenant = listTenant(options.tenant);
+    const items = await readList(options.limit, (size, after?: string) => listApprovals(tasks, size, after, tenant));
     await this.callerContext.readTasks(items.map(({ task }) => task));
     return items;
   }
@@ -768,7 +770,7 @@ export class Client {
     return { ...(await values.load(shown)), ...(await ownCost(ports, task)) };
   }
 
-  /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, tenant, time, state or capability. */
+  /** Lists tasks by run, tree, parent, label, tenant, time, state or capability. Without `limit`, the list is complete. */
   async tasks(filter: TaskListOptions = {}): Promise<readonly Task[]> {
     checkOptions('tasks', filter, {
       states: true,
@@ -785,18 +787,18 @@ export class Client {
       until: true,
     });
     await this.#awaitRelay([filter.run, filter.root]);
-    const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
+    const found = await listTasks(this.#instance.ports.tasks, filter);
     await this.callerContext.read(found.map(markOfResult).find(Boolean));
     return found;
   }
 
   /**
-   * Lists up to `limit` (default 100) tasks whose dependencies are done and that no agent has started, ordered by
+   * Lists all tasks, or up to `limit`, whose dependencies are done and that no agent has started, ordered by
    * priority and then by time spent ready. `dispatched` means that the task's message is in RabbitMQ.
    */
   async getReadyTasks(options: { limit?: number; labels?: LabelFilter } = {}): Promise<readonly ReadyForWork[]> {
     checkOptions('getReadyTasks', options, { limit: true, labels: true });
-    return readyForWork(this.#instance, options.limit ?? 100, options.labels);
+    return readyForWork(this.#instance, options.limit, options.labels);
   }
 
   /**

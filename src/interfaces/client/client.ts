@@ -3,6 +3,7 @@
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
+import { readList } from '../../base/read-list.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
@@ -254,12 +255,17 @@ export class HttpClient {
     return this.#change('tasks', task, '/refuse', { ...options }, 'refused');
   }
 
-  /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */
+  /** Lists the tasks that await approval, longest waiting first. Without `limit`, the list is complete. */
   async approvals(
     options: { readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WaitingApproval[]> {
-    const query = { ...options, limit: options.limit ?? 100 };
-    return (await this.#api.call<{ items: WaitingApproval[] }>({ path: '/approvals', query })).items;
+    checkOptions('approvals', options, { tenant: true, limit: true });
+    return readList(options.limit, (limit, cursor?: string) =>
+      this.#api.call<{ items: WaitingApproval[]; next?: string }>({
+        path: '/approvals',
+        query: { tenant: options.tenant, limit, cursor },
+      }),
+    );
   }
 
   /** Publishes an event. Resolves once RabbitMQ has confirmed it. */

@@ -76,6 +76,12 @@ async function settle(instance: Instance, holder: string, grant: Claimed['grant'
     await settleFor(await settleForDeps(instance), await heldAttempt(tasks, task, holder, grant), end);
 }
 
+/** The cached view of the registry may still lack the agent. */
+async function offeredBy(instance: Instance, agent: string, capability: string) {
+  const cached = (await instance.agents()).offered(agent, capability);
+  return cached ?? (await instance.ports.agents.find(agent))?.capabilities.find(({ name }) => name === capability);
+}
+
 /** false: the attempt has ended before its handler. Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
 export async function passesAdmission(
   instance: Instance,
@@ -84,11 +90,12 @@ export async function passesAdmission(
 ): Promise<boolean> {
   const { grant, message } = claimed;
   const { ports } = instance;
-  const offered = ports.database && (await instance.agents()).offered(agentOf(holder), message.capability);
-  const refusal = needsDatabase(offered?.tags) ? await databaseRefusal(instance) : await outageRefusal(instance, grant);
+  const offered = await offeredBy(instance, agentOf(holder), message.capability);
+  const isNeeded = ports.database !== undefined && needsDatabase(offered?.tags);
+  const refusal = isNeeded ? await databaseRefusal(instance) : await outageRefusal(instance, grant);
   const admission =
     refusal === undefined
-      ? await admitAttempt(instance, claimed, agentOf(holder))
+      ? await admitAttempt(instance, claimed, agentOf(holder), offered)
       : { end: unstarted(failureOf(refusal, ports.clock.now())) };
   if (!('end' in admission)) return true;
   if (admission.end !== 'cancelled') await settle(instance, holder, grant, admission.end);

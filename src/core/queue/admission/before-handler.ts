@@ -12,6 +12,7 @@ import { isUnderBudget } from '../tasks/lineage.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { admitUntrusted, type GuardedAttempt } from '../tasks/untrusted/gate.js';
+import { beginOnce, hasSingleAttempt, type Offered } from './single-attempt.js';
 
 type Claimed = Pick<ClaimedTask, 'grant' | 'message' | 'root'>;
 
@@ -28,11 +29,26 @@ export const markOfClaimed = ({ grant, message }: Claimed): Untrusted | undefine
 const escapesLimits = ({ grant }: Claimed): boolean => grant.limits !== undefined && partitionOf(grant.id) !== 0;
 
 /** Whether admitAttempt() has anything to check. For most tasks it has not. */
-export const needsAdmission = (task: Claimed): boolean =>
-  isUnderBudget(task.message) || markOfClaimed(task) !== undefined || escapesLimits(task);
+export const needsAdmission = (task: Claimed, offered: Offered): boolean =>
+  hasSingleAttempt(task, offered) ||
+  isUnderBudget(task.message) ||
+  markOfClaimed(task) !== undefined ||
+  escapesLimits(task);
 
 /** Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
 export async function admitAttempt(
+  instance: CoreInstance,
+  task: Claimed,
+  agent: GuardedAttempt['agent'],
+  offered: Offered | undefined,
+): Promise<Admission> {
+  const admission = await admitByPolicies(instance, task, agent);
+  if ('end' in admission || !hasSingleAttempt(task, offered)) return admission;
+  const end = await beginOnce(instance.ports.tasks, task.grant.id, task.grant.token);
+  return end === undefined ? admission : { end: unstarted(end) };
+}
+
+async function admitByPolicies(
   instance: CoreInstance,
   task: Claimed,
   agent: GuardedAttempt['agent'],

@@ -1,7 +1,9 @@
 // client.locks: distributed locks on named resources, such as an environment, a file or an account.
+
 import { ContextVariable } from '../../../base/async/context-variable.js';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { lastOfFull, readList } from '../../../base/read-list.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { currentWork } from '../../context/running-work.js';
@@ -30,7 +32,7 @@ export interface LockQuery {
   readonly agent?: string;
   /** Locks that the handler of this task holds or waits for. */
   readonly task?: string;
-  /** Maximum number of results. Default: 100. */
+  /** Maximum number of results. Default: all. */
   readonly limit?: number;
 }
 
@@ -148,8 +150,11 @@ export class Locks {
   /** Lists held locks, ordered by name. */
   async list(query: LockQuery = {}): Promise<readonly Lock[]> {
     checkOptions('locks.list', query, QUERY);
-    const { limit = 100, ...filter } = query;
-    return (await this.#instance.ports.locks.list(filter, limit)).map(toLock);
+    const { limit, ...filter } = query;
+    return readList(limit, async (size, after?: string) => {
+      const items = (await this.#instance.ports.locks.list(filter, size, after)).map(toLock);
+      return { items, next: lastOfFull(items, size)?.lock };
+    });
   }
 
   /**

@@ -50,6 +50,13 @@ export const SubmissionInProgress = defineError(
   (run: string) => `Run '${run}' is being submitted by another process right now. Retry in a second.`,
 );
 
+export const Interrupted = defineError(
+  'INTERRUPTED',
+  { status: 409, retryable: false },
+  (what: string, task: string) =>
+    `${what} was interrupted, and has max_attempts: 1, so it did not run again. Check whether it took effect, and if not, run 'muster dlq replay ${task}'.`,
+);
+
 export const BacklogFull = defineError(
   'BACKLOG_FULL',
   { status: 429, retryable: true },

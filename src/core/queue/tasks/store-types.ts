@@ -876,7 +876,7 @@ export interface TaskFilter {
   readonly capability?: string;
   /** The tasks of this run. */
   readonly run?: string;
-  /** The maximum number of tasks. client.tasks() defaults to 100. */
+  /** The maximum number of tasks. */
   readonly limit: number;
 }
 

@@ -5,9 +5,10 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { name as nameSchema, taskId } from '../../../base/names.js';
-import { listLimit, listTenant } from '../../../base/paging.js';
+import { listTenant } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
 import type { OutboxOptions, Transaction } from '../../../base/postgres/application.js';
+import { readList } from '../../../base/read-list.js';
 import { sleep } from '../../../base/time/clock.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -15,6 +16,7 @@ import type { CallerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
 import { type Amounts, budgetFields, type OnBudgetSpent } from '../../queue/budgets/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../queue/tasks/client.js';
+import type { TaskCursor } from '../../queue/tasks/store-types.js';
 import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
@@ -25,13 +27,13 @@ import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, Workflow
 import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
-import { tenantWorkflows } from './list.js';
+import { pageOfTenantWorkflows } from './list.js';
 import { hasAccepted, type NewMessage, sendMessage } from './outside.js';
 import { readReceipt, writeReceipt } from './receipts.js';
 import { restore } from './restore.js';
 import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
-import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
+import { type Change, type ListPlace, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from './view.js';
 
 export interface NewWorkflow {
@@ -149,27 +151,27 @@ export class Workflows {
     return found && this.#view(found);
   }
 
-  /** Lists workflows, newest first. Returns at most `limit` (default 100). */
+  /** Lists workflows, newest first. Without `limit`, the list is complete. */
   async list(
     options: { readonly type?: string; readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WorkflowState[]> {
     checkOptions('workflows.list', options, { type: true, tenant: true, limit: true });
     const { type } = options;
-    const limit = listLimit(options.limit);
+    const { ports } = this.#instance;
     const tenant = listTenant(options.tenant);
-    if (tenant !== undefined) return tenantWorkflows(this.#instance.ports, { tenant, type, limit });
-    const found: StoredWorkflow[] = [];
-    let after: { readonly id: string; readonly openedAt: number } | undefined;
-    do {
-      const page = await this.#instance.ports.workflows.list({ ...(type && { type }), ...(after && { after }), limit });
-      found.push(...page.found);
-      after = page.next;
-    } while (after !== undefined && found.length < limit);
-    return Promise.all(found.slice(0, limit).map((each) => this.#view(each)));
+    if (tenant !== undefined)
+      return readList(options.limit, (limit, from?: TaskCursor) =>
+        pageOfTenantWorkflows(ports, { tenant, type, limit }, from),
+      );
+    const found = await readList(options.limit, async (limit, after?: ListPlace) => {
+      const page = await ports.workflows.list({ ...(type && { type }), ...(after && { after }), limit });
+      return { items: page.found, next: page.next };
+    });
+    return Promise.all(found.map((each) => this.#view(each)));
   }
 
   /**
-   * Returns the timeline: each step with its agent and outcome. Returns at most `limit` entries (default 100) after
+   * Returns the timeline: each step with its agent and outcome. Returns all entries, or at most `limit`, after
    * entry number `after`. `interrupted: 'all'` includes the interrupted calls that have been made again.
    */
   async steps(
@@ -179,10 +181,12 @@ export class Workflows {
     checkOptions('workflows.steps', options, { after: true, limit: true, interrupted: true });
     const which = validate(whichInterrupted, options.interrupted, "The option 'interrupted'");
     const { ports } = this.#instance;
-    const limit = listLimit(options.limit);
     const found = await this.#findOwn(idOf(workflow));
     if (found === undefined) return [];
-    const { items } = await readTimeline(ports, found, options.after ?? 0, limit, which);
+    const items = await readList(options.limit, async (limit, after: number = options.after ?? 0) => {
+      const { items, last } = await readTimeline(ports, found, after, limit, which);
+      return { items, next: last > after && last < found.entries ? last : undefined };
+    });
     await this.#readMark(found.id);
     return items;
   }

@@ -92,18 +92,6 @@ export async function pageOfTenantWorkflows(
   }
 }
 
-/** Up to `query.limit` workflows, however many tasks must be searched. */
-export async function tenantWorkflows(stores: Source, query: TenantWorkflowQuery): Promise<WorkflowState[]> {
-  const items: WorkflowState[] = [];
-  let from: TaskCursor | undefined;
-  do {
-    const page = await pageOfTenantWorkflows(stores, { ...query, limit: query.limit - items.length }, from);
-    items.push(...page.items);
-    from = page.next;
-  } while (from !== undefined && items.length < query.limit);
-  return items;
-}
-
 /** undefined: the workflow does not match the filter. */
 export async function viewIf(
   { tasks }: Source,

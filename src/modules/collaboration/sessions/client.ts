@@ -8,6 +8,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { asJson } from '../../../base/json/encode.js';
 import { limitKey } from '../../../base/names.js';
 import type { Participant } from '../../../base/participant.js';
+import { lastOfFull, readList } from '../../../base/read-list.js';
 import { isoTime, sleep } from '../../../base/time/clock.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -166,13 +167,15 @@ export class Sessions {
     return stored && toSession(stored);
   }
 
-  /** Lists up to `limit` sessions (default 100, maximum 1000), most recently changed first. */
+  /** Lists all sessions, or up to `limit`, most recently changed first. */
   async list(options: { readonly limit?: number } = {}): Promise<readonly contract.SessionSummary[]> {
     checkOptions('sessions.list', options, { limit: true });
-    const limit = validate(contract.listLimit, options.limit ?? 100, 'The limit');
-    return this.#callerContext.pass(
-      this.#callerContext.visible(await this.#instance.ports.sessions.list(limit)).map(toSummary),
-    );
+    const found = await readList(options.limit, async (size, before?: { at: number; id: string }) => {
+      const page = await this.#instance.ports.sessions.list(size, before);
+      const last = lastOfFull(page, size);
+      return { items: this.#callerContext.visible(page), next: last && { at: last.changedAt, id: last.id } };
+    });
+    return this.#callerContext.pass(found.map(toSummary));
   }
 
   /** Returns a handle without joining the session. The caller becomes a participant with its first change. */

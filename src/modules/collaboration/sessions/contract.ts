@@ -183,7 +183,6 @@ const readLimit = z.coerce
 const after = place.default('0');
 export const actionQuery = z.strictObject({ after, limit: readLimit });
 export const findingQuery = z.strictObject({ after, limit: readLimit, category: category.optional() });
-export const listLimit = z.int().min(1).max(1000);
 
 export const outcome = z.string().min(1).max(10_000).meta({ description: 'The result of the investigation.' });
 

@@ -6,7 +6,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { asJson } from '../../../base/json/encode.js';
 import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
 import { MAX_PARTICIPANTS, readMessageId, toMessageId } from '../../../base/names.js';
-import { listLimit } from '../../../base/paging.js';
+import { readList } from '../../../base/read-list.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
@@ -62,7 +62,7 @@ export interface ThreadFilter {
   readonly ticket?: string;
   /** 'open', 'closed' or 'archived'. */
   readonly status?: ThreadState;
-  /** The maximum number of threads. Default: 100. */
+  /** The maximum number of threads. Default: all. */
   readonly limit?: number;
 }
 
@@ -72,9 +72,7 @@ export interface Thread extends ThreadRecord {
    * THREAD_FULL.
    */
   send(text: string, options?: SendOptions): Promise<Message>;
-  /**
-   * Lists the messages after `after`, oldest first. Returns at most `limit` (default 100), or fewer if they are large.
-   */
+  /** Lists all messages after `after`, or up to `limit`, oldest first. */
   messages(options?: { readonly after?: Message; readonly limit?: number }): Promise<readonly Message[]>;
   /** Closes the thread, so that it accepts no more messages. */
   close(): Promise<void>;
@@ -172,28 +170,20 @@ export class Threads {
   /** Lists threads, newest first. */
   async list(filter: ThreadFilter = {}): Promise<readonly Thread[]> {
     checkOptions('threads.list', filter, FILTER);
-    const limit = listLimit(filter.limit);
-    const found: StoredThread[] = [];
-    for (let after: ThreadCursor | undefined; ; ) {
-      const page = await this.#instance.ports.threads.list({ ...filter, after, limit: limit - found.length });
-      found.push(...this.#deps.callerContext.visible(page.threads));
-      if (page.next === undefined || found.length >= limit)
-        return this.#deps.callerContext.pass(found.map((one) => this.#thread(one)));
-      after = page.next;
-    }
+    const found = await readList(filter.limit, async (limit, after?: ThreadCursor) => {
+      const { threads, next } = await this.#instance.ports.threads.list({ ...filter, after, limit });
+      return { items: this.#deps.callerContext.visible(threads), next };
+    });
+    return this.#deps.callerContext.pass(found.map((one) => this.#thread(one)));
   }
 
-  /** The caller's unread messages in all threads. Returns at most `limit` (default 100). */
+  /** The caller's unread messages in all threads. Without `limit`, the list is complete. */
   async unread(options: { readonly limit?: number } = {}): Promise<readonly Message[]> {
     checkOptions('threads.unread', options, { limit: true });
-    const limit = listLimit(options.limit);
-    const found: MessageRecord[] = [];
-    for (let after: UnreadCursor | undefined; found.length < limit; ) {
-      const page = await this.#instance.ports.threads.unread(this.#deps.identity, limit - found.length, after);
-      found.push(...this.#deps.callerContext.visible(page.messages).map(toMessage));
-      if (page.next === undefined) break;
-      after = page.next;
-    }
+    const found = await readList(options.limit, async (limit, after?: UnreadCursor) => {
+      const { messages, next } = await this.#instance.ports.threads.unread(this.#deps.identity, limit, after);
+      return { items: this.#deps.callerContext.visible(messages).map(toMessage), next };
+    });
     return this.#deps.callerContext.pass(found.map((one) => this.#message(one)));
   }
 
@@ -292,8 +282,12 @@ export class Threads {
       close: () => this.close(id),
       messages: async (options = {}) => {
         checkOptions('thread.messages', options, { after: true, limit: true });
-        const after = options.after === undefined ? 0 : (readMessageId(options.after.id)?.number ?? 0);
-        const found = await this.#instance.ports.threads.messages(id, after, listLimit(options.limit));
+        const first = options.after === undefined ? 0 : (readMessageId(options.after.id)?.number ?? 0);
+        // A page of large messages is short, so only an empty one is the last.
+        const found = await readList(options.limit, async (limit, after: number = first) => {
+          const items = await this.#instance.ports.threads.messages(id, after, limit);
+          return { items, next: items.at(-1)?.number };
+        });
         return this.#deps.callerContext.pass(found.map((one) => this.#message(toMessage(one))));
       },
     };

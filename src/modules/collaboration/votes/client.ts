@@ -6,8 +6,8 @@ import { reportFailure } from '../../../base/async/service.js';
 import type { Call, Calls } from '../../../base/calls.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
-import { listLimit } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
+import { lastOfFull, readList } from '../../../base/read-list.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -196,26 +196,26 @@ export class Votes {
   }
 
   /**
-   * Lists votes without their ballots, newest first. `open`: only open votes. Returns at most `limit` (default 100).
+   * Lists votes without their ballots, newest first. `open`: only open votes. Without `limit`, the list is complete.
    */
   async list(options: { readonly open?: boolean; readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.list', options, { open: true, limit: true });
-    const query = { isOpen: options.open === true, limit: listLimit(options.limit) };
-    return this.#list(query);
+    return this.#list({ isOpen: options.open === true }, options.limit);
   }
 
-  /** Lists the open votes that await the caller's ballot, newest first. Returns at most `limit` (default 100). */
+  /** Lists the open votes that await the caller's ballot, newest first. Without `limit`, the list is complete. */
   async waiting(options: { readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.waiting', options, { limit: true });
-    const query = { waitingFor: this.#deps.identity, limit: listLimit(options.limit) };
-    return this.#list(query);
+    return this.#list({ waitingFor: this.#deps.identity }, options.limit);
   }
 
-  async #list(query: VoteQuery): Promise<readonly Vote[]> {
+  async #list(query: Omit<VoteQuery, 'limit'>, limit: number | undefined): Promise<readonly Vote[]> {
     const { callerContext } = this.#deps;
-    return callerContext.pass(
-      callerContext.visible(await this.#instance.ports.votes.list(query)).map((one) => toVote(one)),
-    );
+    const found = await readList(limit, async (size, after?: StoredVote) => {
+      const page = await this.#instance.ports.votes.list({ ...query, after, limit: size });
+      return { items: callerContext.visible(page), next: lastOfFull(page, size) };
+    });
+    return callerContext.pass(found.map((one) => toVote(one)));
   }
 
   async #ended(id: string, signal: AbortSignal | undefined): Promise<StoredVote> {

@@ -1,6 +1,8 @@
 // Encodes a settlement for `decode_settlement` in settle.lua.
+
 import { ladderMs } from '../../../../base/bus/delay-ladder.js';
 import type { Argument } from '../../../../base/redis/script.js';
+import { HOLDING_CODES } from '../rules/verdict.js';
 import type { Settlement, Verdict } from '../store-types.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
@@ -26,7 +28,11 @@ function verdictDetails(verdict: Verdict): object | undefined {
     case 'retry':
       return { delay_ms: Math.round(ladderMs(verdict.afterMs)), max_attempts: verdict.maxAttempts };
     case 'put_off':
-      return { delay_ms: Math.round(ladderMs(verdict.afterMs)), is_rate_limited: verdict.isRateLimited };
+      return {
+        delay_ms: Math.round(ladderMs(verdict.afterMs)),
+        is_rate_limited: verdict.isRateLimited,
+        is_held: HOLDING_CODES.includes(verdict.error.code) || undefined,
+      };
     case 'die':
       return { reason: verdict.reason, max_attempts: verdict.maxAttempts };
     case 'suspend': {

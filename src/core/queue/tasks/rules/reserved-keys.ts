@@ -17,6 +17,9 @@ export const MAX_CALL_RECORDS = 3 * MAX_CALLS;
 /** The prefix of the effects that record artifacts. A number from 1 follows it. */
 export const ARTIFACT = '#artifact:';
 
+/** The effect that holds the token of a single attempt whose handler has begun; see admission/single-attempt.ts. */
+export const BEGUN = '#begun';
+
 /** Represents the approval in a task's list of wait targets. */
 export const APPROVAL = '#approval';
 /**

@@ -16,14 +16,15 @@ import type { TargetChanges, Verdict } from '../store-types.js';
 
 /** The error codes with which a task waits for an agent whose code fits its history. */
 export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
+/** The error codes that stop a handler before it does anything new. */
+export const HOLDING_CODES = ['INPUT_UNAVAILABLE', ...CHANGED_CODE_ERRORS];
 /** The error codes that defer a task instead of counting as a failed attempt. */
 export const DEFERRING_CODES: readonly unknown[] = [
   'CIRCUIT_OPEN',
   'CAPABILITY_PAUSED',
   'DEADLOCK',
-  'INPUT_UNAVAILABLE',
   'DATABASE_UNAVAILABLE',
-  ...CHANGED_CODE_ERRORS,
+  ...HOLDING_CODES,
 ];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */
 export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';

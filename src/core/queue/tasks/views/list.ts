@@ -43,10 +43,21 @@ export const listOptions = z.looseObject({
   until: z.date().optional(),
 });
 
-/** Throws INVALID_INPUT. */
-export function toPageFilter({ since, until, limit = 100, ...filter }: TaskListOptions): PageFilter {
-  validate(listOptions, { ...filter, since, until }, 'The filter');
-  return { ...filter, limit, since: since?.getTime(), until: until?.getTime() };
+const PAGE = 1000;
+
+/** All tasks that match, or the first `limit`. Rejects with INVALID_INPUT. */
+export async function listTasks(
+  tasks: Tasks,
+  { since, until, limit, ...given }: TaskListOptions,
+): Promise<readonly Task[]> {
+  validate(listOptions, { ...given, since, until }, 'The filter');
+  const filter = { ...given, limit: limit ?? PAGE, since: since?.getTime(), until: until?.getTime() };
+  // The index of a state is cheaper to read, but has no cursor.
+  const first = await findTasks(tasks, filter);
+  if (limit !== undefined || first.length < PAGE) return first;
+  const all: Task[] = [];
+  for await (const task of eachTask(tasks, filter)) all.push(task);
+  return all;
 }
 
 /** Up to `filter.limit` tasks. A filter by state alone reads the index of that state, in the order of that index. */
@@ -61,7 +72,7 @@ export async function findTasks(tasks: Tasks, filter: PageFilter): Promise<reado
 
 /** All tasks that match, newest run first. `filter.limit` only bounds the size of each read. */
 export async function* eachTask(tasks: Tasks, filter: PageFilter): AsyncGenerator<PagedTask> {
-  const indexed = { ...(await withRoot(tasks, filter)), limit: Math.min(1000, filter.limit) };
+  const indexed = { ...(await withRoot(tasks, filter)), limit: Math.min(PAGE, filter.limit) };
   let from: TaskCursor | undefined;
   do {
     const page = await tasks.page(indexed, from);

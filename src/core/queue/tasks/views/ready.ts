@@ -24,14 +24,15 @@ export const MAX_READY = 10_000;
 /** The ready tasks, most urgent first. Rejects with INVALID_INPUT unless `limit` is between 1 and 10,000. */
 export async function readyForWork(
   { ports }: { readonly ports: { readonly tasks: Tasks } },
-  limit: number,
+  limit: number | undefined,
   labels: LabelFilter = {},
 ): Promise<readonly ReadyForWork[]> {
-  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_READY)
+  if (limit !== undefined && (!Number.isInteger(limit) || limit < 1 || limit > MAX_READY))
     throw InvalidInput('limit', `it must be a whole number from 1 to ${MAX_READY}`);
   if (Object.keys(validate(labelFilter, labels, 'labels')).length > 0)
     return readyWithLabels(ports.tasks, limit, labels);
-  const found = await ports.tasks.readyTasks(limit);
+  const found = await ports.tasks.readyTasks(limit ?? MAX_READY);
+  if (limit === undefined && found.length === MAX_READY) return readyWithLabels(ports.tasks, limit, labels);
   return found.map(({ id, capability, priority, dispatched }) => ({
     id,
     capability,
@@ -41,7 +42,7 @@ export async function readyForWork(
 }
 
 /** Reads the index of a label, so the cost does not depend on the other ready tasks. */
-async function readyWithLabels(tasks: Tasks, limit: number, labels: LabelFilter): Promise<ReadyForWork[]> {
+async function readyWithLabels(tasks: Tasks, limit: number | undefined, labels: LabelFilter): Promise<ReadyForWork[]> {
   const found: (readonly [order: string, task: ReadyForWork])[] = [];
   const filter = { labels, states: ['ready', 'dispatched'], outline: true, limit: MAX_READY };
   for await (const { id, capability, priority, status, ready_at } of eachTask(tasks, filter))

@@ -114,7 +114,7 @@ export class Executor {
         const outage = await outageRefusal(this.attempt.client.instance, task.grant);
         if (outage !== undefined) return unstarted(failureOf(outage, this.#deps.clock.now()));
       }
-      const refusal = needsAdmission(task) ? await this.#admit(offer) : undefined;
+      const refusal = needsAdmission(task, offer.record) ? await this.#admit(offer) : undefined;
       if (refusal !== undefined) return refusal;
       if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
       if (task.grant.emitted) await this.#resumeStream(offer);
@@ -196,7 +196,7 @@ export class Executor {
     attempt.onResumed(grant);
     this.cachedSpans?.next();
     this.#begin(grant);
-    const refusal = needsAdmission({ ...task, grant }) ? await this.#admit(offer!, grant) : undefined;
+    const refusal = needsAdmission({ ...task, grant }, offer!.record) ? await this.#admit(offer!, grant) : undefined;
     if (refusal !== undefined) this.#lifetime.stop(Suspended(attempt.id, 'its admission'), refusal);
     attempt.signal.throwIfAborted();
     return true;
@@ -238,7 +238,8 @@ export class Executor {
   /** Resolves to the end of the attempt if its handler must not start. */
   async #admit({ record }: Offer, grant = this.#offered.task.grant): Promise<AttemptEnd | undefined> {
     const { client, signal } = this.attempt;
-    const admit = () => admitAttempt(client.instance, { ...this.#offered.task, grant }, { capabilities: [record] });
+    const admit = () =>
+      admitAttempt(client.instance, { ...this.#offered.task, grant }, { capabilities: [record] }, record);
     const admission = await throughOutages(client.instance, signal, admit);
     if ('end' in admission) {
       if (admission.end === 'cancelled') throw this.#lifetime.lose();

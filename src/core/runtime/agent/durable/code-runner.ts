@@ -4,6 +4,7 @@
 import { propertyOf } from '../../../../base/errors/record.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { StepRun } from '../../../queue/output/segments.js';
+import { Interrupted } from '../../../queue/tasks/errors.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
 import { isInternal, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
 import { encodeNote } from '../../workflows/notes.js';
@@ -56,6 +57,10 @@ export function keepsChunks({ progress }: History, scope: string): boolean {
   return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
 }
 
+/** Repeating a transaction or a model call has no second effect. */
+const runsOnce = ({ retry, isTransaction, role }: CodeStep<unknown>): boolean =>
+  retry?.max_attempts === 1 && isTransaction !== true && role?.of !== 'model';
+
 const runnerOf = (host: Host) => host.runner ?? { target: host.client.instance.id };
 
 export class CodeRunner {
@@ -101,7 +106,8 @@ export class CodeRunner {
     // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
     const undo = step.undo !== undefined || undefined;
     const interrupted = step.beganAt === undefined ? history.progress.waits.get(name) : undefined;
-    if ((undo || step.recordsStart) && step.beganAt === undefined) {
+    if (interrupted !== undefined && this.#mustNotRepeat(step, interrupted)) return this.#failInterrupted(step, at);
+    if ((undo || step.recordsStart || runsOnce(step)) && step.beganAt === undefined) {
       if (undo) await this.#deps.beforeUndoable();
       await history.append([
         { kind: 'wait', step: name, for: 'step', at, ...runnerOf(host), undo, identity: step.role?.identity },
@@ -118,6 +124,26 @@ export class CodeRunner {
         .then(() => (host.signal.aborted ? this.#recordHalt(name) : undefined));
     // The guard must not wait for abandoned code either.
     this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
+  }
+
+  /**
+   * The agent of a turn that is repeated within an attempt has not received the step. Code that waits through `context`
+   * runs again by design.
+   */
+  #mustNotRepeat(step: CodeStep<unknown>, interrupted: WaitEntry): boolean {
+    const { host, history } = this.#deps;
+    if (!runsOnce(step) || interrupted.attempt === host.token) return false;
+    const { steps, waits } = history.progress;
+    const hasWaited = [...steps.values()].some(({ within, kind }) => within === step.name && kind !== 'step');
+    return !hasWaited && ![...waits.values()].some((wait) => wait.nested && wait.for !== 'step');
+  }
+
+  /** It may have taken effect, so compensation undoes it. */
+  async #failInterrupted(step: CodeStep<unknown>, at: number): Promise<void> {
+    const { host, history } = this.#deps;
+    const end = this.#failedWithEffect(step, Interrupted(`Step '${step.name}'`, host.id), undefined);
+    if (end.undo) await history.append([encodeNote('steps', [step.name])]);
+    await this.#deps.finish(step, end, at);
   }
 
   /**
@@ -195,7 +221,7 @@ export class CodeRunner {
         else return;
       } else {
         // After the attempt has ended, an error is most likely caused by its signal.
-        if (host.signal.aborted) return this.#withdraw(step, interrupted);
+        if (host.signal.aborted) return runsOnce(step) ? undefined : this.#withdraw(step, interrupted);
         const next = await planRetry(instance, error, retry, tries);
         if (next === undefined) return this.#finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
         await this.#deps.beforeRetry(name, error);
@@ -261,8 +287,9 @@ export class CodeRunner {
    * Records that this run of a step with `undo` has not taken effect. `interrupted`: the start of a run in an earlier
    * attempt. That run may have taken effect, so the step then stays in progress, where compensation finds it.
    */
-  async #withdraw({ name, undo }: CodeStep<unknown>, interrupted: WaitEntry | undefined): Promise<void> {
-    if (undo === undefined) return;
+  async #withdraw(step: CodeStep<unknown>, interrupted: WaitEntry | undefined): Promise<void> {
+    const { name, undo } = step;
+    if (undo === undefined && (!runsOnce(step) || interrupted !== undefined)) return;
     const { history } = this.#deps;
     if (interrupted === undefined) return history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
     const { at, target, attempt = history.workflow.token - 1 } = interrupted;

@@ -45,6 +45,8 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly retry?: RetryPolicy | undefined;
   /** The start is stored before the code runs, so that an interrupted run leaves a record. Implied by `undo`. */
   readonly recordsStart?: boolean | undefined;
+  /** Its effect is committed together with its key. */
+  readonly isTransaction?: true;
   /** Set if an earlier turn of this attempt has started the code: when the step began. */
   readonly beganAt?: number | undefined;
   /** Set if the turn reports how the code ended. The outcomes of one turn have one time, and are stored together. */

@@ -100,6 +100,7 @@ export class RunningFlow implements Flow {
     const act = (key: string) => this.context.client.transaction(database, key, work);
     return this.#begin('flow.transaction', name, () => ({
       ...this.#codeStep(name, act, options),
+      isTransaction: true,
       checksum: () => checksumOf(work),
     }));
   }) as Flow['transaction'];

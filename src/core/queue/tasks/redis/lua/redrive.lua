@@ -194,8 +194,8 @@ redis.call(
 -- workflows/recovery.ts).
 local NEVER = 253370764800000
 if tonumber(task.not_before) == NEVER then redis.call('HDEL', key, TASK.not_before) end
--- Forget recorded cycles, so that the task may retry waits that would have deadlocked.
-redis.call('HDEL', KEY.once(id), '#circles')
+-- The task may retry waits that would have deadlocked, and has its single attempt again.
+redis.call('HDEL', KEY.once(id), '#circles', '#begun')
 if body ~= '' then redis.call('SET', KEY.body(id), body) end
 if capability ~= '' then redis.call('HSET', key, TASK.capability, capability) end
 if agent == '-' then

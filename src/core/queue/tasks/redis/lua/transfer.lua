@@ -20,5 +20,6 @@ local function transfer(id, number, answer, capability, agent, body)
   end
   redis.call('HINCRBY', key, TASK.handed_over, 1)
   redis.call('SET', KEY.body(id), body)
+  redis.call('HDEL', KEY.once(id), '#begun')
   record_answer(id, number, answer)
 end

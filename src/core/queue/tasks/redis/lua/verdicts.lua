@@ -55,6 +55,13 @@ local function end_attempt(settlement, task, has_run)
   end
 end
 
+-- Lets the handler of a task with a single attempt run again, unless an earlier run was interrupted
+-- (admission/single-attempt.ts).
+local function allow_rerun(settlement)
+  local effects = KEY.once(settlement.id)
+  if redis.call('HGET', effects, '#begun') == settlement.token then redis.call('HDEL', effects, '#begun') end
+end
+
 local verdicts = {}
 
 function verdicts.die(settlement, task, changes)
@@ -71,6 +78,7 @@ function verdicts.put_off(settlement, task, changes)
     return verdicts.die(settlement, task, changes)
   end
   end_attempt(settlement, task, not settlement.is_unstarted)
+  if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
   if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
   redis.call('HSET', KEY.task(id), TASK.error, settlement.error)
   if task.limit then lazy.limits.free_slots(id, task.limit) end
@@ -88,6 +96,7 @@ function verdicts.suspend(settlement, task, changes)
   local id, key = settlement.id, KEY.task(settlement.id)
   if has_releases() then lazy.pins.to_holder(id) end
   end_attempt(settlement, task, true)
+  allow_rerun(settlement)
   redis.call('HINCRBY', key, TASK.suspensions, 1)
   redis.call('HSET', key, TASK.suspended_at, NOW)
   -- Its next attempt is no retry.
@@ -110,6 +119,7 @@ end
 function verdicts.decline(settlement, task, changes)
   local id = settlement.id
   end_attempt(settlement, task, false)
+  allow_rerun(settlement)
   if task.limit then lazy.limits.give_back(id, task) end
   lazy.free_agents.use_queues(task.capability)
   redis.call('HINCRBY', KEY.task(id), TASK.attempt, -1)
