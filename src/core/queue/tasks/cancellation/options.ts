@@ -10,7 +10,7 @@ export interface CancelOptions {
 export function checkCancelOptions(options: CancelOptions): void {
   // Array methods pass an index here, as in tasks.map(cancel).
   if (typeof options !== 'object') return;
-  checkOptions('cancel', options, { tree: true }, 'strict');
+  checkOptions('cancel', options, { tree: true });
   if (options.tree === false)
     throw InvalidInput(
       "The option 'tree' of cancel()",
