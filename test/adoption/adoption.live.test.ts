@@ -185,4 +185,28 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
       expect(await w.client.tasks({ capability: name, limit: 2 * COUNT })).toHaveLength(COUNT);
     expect(await w.client.tasks({ capability: 'muster-trigger' })).toEqual([]);
   });
+
+  it('applies the times of Celery tasks, and keeps those with followers as dead letters', async () => {
+    const { client } = locked.w;
+    const before = ran('summarize').length;
+    const since = Date.now();
+    const env = { ...process.env, AMQP_URL: locked.services.amqpUrl };
+    await promisify(execFile)(PYTHON, [join(__dirname, 'celery_options.py')], { env });
+    const isNew = ({ submitted_at }: { submitted_at: string }) => Date.parse(submitted_at) >= since;
+    const found = async (capability: string) => (await client.tasks({ capability, limit: 10 })).filter(isNew);
+    const [timed, refused] = await eventually(
+      () => Promise.all([found('summarize'), found('muster-trigger')]),
+      (lists) => lists.flat().filter(({ status }) => status === 'dead').length === 5,
+      PATIENCE,
+    );
+    const hoursTo = (time?: string) => time && Math.round((Date.parse(time) - since) / 3_600_000);
+    const byCase = timed.map(({ parameters, status, reason, due_at, deadline_at }) => [
+      (parameters as { args: [string] }).args[0],
+      status === 'dead' ? reason : [hoursTo(due_at), hoursTo(deadline_at)],
+    ]);
+    expect(Object.fromEntries(byCase)).toEqual({ countdown: [1, undefined], eta: [1, 2], expires: 'deadline' });
+    const followers = refused.map(({ error }) => /Celery task has (\w+)/.exec(error!.message)?.[1]);
+    expect(followers.toSorted()).toEqual(['callbacks', 'chain', 'chord', 'errbacks']);
+    expect(ran('summarize')).toHaveLength(before);
+  });
 });

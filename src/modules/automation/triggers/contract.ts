@@ -116,6 +116,9 @@ export type QueueMessage = z.output<typeof queueMessage>;
 /** The task of a trigger after its templates are evaluated. */
 export const plannedTask = scheduledTask.extend({ unique: uniqueness.optional() });
 
+/** The message of a Celery task may add its times. */
+export const timedTask = plannedTask.extend({ not_before: z.string().optional(), deadline_at: z.string().optional() });
+
 /** check.ts validates the strings that may hold templates. */
 const triggerTask = plannedTask.extend({
   tenant: z.string().optional().meta({ description: 'The tenant of the work, and of a stored delivery.' }),
@@ -270,7 +273,7 @@ export type SampleEvent = z.input<typeof sampleEvent>;
 /** What a trigger does with an event. */
 export const plan = z.discriminatedUnion('action', [
   z.strictObject({ action: z.literal('ignore'), reason: z.string() }),
-  z.strictObject({ action: z.literal('start'), task: plannedTask }),
+  z.strictObject({ action: z.literal('start'), task: timedTask }),
   z.strictObject({ action: z.literal('send'), send: recipient }),
 ]);
 export type Plan = z.output<typeof plan>;

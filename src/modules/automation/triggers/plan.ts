@@ -10,7 +10,8 @@ import { tenantPassedOn } from '../../../core/queue/events/topics.js';
 import { withKeysOf } from '../../../core/queue/tasks/confine.js';
 import { isForeign, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
-import { type EventTrigger, type Plan, plannedTask, type QueueMessage, recipient } from './contract.js';
+import { timesOfCeleryTask } from './celery.js';
+import { type EventTrigger, type Plan, type QueueMessage, recipient, timedTask } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
 
 /** A verified webhook, an event on a topic, or a message in a queue. */
@@ -131,12 +132,18 @@ export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string 
 export function workOf({ when, task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
   if ('queue' in when && when.id !== undefined && arrival.id === undefined)
     throw InvalidInput('The message', `it has no UTF-8 value for when.id, ${show(when.id)}`);
+  const times = timesOfCeleryTask(arrival.event, arrival.message);
   const scope = scopeOf(arrival);
   const task = withNames(given, (template, field) => nameOf(template, field, scope));
   const text = (template: string): string => textOf(fill(template, scope));
   const texts = (templates: Readonly<Record<string, string>>) =>
     Object.fromEntries(Object.entries(templates).map(([name, template]) => [name, text(template)]));
   if (send !== undefined) {
+    if (Object.keys(times).length > 0)
+      throw InvalidInput(
+        'The message',
+        'its Celery task has an eta or expires, which a trigger with `send` cannot apply',
+      );
     const { data = WHOLE_EVENT, labels, ...names } = send;
     const to = {
       ...texts(names),
@@ -151,12 +158,13 @@ export function workOf({ when, task: given, pattern, send }: EventTrigger, arriv
   const isSingleton = given.unique !== undefined && !given.unique.key.includes('${');
   const filled = {
     ...task,
+    ...times,
     ...ownedBy(task.tenant ?? (isSingleton ? undefined : inheritedFrom(arrival))),
     parameters: pattern === undefined ? input : { pattern, input },
     ...(task.labels && { labels: texts(task.labels) }),
     ...(task.order_key && { order_key: text(task.order_key) }),
   };
-  const planned = validate(plannedTask, filled, 'The task');
+  const planned = validate(timedTask, filled, 'The task');
   if (planned.tenant === undefined) return { action: 'start', task: planned };
   const own = withKeysOf(planned.tenant, planned);
   // Unless a template names the tenant, the order key may be meant to match that of tasks from elsewhere.

@@ -1,5 +1,5 @@
 // Reads the messages in another application's queue. Its publishers know nothing of Muster, so no field of a message has
-// a meaning unless the trigger names it.
+// a meaning unless the trigger names it. The exception is in celery.ts.
 import { originalOf } from '../../../base/bus/original.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { compressionOf } from '../../../base/json/body.js';
