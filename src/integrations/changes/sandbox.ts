@@ -129,7 +129,12 @@ export class Sandbox {
       return;
     }
     // The task may die before its code runs, such as under a spent budget.
-    const died = client.result(record.id, { signal: over.signal, timeoutMs: MAX_MS }).catch(failed);
+    // An HTTP agent can also fail it without a turn. The trial needs the task's own error, and not TASK_DEAD.
+    const died = client
+      .outcome(record.id, { signal: over.signal, timeoutMs: MAX_MS })
+      .then(({ status, error, reason }) => {
+        if (status !== 'completed') failed(error ?? new Error(`the task has ended as ${status}: ${reason}`));
+      }, failed);
     // AbortSignal.any() would keep the sandbox in memory, through the stack of its reason.
     const off = onAbort(signal, (reason) => over.abort(reason));
     await trial.ended;

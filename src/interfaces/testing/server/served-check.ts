@@ -76,8 +76,8 @@ async function serve(
       cancelWatchdog();
       cancelWatchdog = systemClock.after(MAX_SILENCE_MS, onStuck);
     }
-    // An agent can fail an attempt without a turn, so the engine does not notice it.
-    if (event.event !== 'task.retrying' && event.event !== 'task.put_off' && event.event !== 'task.dead') return;
+    // An agent can fail an attempt without a turn, so the engine does not notice it. The sandbox reports a dead task.
+    if (event.event !== 'task.retrying' && event.event !== 'task.put_off') return;
     const ending = tasks.find(event.task).then((task) => cases.get(event.task)?.onEnded({ error: task?.error }));
     inBackground(emitter, 'end the check of a workflow', ending);
   });
