@@ -26,6 +26,7 @@ import { describeFailure } from './failure-text.js';
 import { inModelSpan, tagMessages, tagUsage } from './model-span.js';
 import type { CallOutcome, ChoiceReason } from './models/contract.js';
 import { ModelCallFailed } from './models/errors.js';
+import { cutOffText, fullContextText } from './output-limit.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
 import { type Interruption, Meter, type Quote } from './quote.js';
@@ -81,7 +82,7 @@ export interface CallResult {
   readonly cost: Amounts;
   /** Set if the answer came from the cache: what it had cost. */
   readonly saved?: Amounts;
-  /** Set if the answer is incomplete, because the context of the model was full. */
+  /** Only in records up to release 0.6.0: the answer is incomplete, because the context of the model was full. */
   readonly contextFull?: true;
   /** Set if several models were asked. */
   readonly tries?: readonly Try[];
@@ -97,7 +98,7 @@ type Asked = Choice & Question & Candidate;
 type Received = Paid & Pick<Receipt, 'contextFull'>;
 
 interface Answered extends Received {
-  /** 'unavailable': the context was full, and the call has other models. */
+  /** 'unavailable': the context was full. */
   readonly outcome: Exclude<CallOutcome, 'failed'>;
 }
 
@@ -105,8 +106,8 @@ export const callModel = async (call: ModelCall): Promise<CallResult> =>
   new Call(call, await Account.of(call.context)).run();
 
 /** The caller asked for no limit, and would not expect an incomplete answer. */
-const isCutOff = ({ cap }: Quote, { answer, contextFull }: Received): boolean =>
-  cap !== undefined && answer.finishReason.unified === 'length' && !contextFull;
+const isCutOff = ({ maxOutputTokens }: ModelRequest, { answer, contextFull }: Received): boolean =>
+  maxOutputTokens === undefined && answer.finishReason.unified === 'length' && !contextFull;
 
 const isMiss = (outcome: CallOutcome): outcome is Miss['outcome'] => outcome === 'invalid' || outcome === 'unavailable';
 
@@ -165,6 +166,9 @@ class Call {
       if (!isMiss(answered.outcome)) return this.#resultOf(asked, answered);
       invalid = [asked, answered];
     }
+    // The context may have been enlarged since those runs.
+    const isExhausted = this.#candidates.every((_, index) => this.#misses.some((miss) => miss.index === index));
+    if (isExhausted && invalid?.[1].contextFull) this.#misses.length = 0;
     for (let chosen = await this.#choose(); chosen !== undefined; chosen = await this.#choose()) {
       let answered: Answered | undefined;
       try {
@@ -184,9 +188,11 @@ class Call {
       if (!isMiss(answered.outcome)) return this.#resultOf(chosen, answered);
       [invalid, errors] = [[chosen, answered], []];
     }
-    // The caller gets an invalid or incomplete answer that no other model could replace.
-    if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
-    throw mostHopeful(errors, this.#services.clock.now());
+    if (invalid === undefined || errors.length > 0) throw mostHopeful(errors, this.#services.clock.now());
+    const [asked, answered] = invalid;
+    if (answered.contextFull) throw ModelCallFailed(asked.model.modelId, fullContextText(answered.tokens));
+    // The caller gets an invalid answer that no other model could replace.
+    return this.#resultOf(asked, answered);
   }
 
   async #choose(): Promise<Chosen | undefined> {
@@ -216,11 +222,13 @@ class Call {
     if (paid === undefined) return undefined;
     chosen.meter.requirePrice(paid.cost);
     if (paid.tokens.estimated && this.#call.request.maxOutputTokens !== 0) warnOfEstimate(model);
-    if (!isCutOff(chosen, paid)) return this.#judge(chosen, paid);
+    if (!isCutOff(this.#call.request, paid)) return this.#judge(chosen, paid);
     if (uncapped !== undefined) throw await account.spentError(uncapped);
     throw ModelCallFailed(
       model.modelId,
-      `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,
+      cap === undefined
+        ? cutOffText('maxOutputTokens')
+        : `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,
     );
   }
 
@@ -235,11 +243,8 @@ class Call {
 
   async #judge(question: Question & Candidate, paid: Received): Promise<Answered> {
     if (paid.contextFull) {
-      const { input, output } = paid.tokens;
-      this.#call.context.log.warn(
-        `The answer of model '${nameOf(question.model)}' is incomplete: its context was full after ${input} input and ${output} output tokens, or its server has a lower limit. Shorten the prompt, enlarge the context, or list a larger model as a fallback`,
-      );
-      return { ...paid, outcome: this.#candidates.length > 1 ? 'unavailable' : 'answered' };
+      this.#call.context.log.warn(`A try of model '${nameOf(question.model)}' failed: ${fullContextText(paid.tokens)}`);
+      return { ...paid, outcome: 'unavailable' };
     }
     if (this.#checksAnswers && !isValid(this.#call.request, paid.answer)) return { ...paid, outcome: 'invalid' };
     if (isComplete(paid.answer)) await this.#cache?.keep(question, paid);
@@ -266,9 +271,10 @@ class Call {
     const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Received, 'answer'> => {
       const measured = meter.measure(received, report, cut);
       const { tokens, cost } = measured;
-      const isFull = answer !== undefined && meter.outputLimit.hasFullContext(answer, tokens, request.maxOutputTokens);
+      const isFull =
+        answer?.finishReason.unified === 'length' && meter.outputLimit.hasFullContext(tokens, request.maxOutputTokens);
       const used = { tokens, cost, ...(isFull && { contextFull: true as const }) };
-      const usable = answer === undefined || isCutOff(chosen, { ...used, answer }) ? undefined : answer;
+      const usable = answer === undefined || isCutOff(this.#call.request, { ...used, answer }) ? undefined : answer;
       receipt = { model: nameOf(model), stepLabel, digest, reason, ...used, answer: usable };
       tagUsage(received, measured);
       return used;
@@ -305,7 +311,8 @@ class Call {
   async #charge(receipt: Receipt, reservation: CallReservation | undefined): Promise<void> {
     const { receipts } = this.#call;
     if (receipts !== undefined) await receipts.add(receipt, reservation!);
-    else if (this.#reserves || receipt.answer === undefined) await this.#account.settle(receipt, reservation);
+    else if (this.#reserves || receipt.answer === undefined || receipt.contextFull)
+      await this.#account.settle(receipt, reservation);
   }
 
   #note({ index, model, reason }: Asked, outcome: CallOutcome): Try {
@@ -321,7 +328,7 @@ class Call {
     this.#services.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
   }
 
-  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome, contextFull }: Answered): CallResult {
+  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome }: Answered): CallResult {
     return {
       provider: model.provider,
       model: model.modelId,
@@ -330,7 +337,6 @@ class Call {
       tokens,
       cost: this.#cost,
       ...(outcome === 'cached' && { saved: cost }),
-      ...(contextFull && { contextFull }),
       ...(this.#tries.length > 1 && { tries: this.#tries }),
     };
   }

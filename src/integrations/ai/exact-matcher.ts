@@ -3,17 +3,20 @@
 // Invariant: a conversation is a step. Its identity is its key, or else its exact first request. A conversation without
 // a record is held while a recorded one has not been reached, since it could be that one after an edit. An identity is
 // unique, since only their order would tell two such conversations apart.
+// Code that is not a workflow's may skip a conversation that it has finished, and send the same request for another
+// subject. So only a key gives it the finished record of a conversation whose tools have run.
 // clients/python/src/muster/pydantic_ai/_exact.py has the same rule.
 
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
+import type { StepEntry } from '../../core/runtime/adapter/history.js';
 import { type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
 import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests, recordKey } from './identity.js';
 import { twinsAmong, withImpliedKey } from './level-0.2.js';
-import { digestsIn, type PastConversation } from './past.js';
+import { callsTools, digestsIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { CLAIM_MS, type Identity, type Records } from './records.js';
 import type { Series } from './series.js';
@@ -29,9 +32,17 @@ interface Call {
   readonly key: string | undefined;
 }
 
+/** How the run of the code that began a conversation has ended. */
+interface Earlier {
+  /** The code did something else, or failed, after the last step of the conversation. */
+  readonly hasLeft: boolean;
+  readonly isRetry: boolean;
+}
+
 const MAX_LABEL = 80;
 const POLL_MS = 20;
-const AMBIGUOUS = 'a second conversation had the same key or request, so neither identifies this record';
+const AMBIGUOUS =
+  'another conversation may have the same key or request, so neither identifies this record. Name the subject of each conversation with tools, as in ai.model(model, { key: customer.id })';
 
 export class ExactMatcher {
   readonly #steps: Steps;
@@ -67,7 +78,10 @@ export class ExactMatcher {
     if (isSecond && !isSample && !mayHaveTwins && !this.#hasFailed(first)) return this.#refuse(first, key);
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
     const call = { series, request, prompt, identity, key };
-    const conversation = this.#resume(call) ?? (await this.#find(call));
+    const resumed = this.#resume(call);
+    if (resumed !== undefined && this.#needsKey(call, resumed, { hasLeft: true, isRetry: true }))
+      return this.#holdForKey(resumed);
+    const conversation = resumed ?? (await this.#find(call));
     this.#latest.set(own, conversation);
     return { conversation, round: 1, prompt, identity };
   }
@@ -85,6 +99,32 @@ export class ExactMatcher {
     );
   }
 
+  #needsKey({ key }: Call, conversation: string, { hasLeft, isRetry }: Earlier): boolean {
+    if (key !== undefined || this.#records.isDeterministic || this.#steps.beganAtLevel02) return false;
+    // LangGraph requires that a node which has waited repeats its calls in their order.
+    const isNode = this.#steps.pass() !== undefined && this.#steps.pass() === this.#steps.run();
+    if (isNode && !isRetry) return false;
+    const answers = this.#answersIn(conversation);
+    if (!answers.some(callsTools) || this.#hasFailed(conversation)) return false;
+    // A stop condition may have ended the loop after its tools.
+    return hasLeft || !callsTools(answers.at(-1)!);
+  }
+
+  /** The mark remains when the code gains keys, since these do not say whose record it is. */
+  async #holdForKey(conversation: string): Promise<never> {
+    await this.#steps.code(twinStep(conversation), async () => null);
+    return this.#records.hold([conversation], AMBIGUOUS);
+  }
+
+  #answersIn(conversation: string): StepEntry[] {
+    const answers: StepEntry[] = [];
+    for (;;) {
+      const entry = this.#steps.ended(modelStep(positionOf({ conversation, round: answers.length + 1 })));
+      if (entry === undefined) return answers;
+      answers.push(entry);
+    }
+  }
+
   #isAmbiguous(conversation: string): boolean {
     return this.#steps.ended(twinStep(conversation)) !== undefined || this.#hasUnmarkedTwin(conversation);
   }
@@ -99,10 +139,8 @@ export class ExactMatcher {
     });
   }
 
-  #hasFailed(conversation: string | undefined, round = 1): boolean {
-    const entry =
-      conversation === undefined ? undefined : this.#steps.ended(modelStep(positionOf({ conversation, round })));
-    return entry !== undefined && (entry.error !== undefined || this.#hasFailed(conversation, round + 1));
+  #hasFailed(conversation: string | undefined): boolean {
+    return conversation !== undefined && this.#answersIn(conversation).some(({ error }) => error !== undefined);
   }
 
   /** The conversation that an earlier execution of the calling step began in this attempt. */
@@ -124,6 +162,9 @@ export class ExactMatcher {
     const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal) ?? this.#withImpliedKey(call);
     if (past === undefined) return this.#add(call, ordinal);
     if (this.#isAmbiguous(past.name)) return this.#records.hold(this.#ambiguousIn(series), AMBIGUOUS);
+    const isRetry = this.#steps.hasFailed;
+    const hasLeft = !past.isInterrupted && (!past.isLast || isRetry);
+    if (this.#needsKey(call, past.name, { hasLeft, isRetry })) return this.#holdForKey(past.name);
     series.claim(past);
     if (!past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
     // Its answer rests on a result that has been undone.
@@ -227,7 +268,7 @@ export class ExactMatcher {
   }
 }
 
-/** Marks a conversation whose identity a second one had too. */
+/** Marks a conversation whose identity a second one has, or may have, too. */
 const twinStep = (conversation: string): string => `check twin ${conversation}/1`;
 
 /** Nothing but their keys can make two such conversations the same. */

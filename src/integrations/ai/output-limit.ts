@@ -5,7 +5,6 @@
 // output that was reserved. clients/python/src/muster/_model_calls.py has the same rules.
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { adviceOf } from '../../base/errors/retry-advice.js';
-import type { Answer } from './protocol.js';
 import { meaningOf, receivedBefore } from './provider.js';
 import { HIDES_REASONING, type Tokens } from './tokens.js';
 
@@ -22,6 +21,13 @@ const MIN_CONTEXT_TOKENS = 128;
 const CONTEXT_STEP = 1024;
 
 const isRejection = (status: number | undefined): boolean => status === 400 || status === 422;
+
+export const fullContextText = ({ input, output }: Tokens): string =>
+  `its context was full after ${input} input and ${output} output tokens, or its server has a lower limit. Shorten the prompt, enlarge the context, or list a larger model as a fallback`;
+
+/** `option`: how the caller states a limit. */
+export const cutOffText = (option: string): string =>
+  `its answer was cut off at a limit that the call did not set. Set ${option} to the length that you accept`;
 
 /** The limit of one request to one model. */
 export class OutputLimit {
@@ -54,9 +60,8 @@ export class OutputLimit {
     return this.#lower !== undefined;
   }
 
-  /** Whether an answer ran out of room that no setting of the call can add. `limit`: that of its request. */
-  hasFullContext({ finishReason }: Answer, tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
-    if (finishReason.unified !== 'length') return false;
+  /** Whether an answer that was cut off ran out of room that no setting of the call can add. `limit`: that of its request. */
+  hasFullContext(tokens: Tokens, limit = DEFAULT_OUTPUT_TOKENS): boolean {
     if (this.isOmitted) return true;
     if (tokens.estimated) return !this.#hidesReasoning && tokens.output < limit * SHORT_SHARE.estimated;
     const total = tokens.input + tokens.output;

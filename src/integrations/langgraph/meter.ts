@@ -11,10 +11,12 @@ import { type CallReservation, type Context, servicesOf } from '../../core/runti
 import { Account, type Bill } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
+import { ModelCallFailed } from '../ai/models/errors.js';
+import { cutOffText, fullContextText } from '../ai/output-limit.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
 import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
-import { describeCall, type Fields, usageOf } from './model-calls.js';
+import { describeCall, type Fields, isCutOff, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
 
 interface Call extends Omit<Bill, 'cost'> {
@@ -25,6 +27,8 @@ interface Call extends Omit<Bill, 'cost'> {
   /** Unset between two tries. */
   readonly reservation?: CallReservation | undefined;
   readonly cap?: number | undefined;
+  /** The limit of output tokens that the caller has set. */
+  readonly limit: number | undefined;
   receivedBytes: number;
   hasReasoned?: boolean;
   hasResponse?: boolean;
@@ -108,8 +112,11 @@ export class ModelMeter extends BaseCallbackHandler {
       Array.isArray(message?.content) && message.content.some(({ type }) => /thinking|reasoning/.test(type));
   }
 
-  override handleLLMEnd(result: LLMResult, id: string, _parent?: string, _tags?: string[], extra?: Fields) {
-    return this.#end(id, extra?.cached === true ? undefined : usageOf(result));
+  override async handleLLMEnd(result: LLMResult, id: string, _parent?: string, _tags?: string[], extra?: Fields) {
+    const call = this.#calls.get(id);
+    const usage = usageOf(result);
+    await this.#end(id, extra?.cached === true ? undefined : usage);
+    if (call !== undefined && isCutOff(result) && !isRelayed(call, usage)) requireOwnLimit(call, usage);
   }
 
   override async handleLLMError(error: unknown, id: string): Promise<void> {
@@ -149,7 +156,8 @@ export class ModelMeter extends BaseCallbackHandler {
     const meter = meterOf(servicesOf(this.#context.client), account.root, { ...described, prices });
     const model = nameOf(modelOf(described));
     const tellOuter = await outerWatcher()?.beforeInner();
-    const unreserved = { account, meter, parent, step, model, receivedBytes: 0, inner: [], tellOuter };
+    const limit = described.prompt.max_output_tokens;
+    const unreserved = { account, meter, parent, step, model, limit, receivedBytes: 0, inner: [], tellOuter };
     const call = await reserved(unreserved).catch((error) => {
       // The handler has returned meanwhile, so the rule for code that it has left running applies.
       const isLate = propertyOf(error, 'code') === 'LEASE_LOST' && this.#work !== undefined;
@@ -225,6 +233,13 @@ const interrupted = ({ receivedBytes, hasReasoned = false, cap }: Call, isSilent
 /** Whether the model has only passed on the answer or the failure of another model. */
 const isRelayed = ({ inner, hasResponse }: Call, { input, output }: ReportedUsage): boolean =>
   !hasResponse && inner.some((each) => input === undefined || (each.input === input && each.output === output));
+
+/** Throws MODEL_CALL_FAILED unless the limit of the caller is what has cut off the answer. */
+function requireOwnLimit({ meter, model, limit }: Call, usage: ReportedUsage): void {
+  const { tokens } = measureUsage(meter, usage);
+  if (meter.outputLimit.hasFullContext(tokens, limit)) throw ModelCallFailed(model, fullContextText(tokens));
+  if (limit === undefined) throw ModelCallFailed(model, cutOffText('maxTokens'));
+}
 
 async function charge(call: Call, usage: ReportedUsage, cut?: Interruption): Promise<void> {
   const { account, meter, model, step, reservation } = call;

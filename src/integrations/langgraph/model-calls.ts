@@ -19,6 +19,16 @@ const FILES: Readonly<Record<string, string>> = {
   file: 'application/pdf',
 };
 const LIMITS = ['max_tokens', 'max_completion_tokens', 'max_output_tokens'];
+/** Where providers state why an answer has ended. */
+const ENDINGS = [
+  ['finish_reason'],
+  ['finishReason'],
+  ['stop_reason'],
+  ['stopReason'],
+  ['done_reason'],
+  ['incomplete_details', 'reason'],
+];
+const CUT_OFF = /^(length|model_length|max_tokens|max_output_tokens|model_context_window_exceeded)/i;
 const SAMPLE_CHARACTERS = 20_000;
 
 const firstText = (...values: unknown[]): string | undefined =>
@@ -107,3 +117,10 @@ export function usageOf({ generations, llmOutput }: LLMResult): ReportedUsage {
     tier: firstText(about.service_tier),
   };
 }
+
+/** Whether an answer has ended at a limit of its length. The chunks of a stream may repeat the reason. */
+export const isCutOff = ({ generations }: LLMResult): boolean =>
+  generations.flat().some((answer) => {
+    const about = { ...answer.generationInfo, ...(answer as Partial<ChatGeneration>).message?.response_metadata };
+    return ENDINGS.some((path) => CUT_OFF.test(String(valueAt(about, ...path))));
+  });

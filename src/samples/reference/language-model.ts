@@ -52,10 +52,9 @@ export function languageModel(context: Context): LanguageModel | undefined {
       if (context.kind === 'task') await spend(cost, { model: name.slice(0, MAX_MODEL_NAME) });
       const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
       if (finishReason.unified === 'content-filter') throw failed('the model refused');
-      if (reply.trim() !== '') return reply.trim();
-      throw failed(
-        finishReason.unified === 'length' ? 'the model reached its token limit' : 'the response has no text',
-      );
+      if (finishReason.unified === 'length') throw failed('the model reached its token limit');
+      if (reply.trim() === '') throw failed('the response has no text');
+      return reply.trim();
     },
   };
 }

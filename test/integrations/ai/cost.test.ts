@@ -41,7 +41,7 @@ describe.each([false, true])('stream: %s', (stream) => {
       async (ending) => {
         fleet.server.reset({ text: 'Some words', usage, ending });
         const { id, error, spent, reserved, records } = await fleet.run(
-          (ai) => textOf(stream, { model: ai.model(MODELS[protocol]()), prompt, maxOutputTokens: 500 }),
+          (ai) => textOf(stream, { model: ai.model(MODELS[protocol]()), prompt, maxOutputTokens: 200 }),
           { budget: { usd: 1 } },
         );
         const cost = { tokens: 1200, usd: USD[protocol] };

@@ -97,7 +97,7 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
       delegate: after((id) => loop(context, id)),
     };
     const settings = {
-      model: ai.model(modelIn(context), { retry: { max_attempts: 5 }, breaker: false }),
+      model: ai.model(modelIn(context), { key: prompt, retry: { max_attempts: 5 }, breaker: false }),
       tools: ai.tools(own, { approve: ['guarded'], capabilities: [subtask] }),
       stopWhen: stepCountIs(10),
       maxOutputTokens: 5,

@@ -85,9 +85,28 @@ describe.each([
       }),
     );
     const { status, error } = await settled(await start('desk'));
-    if (hasKeys || how === 'repeats')
+    if (hasKeys)
       expect([status, answers, paid]).toEqual(['completed', { ann: 'ann', bob: 'bob' }, ['ann/ann', 'bob/bob']]);
     else expect([error?.code, answers, paid]).toEqual(['PROMPT_CHANGED', { ann: 'ann' }, ['ann/ann']]);
+  });
+
+  it('never gives one customer the conversation of another, even after the code has gained keys', async () => {
+    const letters: Record<string, string> = {};
+    const code = (hasKeys: boolean) =>
+      offerOf(async (context) => {
+        for (const customer of ['ann', 'bob'].filter((each) => !(each in letters))) {
+          const call = loop(context, customer, { key: hasKeys ? customer : undefined });
+          letters[customer] = (await generateText({ ...call, system: 'Serve this customer.' })).text;
+          if (customer === 'ann') throw new Error('The CRM is down');
+        }
+        return null;
+      });
+    await offer(code(false));
+    const id = await start('desk');
+    expect((await settled(id)).error?.message).toContain('ai.model(model, { key: customer.id })');
+    await deploy(code(true));
+    await settled(id);
+    expect(letters.bob).not.toBe('ann');
   });
 });
 

@@ -67,7 +67,7 @@ describe('a full context', () => {
 
   it("is not assumed if the answer has reached the caller's limit", async () => {
     const { output, records } = await fleet.run(ask([full().model, answering().model], 32));
-    expect([output, records[0]!.contextFull]).toEqual(['I am so', undefined]);
+    expect([output, records[0]!.model]).toEqual(['I am so', expect.not.stringMatching('large')]);
   });
 
   it('is not assumed from an estimate that misses hidden reasoning', async () => {
@@ -88,10 +88,20 @@ describe('a full context', () => {
     expect((await fleet.run(ask([small.model, answering().model]))).output).toBe('Done');
   });
 
-  it('of the only model is named in the log and on the step', async () => {
-    const { id, output, records } = await fleet.run(ask(full().model), BUDGET);
-    expect([output, records[0]!.contextFull]).toEqual(['I am so', true]);
-    expect(await logOf(id)).toContain('its context was full after 224 input and 32 output tokens');
+  it.each([
+    ['under a budget', BUDGET, undefined],
+    ["below the caller's limit", {}, 500],
+    ['without a limit', {}, undefined],
+  ])('of the only model fails the call %s, and is charged', async (_, options, limit) => {
+    const { id, error } = await fleet.run(ask(full().model, limit), options);
+    expect(error).toMatchObject({ code: 'MODEL_CALL_FAILED' });
+    expect(error!.message).toContain('its context was full after 224 input and 32 output tokens');
+    expect((await fleet.client.task(id))?.cost?.tokens).toBe(256);
+  });
+
+  it("is not the only failure: so is a provider's own limit", async () => {
+    const long = server(() => cutOff({ prompt_tokens: 100, completion_tokens: 16_000 }));
+    expect((await fleet.run(ask(long.model))).error!.message).toContain('a limit that the call did not set');
   });
 
   describe('that has no room for the default limit', () => {
@@ -100,8 +110,8 @@ describe('a full context', () => {
       server((body) => (body.max_tokens ? reject(overflow) : cutOff({ prompt_tokens: 100, completion_tokens: 8092 })));
 
     it('is recognized however long the answer is', async () => {
-      const { records } = await fleet.run(ask(filling().model), BUDGET);
-      expect(records).toMatchObject([{ contextFull: true }]);
+      const { error } = await fleet.run(ask(filling().model), BUDGET);
+      expect(error!.message).toContain('its context was full');
     });
 
     it('is not filled again while the fallback is retried', async () => {

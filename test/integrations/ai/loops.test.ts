@@ -48,7 +48,8 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
           return ms;
         });
       const tools = ai.tools({ a: slow(100), b: slow(200) });
-      const settings = { model: ai.model(model), tools, stopWhen, prompt: 'a b', abortSignal: timeout.signal };
+      const key = host === 'handler' ? 'slow' : undefined;
+      const settings = { model: ai.model(model, { key }), tools, stopWhen, prompt: 'a b', abortSignal: timeout.signal };
       return how === 'streamText' ? streamText(settings).text : generateText(settings).then(({ text }) => text);
     }
 
@@ -226,8 +227,10 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const id = await run(async (ai, context) => {
         const request = () => context.handOff(expert, { reason: 'money', ask: true, expiresMs: 10_000 });
         const tools = { transfer: toolOf(async () => (await request()).reason) };
-        const again = { model: ai.model(obedient(), { key: 'again' }), tools: ai.tools(tools), stopWhen };
-        return [await ask(ai, 'transfer', tools), (await generateText({ ...again, prompt: 'transfer' })).text];
+        const settings = { tools: ai.tools(tools), stopWhen, prompt: 'transfer' };
+        const say = async (key: string) =>
+          (await generateText({ ...settings, model: ai.model(obedient(), { key }) })).text;
+        return [await say('first'), await say('again')];
       });
       expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
       expect(await result(id)).toEqual(['nobody answered in time', 'nobody answered in time']);
@@ -353,7 +356,10 @@ describe('a loop inside a step', () => {
     const pay = jest.fn(() => timeout.abort(new DOMException('late', 'TimeoutError')));
     const { id } = await failsOnce((flow) => {
       const ai = durable(flow);
-      const [model, tools] = [ai.model(obedient()), ai.tools({ pay: toolOf(pay) }, { approve: ['pay'] })];
+      const [model, tools] = [
+        ai.model(obedient(), { key: 'pay' }),
+        ai.tools({ pay: toolOf(pay) }, { approve: ['pay'] }),
+      ];
       const loop = async () => {
         timeout = new AbortController();
         await generateText({ model, tools, stopWhen, prompt: 'pay', abortSignal: timeout.signal });

@@ -209,7 +209,11 @@ describe('an ending', () => {
       const whole = scripted(() => 'Half');
       const finishReason = { unified: 'length', raw: 'length' } as const;
       const doGenerate = async (request: never) => ({ ...(await whole.doGenerate(request)), finishReason });
-      await generateText({ model: ai.model({ ...whole, doGenerate }, { emit: true }), prompt: 'Go' });
+      await generateText({
+        model: ai.model({ ...whole, doGenerate }, { emit: true }),
+        prompt: 'Go',
+        maxOutputTokens: 1,
+      });
       await flow.context.emit({ type: 'message-metadata', messageMetadata: { tokens: 5 } });
     });
     const { parts, last } = await watch(task).done;

@@ -169,7 +169,6 @@ describe('in a task', () => {
       ['abort', 'fallback'],
       ['insufficient_system_resource', 'fallback'],
       ['eos_token', 'text'],
-      ['length', 'text'],
       [null, isStreamed && AI_VERSION === 7 ? 'fallback' : 'text'],
     ])('the finish reason %s yields "%s", and is charged', async (reason, text) => {
       const choice = { index: 0, finish_reason: reason, [isStreamed ? 'delta' : 'message']: { content: 'text' } };

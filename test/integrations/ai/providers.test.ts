@@ -133,7 +133,9 @@ describe.each(Object.entries(PROVIDERS))('%s', (_, provider) => {
     ['truncated', /length/],
   ] as const)('records an answer that ends as %s, and does not retry it', async (ending, reason) => {
     server.next({ text: 'No', ending });
-    const { result } = await submit((ai) => streamText({ model: ai.model(provider()), prompt: 'Hi' }).finishReason);
+    const { result } = await submit(
+      (ai) => streamText({ model: ai.model(provider()), prompt: 'Hi', maxOutputTokens: 5 }).finishReason,
+    );
     expect(await result()).toMatch(reason);
     expect(server.calls).toHaveLength(1);
   });

@@ -65,7 +65,7 @@ describeUnless(!command && 'only in npm run test:model, with its own server')('t
   });
 
   it('recognizes an answer that fills the context', async () => {
-    const { stderr } = await example(`${'It flickers. '.repeat(51)}${LONG_ANSWER}`, url);
+    const { stderr } = await example(`${'It flickers. '.repeat(51)}${LONG_ANSWER}`, url).catch((failed) => failed);
     expect(stderr).toContain('its context was full');
   });
 

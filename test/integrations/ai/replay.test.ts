@@ -68,7 +68,8 @@ it('gives every call its own result and repeats none, in any order of concurrent
           finished.push(what);
         };
         const answers = scripted((asked) => work('model').then(() => research(asked)));
-        const needsKey = (question: string) => loops.filter((each) => each.question === question).length > 1;
+        const needsKey = (question: string) =>
+          host === 'handler' || loops.filter((each) => each.question === question).length > 1;
         // All conversations make calls with the same ids and inputs.
         const look = toolOf(async (input, options) => {
           await work('tool');
@@ -164,8 +165,10 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     });
     let looks = 0;
     const code = async (ai: Durable, context: Context) => {
-      const ask = async (prompt: string, tools = {}) =>
-        (await generateText({ model: ai.model(model), tools: ai.tools(tools), stopWhen, prompt })).text;
+      const ask = async (prompt: string, tools = {}) => {
+        const key = host === 'handler' && prompt === 'outer' ? prompt : undefined;
+        return (await generateText({ model: ai.model(model, { key }), tools: ai.tools(tools), stopWhen, prompt })).text;
+      };
       const look = toolOf(
         () => (++looks === 1 ? interrupt(context) : undefined) ?? context.signal.throwIfAborted() ?? 'x',
       );

@@ -16,7 +16,7 @@ async function ticket(ai: Durable, flow: Flow): Promise<void> {
   const tools = ai.tools({ look: tool({ inputSchema: z.object({}), execute: () => 'found' }) });
   const ask = async (prompt: string, key?: string) => {
     const model = ai.model(fleet.openai().chat('gpt-4o'), { key });
-    return (await generateText({ model, prompt, tools, stopWhen: stepCountIs(2) })).text;
+    return (await generateText({ model, prompt, tools, maxOutputTokens: 32, stopWhen: stepCountIs(2) })).text;
   };
   await ask('Classify', 'classify');
   await ask('Answer', 'answer');
@@ -34,7 +34,7 @@ it('the table of steps has the keys, and the stored names are unchanged', async 
   const { id, steps } = await run();
   const table = stepLines({ workflow: { workflow_id: id, doing: [] }, steps, isLastPage: true }).join('\n');
   expect(table).toMatch(/ classify: model call 1 .*\(estimated\)/);
-  expect(table).toMatch(/ answer: model call 2 .*cut off by a full context/);
+  expect(table).toMatch(/ answer: model call 2 .*cut off at its output limit/);
   expect(table).toContain(' summarize: model call 1 ');
   expect(steps.map(({ name }) => name)).toEqual(expect.arrayContaining(['model 1', 'model 2', 'model 2.2']));
 });
@@ -55,6 +55,6 @@ it("the dashboard's data has the keys and the endings", async () => {
   expect(log.steps.get('model 2.2')!.label).toBe('answer');
   const { number } = steps.find(({ name }) => name === 'model 2.2')!;
   const details = await readStepDetails({ workflows: ports.workflows, values }, id, number);
-  expect(details!.conversation!.map(({ ending }) => ending)).toEqual(['tool-calls', 'context-full']);
+  expect(details!.conversation!.map(({ ending }) => ending)).toEqual(['tool-calls', 'length']);
   expect(statusOf({ kind: 'model', state: 'completed', undone: true } as ExecutionNode)[1]).toBe('discarded');
 });

@@ -41,7 +41,7 @@ describe.each([
     const seen: string[] = [];
     const code = async (ai: Durable, context: Context) => {
       const settings = {
-        model: ai.model(model),
+        model: ai.model(model, { key: host === 'handler' ? 'go' : undefined }),
         tools: ai.tools(tools(context), typeof options === 'function' ? options() : options),
         stopWhen: stepCountIs(rounds),
         prompt: 'go',
