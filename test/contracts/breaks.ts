@@ -9,6 +9,10 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   'strict=False': /Agent\.workflow, parameters, strict, default was "False"/,
   changedPrompt: /ModelOptions\.changedPrompt is gone/,
   changed_prompt: /parameters, changed_prompt is gone/,
+  'World.warnings': /World(\.|, members, )warnings.* is gone/,
+  'client.tasks()': /\.tasks, parameters, limit, default was/,
+  renew_keys: /parameters, renew_keys, default was/,
+  'tree=False': /\.cancel, parameters, tree, default was/,
   hasRival: /ModelRecord\.prompt\.hasRival is gone/,
   drain: /AgentOptions\.drain is gone/,
   // A union that contains Client is then compared with its other members.

@@ -8,6 +8,7 @@ export const PACKAGE = join(ROOT, 'clients/python');
 export const PYTEST = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider'];
 /** The slow tests of the package, which frameworks.test.ts runs. */
 export const FRAMEWORK_TESTS = [
+  'tests/test_cut_off_answers.py',
   'tests/test_langgraph_changes.py',
   'tests/test_langgraph_effects.py',
   'tests/test_langgraph_oracle.py',

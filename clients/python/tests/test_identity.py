@@ -14,7 +14,7 @@ import pydantic_ai
 import pytest
 from pydantic_ai.models.test import TestModel
 
-from muster import Agent, Flow
+from muster import Agent, Context, Flow
 from muster.pydantic_ai import MusterDurability
 from muster.pydantic_ai._deps import deps_digest
 from muster.testing import Server, World, check_workflows
@@ -199,6 +199,29 @@ def test_a_replay_that_skips_a_customer_gives_no_record_to_the_next(muster_world
     muster_world.client.retry(task)
     held(muster_world, task)
     assert tuple(answers) == names[:-1]
+
+
+@pytest.mark.parametrize("ending", ["fails", "sleeps"])
+def test_a_handler_that_skips_a_customer_gives_no_record_to_the_next(muster_world: World, ending: str) -> None:
+    agent = Agent("desk")
+    answers: dict[str, str] = {}
+
+    @agent.capability
+    async def refunds(context: Context) -> None:
+        name = "bob" if answers else "ann"
+
+        def pay() -> str:
+            return name
+
+        clerk = pydantic_ai.Agent[Any, str](TestModel(), tools=[pay], capabilities=[MusterDurability()])
+        answers[name] = (await clerk.run("Refund.")).output
+        if ending == "fails":
+            raise ConnectionError
+        await context.sleep(name, 60)
+
+    muster_world.start(agent)
+    assert "MusterDurability(key=" in held(muster_world, muster_world.client.submit("refunds"))
+    assert list(answers) == ["ann"]
 
 
 def test_a_check_reports_other_inputs_and_missing_fields(

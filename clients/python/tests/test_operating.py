@@ -64,7 +64,7 @@ def test_lists_span_pages(client: Client) -> None:
     tasks = client.submit_many("echo", [{}] * 130, requires_approval=True, risk=0.5, labels={"team": "a"})
     other = client.submit("echo", tenant="acme", requires_approval=True)
     assert {each.task for each in client.approvals()} == {*tasks, other}
-    assert len(client.tasks()) == 100 and len(client.tasks(limit=120)) == 120
+    assert len(client.tasks()) == 131 and len(client.tasks(limit=120)) == 120
     assert {task["id"] for task in client.tasks(labels={"team": "a"}, limit=None)} == set(tasks)
     assert client.tasks(status=["running", "dead"]) == client.tasks(status=[]) == []
     assert client.why(other).reason == "blocked_on_approval"

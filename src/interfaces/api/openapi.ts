@@ -42,7 +42,7 @@ export function openApi(routes: readonly Route[], version: string): Json {
       title: 'Muster',
       version,
       description:
-        'A message bus for fleets of agents. The header muster-agent names the agent that a call acts for. Guide: docs/integrations/http.md. Errors: docs/errors.md.',
+        'A message bus for fleets of agents. The header muster-agent names the agent that a call acts for, and muster-call makes a write of its task take effect once. Guide: docs/integrations/http.md. Errors: docs/errors.md.',
       license: { name: 'MIT', identifier: 'MIT' },
     },
     servers: [{ url: 'http://127.0.0.1:8009', description: 'The default address of `muster up` and `muster api`.' }],

@@ -30,6 +30,7 @@ import { refuseMisplacedOptions } from './misplaced-options.js';
 import { challengeOf } from './oauth.js';
 import { toMusterError, withoutInternals } from './problem.js';
 import { canonicalUrl } from './public-url.js';
+import { handleOncePerTask } from './recorded-call.js';
 import { redactFor } from './redact-response.js';
 import { onRequestEnd, REQUEST_ENDED } from './request-end.js';
 import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeouts.js';
@@ -254,10 +255,12 @@ class Server {
           controller.signal,
           marks,
         );
-        const handled = await handleOnceRelayed(route, call, (each) =>
-          handleInScope(route, each, (allowed) => handleForSurvivor(route, allowed)),
-        );
-        const response = marks === undefined ? handled : await marks.addTo(handled, route, call);
+        const response = await handleOncePerTask(route, call, async (unrecorded) => {
+          const handled = await handleOnceRelayed(route, unrecorded, (each) =>
+            handleInScope(route, each, (allowed) => handleForSurvivor(route, allowed)),
+          );
+          return marks === undefined ? handled : marks.addTo(handled, route, call);
+        });
         watchDelivery(request, reply, response);
         return sendResponse(
           reply,

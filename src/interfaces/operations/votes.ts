@@ -74,7 +74,7 @@ const waitingVotes = operation({
   command: 'vote waiting',
   role: 'agent',
   summary: 'List the open votes that await your ballot, newest first',
-  input: z.strictObject({ limit: pageQuery.limit }),
+  input: z.strictObject({ limit: pageQuery.limit.unwrap().optional().meta({ description: 'Default: all of them.' }) }),
   output: gives('WaitingVotes', z.strictObject({ items: z.array(stored) })),
   answer: 'The votes.',
   errors: [],

@@ -227,7 +227,7 @@ class Agent(Listeners):
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
         strict: bool = True,
-        renew_keys: bool = False,
+        renew_keys: bool | None = None,
     ) -> Callable[[F], F]: ...
     def workflow(
         self,
@@ -245,7 +245,7 @@ class Agent(Listeners):
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
         strict: bool = True,
-        renew_keys: bool = False,
+        renew_keys: bool | None = None,
     ) -> Any:
         """Offers an `async def` as a workflow. It takes a Flow, and is otherwise like a capability.
 
@@ -255,7 +255,8 @@ class Agent(Listeners):
         again. With `strict=False`, the step runs, and is reported.
 
         With `renew_keys`, a replay after compensation gives a new idempotency key to each step that had finished or
-        failed after an undone step. Otherwise such a step gets one only if a result before it has changed.
+        failed after an undone step. With False, such a step gets one only if a result before it has changed. Without
+        either, a replay that would skip such a step is refused.
         """
         if callable(name):
             return self.workflow()(name)

@@ -38,8 +38,8 @@ class Failed(BaseException):
     """The reason of an attempt that the SDK has failed. Its argument is the error."""
 
 
-class Stopping(MusterError):
-    """The reason of an attempt whose task is handed back."""
+class Stopping(Suspended):
+    """The reason of an attempt whose task is handed back. Nothing has failed, so the handler must not react to it."""
 
     code = "AGENT_STOPPING"
 
@@ -140,6 +140,11 @@ class Attempt:
         """Raises the reason if the attempt was aborted."""
         if self.aborted.done():
             raise self.aborted.result()
+
+    def check_writing(self) -> None:
+        """Raises once the task is suspended. Its handler runs again, so this run must have no further effect."""
+        if self.aborted.done() and isinstance(reason := self.aborted.result(), Suspended):
+            raise reason
 
     def require_task(self) -> None:
         """Raises in a request."""
@@ -253,8 +258,8 @@ class Attempt:
         await self.call("output", batch, even_if_ended=True)
 
 
-def keeps_order() -> bool:
-    """The argument of dumps() for what a replay computes again. Defaults 0.2 recorded dicts with sorted keys."""
+def is_exact() -> bool:
+    """The argument of dumps() for what a replay computes again. Defaults 0.2 recorded converted sets and keys."""
     attempt = current_attempt.get()
     return attempt is None or not attempt.began_at_0_2
 

@@ -11,6 +11,8 @@ from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
+from ._unknown_options import refuse_unknown_keywords
+
 P = ParamSpec("P")
 R = TypeVar("R")
 Inner = TypeVar("Inner", covariant=True)
@@ -69,7 +71,12 @@ def blocking(
     """Turns an async method into a method of its Blocking class, with the same signature and docstring."""
 
     def call(self: Blocking[Inner], /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._wait(method(self._inner, *args, **kwargs))
+        try:
+            coroutine = method(self._inner, *args, **kwargs)
+        except TypeError:
+            refuse_unknown_keywords(method, kwargs)
+            raise
+        return self._wait(coroutine)
 
     functools.update_wrapper(call, method)
     return call

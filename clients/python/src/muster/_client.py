@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import logging
 import math
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _outbox, _settings
 from ._attempt import Attempt, current_attempt
@@ -27,10 +28,10 @@ from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transactions import KeyedTransaction
 from ._transport import Transport, idempotent, segment
-from ._untrusted import MarkedTransport, current_work
+from ._untrusted import MarkedTransport, Recorder, current_work
 from ._votes import SyncVotes
 from ._workflows import SyncWorkflows, Workflows
-from .errors import TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
+from .errors import InvalidInput, TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -58,10 +59,10 @@ class AsyncClient(Messaging, Operating):
         self._owns_transport = True
 
     @classmethod
-    def _within(cls, transport: Transport, attempt: Attempt | None) -> Self:
+    def _within(cls, transport: Transport, attempt: Attempt | None, calls: Recorder | None = None) -> Self:
         """A client on an agent's connections, whose submissions join the tree of the attempt's task."""
         client = cls.__new__(cls)
-        client._transport = MarkedTransport(transport, attempt)
+        client._transport = MarkedTransport(transport, attempt, calls)
         client._attempt, client._owns_transport = attempt, False
         return client
 
@@ -75,17 +76,17 @@ class AsyncClient(Messaging, Operating):
         if self._owns_transport:
             await self._transport.close()
 
-    @property
+    @functools.cached_property
     def workflows(self) -> Workflows:
-        return Workflows(self._transport)
+        return self._watched(Workflows(self._transport), "workflows")
 
-    @property
+    @functools.cached_property
     def schedules(self) -> Schedules:
-        return Schedules(self._transport)
+        return self._watched(Schedules(self._transport), "schedules")
 
-    @property
+    @functools.cached_property
     def limits(self) -> Limits:
-        return Limits(self._transport)
+        return self._watched(Limits(self._transport), "limits")
 
     async def submit(
         self,
@@ -218,10 +219,14 @@ class AsyncClient(Messaging, Operating):
         """The record of a task: its `status`, `attempt`, `progress` and more."""
         return dict(await self._call("GET", _task(task)))
 
-    async def cancel(self, task: str, *, tree: bool = False) -> bool:
-        """Cancels a task, and with `tree` its descendants. Returns False if the task had already ended."""
-        answer = await self._transport.call("POST", _task(task, "/tree/cancel" if tree else "/cancel"))
-        return bool(answer["cancelled"])
+    async def cancel(self, task: str, *, tree: Literal[True] = True) -> bool:
+        """Cancels a task and its descendants, except `detached` ones. Returns False if the task had already ended."""
+        if not tree:
+            raise InvalidInput(
+                "A cancellation always reaches the descendants of a task. Next: remove `tree=False`, and submit the "
+                "tasks that must outlive their parent with `detached=True`."
+            )
+        return bool((await self._transport.call("POST", _task(task, "/tree/cancel")))["cancelled"])
 
     async def set_priority(self, task: str, priority: str) -> str:
         """Changes the priority of a task that has not started or is between attempts. Returns the previous one."""

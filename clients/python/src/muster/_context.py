@@ -12,6 +12,7 @@ from typing import Any
 
 from ._attempt import Attempt
 from ._blocking import Blocking, blocking, in_thread
+from ._calls import RecordedCalls
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
@@ -99,7 +100,7 @@ class Reservation:
         if not attempt.aborted.done():
             await attempt.call("unreserve", {"key": self._key})
         # Otherwise the API releases it, since the attempt has ended.
-        elif not isinstance(attempt.aborted.result(), Suspended):
+        elif type(attempt.aborted.result()) is not Suspended:
             body = {"key": self._key, "used": self._amounts, "estimated": True}
             await asyncio.shield(attempt.call("settle", body, even_if_ended=True))
 
@@ -121,8 +122,15 @@ class Context(TaskInfo, Durable):
 
     @property
     def client(self) -> AsyncClient:
-        """A client whose submissions join this task's tree, budget and trace."""
-        return AsyncClient._within(self._attempt.session.transport, self._attempt)
+        """A client whose submissions join this task's tree, budget and trace. Its writes take effect once per task."""
+        attempt, kept = self._attempt, self._steps.libraries
+        if attempt.requester is not None:
+            return AsyncClient._within(attempt.session.transport, attempt)
+        if AsyncClient not in kept:
+            kept[AsyncClient] = AsyncClient._within(attempt.session.transport, attempt, RecordedCalls(self._steps))
+            attempt.operations.watch(kept[AsyncClient], "client")
+        client: AsyncClient = kept[AsyncClient]
+        return client
 
     async def mark_untrusted(self, source: str) -> None:
         """Marks the task as untrusted. Call it before using text from outside, such as a web page from `source`."""

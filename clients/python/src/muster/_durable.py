@@ -73,7 +73,7 @@ class Durable:
         if not isinstance(timers, EffectTimers):
             raise not_supported("A workflow cannot call once()", "use flow.step()")
         is_alone = not steps.is_held
-        with steps.hold():
+        with steps.working():
             async with steps.effects[key], timers.around(key):
                 with timers.deferred():
                     found = await steps.call("once", {"key": key, "is_alone": is_alone})
@@ -198,7 +198,7 @@ class Durable:
             raise not_supported("A task cannot be handed off while once() is running", "await once() first")
         terms = present(capability=capability, reason=reason, agent=agent, context=context)
         call = _count(steps.counts, "handoff", capability, agent)
-        with steps.hold():
+        with steps.working():
             steps.attempt.output.end_replay()
             steps.attempt.output.keep()
             await steps.attempt.output.flush()

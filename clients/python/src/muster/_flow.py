@@ -265,7 +265,7 @@ class Workflow:
     """The versions of a workflow's function, the current one first."""
 
     def __init__(
-        self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool, renews_keys: bool
+        self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool, renews_keys: bool | None
     ) -> None:
         self._is_strict = is_strict
         self._renews_keys = renews_keys
@@ -285,12 +285,9 @@ class Workflow:
         undone = input.get("$undo") if isinstance(input, dict) else None
         if isinstance(undone, str):
             replay = Compensation(attempt, list(self._versions))
-            result = await replay.undo(
+            return await replay.undo(
                 undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone), replay.readings)
             )
-            # Compensation stops the replay at any point.
-            attempt.operations.take_warnings()
-            return result
         steps = Steps(attempt, self._versions_for(input), self._is_strict, self._renews_keys)
         try:
             version = str(await steps.open())

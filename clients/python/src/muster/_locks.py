@@ -73,7 +73,7 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
     outer = held_locks.get()
     held_locks.set((*outer, command["name"]))
     try:
-        with _counted(steps):
+        with _counted(steps), steps.working(holds=False):
             yield Lock(lock, granted["token"])
     except BaseException as error:
         held_locks.set(outer)
@@ -92,14 +92,15 @@ async def attempt_lock(steps: Steps, lock: str, mode: str, timeout: float | None
     """Renews the lock in the background. If it is lost, the attempt fails."""
     outer = held_tickets.get()
     acquisition = _Acquisition(steps, lock, mode, outer)
-    try:
-        token = await acquisition.acquire(math.inf if timeout is None else timeout)
-        held_tickets.set((*outer, acquisition.ticket))
-        with _counted(steps):
-            yield Lock(lock, token)
-    finally:
-        held_tickets.set(outer)
-        await acquisition.release()
+    with steps.working(holds=False):
+        try:
+            token = await acquisition.acquire(math.inf if timeout is None else timeout)
+            held_tickets.set((*outer, acquisition.ticket))
+            with _counted(steps):
+                yield Lock(lock, token)
+        finally:
+            held_tickets.set(outer)
+            await acquisition.release()
 
 
 class _Acquisition:

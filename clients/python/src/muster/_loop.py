@@ -25,6 +25,8 @@ class Observer:
         self.loop = loop
         self.set_timer = set_timer
         self.scheduled = 0
+        self.has_tasks = False
+        """Whether the code has created an asyncio task."""
         self.time_ahead = 0.0
         """How far the code's loop.time() is ahead, because a replay has skipped its waits."""
         self._began = 0.0
@@ -76,16 +78,18 @@ async def pause(seconds: float) -> None:
 
 class ObservedTask(asyncio.Task[Any]):
     _is_read = False
-    has_subscriber = False
-    """Set by asyncio.wait() too, whose caller may ignore the outcome deliberately."""
+    parent: "ObservedTask | None" = None
+    """The task that has created it, unless that is the handler's."""
+    was_raced = False
+    """Whether asyncio.wait() or shield() has stopped waiting for it. The caller may ignore it deliberately."""
 
     @property
     def has_unread_error(self) -> bool:
         return self.done() and not self._is_read and not self.cancelled() and super().exception() is not None
 
-    def add_done_callback(self, fn: Callback, /, **options: Any) -> None:
-        self.has_subscriber = True
-        super().add_done_callback(fn, **options)
+    def remove_done_callback(self, fn: Callback, /) -> int:
+        self.was_raced = True
+        return super().remove_done_callback(fn)
 
     def result(self) -> Any:
         self._is_read = True
@@ -132,10 +136,14 @@ def _wrap(loop: Any) -> None:
 
     def create_task(coro: Coroutine[Any, Any, Any], **options: Any) -> Any:
         owner = observer_of(options.get("context"))
+        if owner:
+            owner.has_tasks = True
         token = unordered_branch.set(object()) if owner and _is_started_from_set() else None
         try:
             if owner and loop.get_task_factory() is None:
-                return ObservedTask(coro, loop=loop, **options)
+                task, parent = ObservedTask(coro, loop=loop, **options), asyncio.current_task(loop)
+                task.parent = parent if isinstance(parent, ObservedTask) else None
+                return task
             return create(coro, **options)
         finally:
             if token is not None:

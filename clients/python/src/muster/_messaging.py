@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from . import _outbox
 from ._attempt import Attempt
@@ -18,6 +19,7 @@ from ._transport import segment
 from ._untrusted import MarkedTransport
 from ._votes import Votes
 
+T = TypeVar("T")
 Strategy = Literal["round-robin", "least-connections", "weighted", "latency-aware"]
 
 
@@ -43,19 +45,25 @@ class Messaging:
     def _parent(self) -> str | None:
         return self._attempt.id if self._attempt is not None and self._attempt.requester is None else None
 
+    def _watched(self, feature: T, name: str) -> T:
+        """In a task, a forgotten `await` of one of its methods fails the attempt."""
+        if self._attempt is not None and self._parent is not None and not self._attempt.has_ended:
+            self._attempt.operations.watch(feature, f"client.{name}")
+        return feature
+
     async def _call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
         if self._attempt is not None and self._attempt.requester is not None:
             # A task passes on its priority as the `parent`.
             options["headers"] = {**options.get("headers", {}), "muster-priority": self._attempt.task["priority"]}
         return await self._transport.call(method, path, body, **options)
 
-    @property
+    @functools.cached_property
     def votes(self) -> Votes:
-        return Votes(self._transport)
+        return self._watched(Votes(self._transport), "votes")
 
-    @property
+    @functools.cached_property
     def threads(self) -> Threads:
-        return Threads(self._transport)
+        return self._watched(Threads(self._transport), "threads")
 
     async def request(
         self,

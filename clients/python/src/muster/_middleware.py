@@ -65,9 +65,8 @@ async def through_middleware(
             ended.append(
                 HandlerOutcome("aborted" if isinstance(error, asyncio.CancelledError) else "failed", error=error)
             )
-        if isinstance(ended[0].error, Suspended):
-            return HandlerOutcome("suspended")
-        return interruption() or ended[0]
+        is_suspended = isinstance(ended[0].error, Suspended)
+        return interruption() or (HandlerOutcome("suspended") if is_suspended else ended[0])
 
     # A middleware may scrub the input for a report. Messages, votes and events are frozen dataclasses.
     is_json = isinstance(call.input, (dict, list))

@@ -130,7 +130,8 @@ class ModelCall:
     """Costs are recorded under `step`. A request's calls are charged to its sender.
 
     With `is_in_graph`, a refusal by the budget fails the attempt: middleware would turn the exception into an answer,
-    and the graph would store it. `prices_syntax` shows the user how to state a price.
+    and the graph would store it. `prices_syntax` shows the user how to state a price. `sends_limit`: the caller
+    can send the limit that begin() returns.
     """
 
     def __init__(
@@ -144,6 +145,7 @@ class ModelCall:
         reason: Literal["preferred", "fallback"] = "preferred",
         is_in_graph: bool = False,
         prices_syntax: str = "prices=%s",
+        sends_limit: bool = True,
     ) -> None:
         self.charge = Charge()
         """Set by end() and fail()."""
@@ -155,6 +157,7 @@ class ModelCall:
         self._own_limit = prompt.max_output_tokens
         # After an overflow, the context ends the answer before the reserved limit, as in output-limit.ts.
         self._omits_limit = self._has_omitted_limit = False
+        self._sends_limit = sends_limit
         self._model = model
         self._is_in_graph = is_in_graph
         self._prices_syntax = prices_syntax
@@ -230,7 +233,7 @@ class ModelCall:
         self._received += len(text.encode(errors="replace"))
 
     async def end(self, usage: Usage | None, *, is_cut_off: bool = False) -> Charge:
-        """Charges an answer, unless `usage` is None. One that is cut off fails if the limit came from begin()."""
+        """Charges an answer, unless `usage` is None. One that is cut off fails, except at the caller's limit."""
         with self._enforced():
             return await self._settle(usage, is_cut_off)
 
@@ -238,21 +241,33 @@ class ModelCall:
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
         self._judge(is_cut_off)
-        is_cut_off = is_cut_off and not self.has_full_context
-        if is_cut_off and "uncapped" in self._grant:
+        if self.has_full_context:
+            raise self._failed(
+                f"its context was full after {self.charge.tokens.get('input')} input and "
+                f"{self.charge.tokens.get('output')} output tokens, or its server has a lower limit. "
+                "Next: shorten the prompt, enlarge the context, or add a fallback."
+            )
+        if not is_cut_off or self._own_limit is not None:
+            return self.charge
+        if self._limit is None:
+            raise self._failed(
+                "its answer was cut off at a limit that the call did not set. "
+                "Next: set `max_tokens` to the length that you accept."
+            )
+        if "uncapped" in self._grant:
             if self._attempt.requester is None:
                 # The API refuses this, and so announces that the budget has stopped the task.
                 key = {"key": self._call["key"]}
                 await self._attempt.call("reserve", {**key, "amounts": self._grant["uncapped"], "wait_seconds": 0})
                 await self._attempt.call("unreserve", key)
             raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
-        if is_cut_off and self._limit is not None:
-            raise MusterError(
-                f"The call to model '{self._model.name}' failed: its answer is longer than {self._limit} tokens, the "
-                "default limit under a budget. Next: set `max_tokens` to allow more.",
-                code="MODEL_CALL_FAILED",
-            )
-        return self.charge
+        raise self._failed(
+            f"its answer is longer than {self._limit} tokens, the default limit under a budget. "
+            "Next: set `max_tokens` to allow more."
+        )
+
+    def _failed(self, why: str) -> MusterError:
+        return MusterError(f"The call to model '{self._model.name}' failed: {why}", code="MODEL_CALL_FAILED")
 
     def _judge(self, is_cut_off: bool) -> None:
         tokens, name = self.charge.tokens, self._model.name
@@ -266,14 +281,6 @@ class ModelCall:
             )
         limit = self._own_limit or self._limit or _DEFAULT_OUTPUT_TOKENS
         self.has_full_context = is_cut_off and (self._omits_limit or _is_short(name, tokens, limit))
-        if self.has_full_context:
-            _log.warning(
-                "The answer of model '%s' is incomplete: its context was full after %d input and %d output tokens, or "
-                "its server has a lower limit. Next: shorten the prompt, enlarge the context, or add a fallback.",
-                name,
-                tokens["input"],
-                tokens["output"],
-            )
 
     async def fail(self, error: BaseException, usage: Usage | None = None) -> bool:
         """Ends a call that has raised or was cancelled, and charges it if the provider does.
@@ -320,7 +327,7 @@ class ModelCall:
 
     @property
     def _limit(self) -> int | None:
-        return None if self._omits_limit else self._grant.get("max_output_tokens")
+        return None if self._omits_limit or not self._sends_limit else self._grant.get("max_output_tokens")
 
     async def _end(self, usage: Usage | None, failure: Mapping[str, Any] | None) -> Mapping[str, Any]:
         if "key" not in self._call:

@@ -90,9 +90,9 @@ class Operating:
         parent: str | None = None,
         since: datetime | None = None,
         until: datetime | None = None,
-        limit: int | None = 100,
+        limit: int | None = None,
     ) -> list[dict[str, Any]]:
-        """The records of the tasks that match all filters, newest runs first. With `limit=None`, all of them."""
+        """The records of the tasks that match all filters, newest runs first. `limit` keeps only the first ones."""
         # An empty list would vanish from the query, and match every task.
         if status is not None and not status:
             return []

@@ -9,6 +9,7 @@ from typing import Any, Literal, TypedDict
 
 from ._json import present
 from ._time import Duration, instant, milliseconds, seconds
+from ._unknown_options import refuse_unknown
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -144,8 +145,7 @@ def _warn_of_unit(unit: str) -> None:
 
 def task_body(capability: str, input: object, options: RecurringOptions, known: type = TaskOptions) -> dict[str, Any]:
     """Raises TypeError for an unknown option."""
-    if unknown := options.keys() - known.__annotations__.keys():
-        raise TypeError(f"Unknown option '{min(unknown)}'. The options are: {', '.join(known.__annotations__)}.")
+    refuse_unknown(options, known.__annotations__)
     body = present(capability=capability, parameters=input, **options)
     for unit in options.get("budget") or ():
         if unit not in ("usd", "tokens"):

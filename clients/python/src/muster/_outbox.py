@@ -120,7 +120,7 @@ def insert_blocking(transaction: Transaction, row: Row) -> None:
 def _statements(transaction: Transaction, row: Row) -> list[tuple[str, list[str | None]]]:
     _check_transaction(transaction)
     fields = (row.parameters, row.options, row.origin)
-    encoded = [None if field is None else dumps(field, keeps_order=True) for field in fields]
+    encoded = [None if field is None else dumps(field, is_exact=True) for field in fields]
     values = [row.id, row.capability, row.topic, row.order_key, *encoded]
     start = f"INSERT INTO {table('outbox')} (id, capability, topic, order_key, parameters, options, origin) VALUES"
     rest = "%s, %s, %s, %s::text::json, %s::text::json, %s::text::json"

@@ -13,7 +13,7 @@ from typing import Any
 from ._untrusted import current_work
 
 metering: list[ContextVar[Any]] = []
-"""The variables by which model calls are charged."""
+"""The variables by which model calls are charged, and writes are recorded."""
 
 is_pooled: ContextVar[bool] = ContextVar("muster.is_pooled", default=False)
 """The submitter may be blocking the agent's event loop until this code returns."""

@@ -89,17 +89,17 @@ class Schema:
             raise Mismatch("", str(ambiguous)) from None
         return self._parse(value, "")
 
-    def dump(self, value: Any, what: str, *, keeps_order: bool = False) -> Any:
+    def dump(self, value: Any, what: str, *, is_exact: bool = False) -> Any:
         """Validates a Python value, and returns it as a JSON value. Raises InvalidInput."""
         try:
             if self._dump is None:
-                self._parse(written := json.loads(dumps(value, what, keeps_order=keeps_order)), "")
+                self._parse(written := json.loads(dumps(value, what, is_exact=is_exact)), "")
                 return written
             try:
                 written = self._dump(value)
             except ValueError as error:
                 raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
-            return json.loads(dumps(written, what, keeps_order=keeps_order))
+            return json.loads(dumps(written, what, is_exact=is_exact))
         except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 

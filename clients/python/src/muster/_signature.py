@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from ._attempt import keeps_order
+from ._attempt import is_exact
 from ._blocking import in_thread
 from ._hints import hints_of, innermost
 from ._readings import Readings
@@ -82,7 +82,7 @@ class Signature:
                 args.append(given)
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await call_function(bound, self._is_inline)
-        return self.output.dump(returned, f"The result of '{self.name}'", keeps_order=keeps_order())
+        return self.output.dump(returned, f"The result of '{self.name}'", is_exact=is_exact())
 
     def accepts(self, value: Any) -> bool:
         if self._default is not inspect.Parameter.empty and value == {}:

@@ -13,6 +13,7 @@ from ._attempt import Attempt
 from ._blocking import Jobs, in_thread
 from ._codec import decode, encode
 from ._hints import hints_of
+from ._pools import metering
 from ._schema import schema_of
 from ._tagged import tagged
 from .errors import MusterError, TaskTimeout, UnrecordableResult
@@ -23,6 +24,18 @@ running_step: ContextVar[str | None] = ContextVar("muster.running_step", default
 """The name of the workflow step whose code runs."""
 before_effect: ContextVar[Callable[[str], None] | None] = ContextVar("muster.before_effect", default=None)
 """Set in a graph. It raises if the calling node must not begin this effect."""
+
+
+@dataclass(frozen=True, eq=False)
+class CallScope:
+    """One run of code that later attempts may skip, such as a step. Its writes are numbered separately."""
+
+    key: str
+    """Unique within the task, and the same in every run."""
+
+
+call_scope: ContextVar[CallScope | None] = ContextVar("muster.call_scope", default=None)
+metering.append(call_scope)
 
 
 @dataclass
@@ -56,6 +69,7 @@ class Code:
             check(f"{scope}('{self.name}')")
         token = idempotency_key.set(key)
         step_token = running_step.set(self.name if scope == "step" else None)
+        scope_token = call_scope.set(CallScope(key))
         returned: list[Any] = []
         try:
             async with attempt.output.step(self.name, scope):
@@ -72,6 +86,7 @@ class Code:
             error.partial = tagged("exact", None) if returned[0] is None else returned[0]
             raise error from refusal
         finally:
+            call_scope.reset(scope_token)
             running_step.reset(step_token)
             idempotency_key.reset(token)
 

@@ -10,7 +10,7 @@ import json
 import weakref
 from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Any, Protocol, TypeVar
 
 from . import _replays
@@ -22,6 +22,7 @@ from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, observer, pause
+from ._open_work import WAITS, OpenWork
 from ._outcomes import instead_of, outcome_of
 from ._readings import HandlerReadings, Readings
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
@@ -73,7 +74,7 @@ class Steps:
         attempt: Attempt,
         versions: Sequence[str] | None = None,
         is_strict: bool = False,
-        renews_keys: bool = False,
+        renews_keys: bool | None = None,
     ) -> None:
         self.attempt = attempt
         self.versions = versions
@@ -94,6 +95,7 @@ class Steps:
         # A reference cycle would slow down every short task. The context of a timer keeps this object alive.
         self.timers = EffectTimers(weakref.proxy(self)) if versions is None else Timers(self)
         self.observer: Observer = Observer(attempt.loop, self.timers.add)
+        self._work = OpenWork()
         self._open: dict[str, Step] = {}
         self._changed: dict[str, None] = {}
         """The steps that may have opened, changed or closed since the last turn, in order."""
@@ -166,7 +168,26 @@ class Steps:
                 self._admit(step)
             else:
                 self.probation.admit(name, lambda: self._admit(step))
-        return asyncio.shield(self.begun[name].completion)
+        completion = asyncio.shield(self.begun[name].completion)
+        if not is_timer(name):
+            self._add_work(completion, is_wait=command["kind"] in WAITS)
+        return completion
+
+    def _add_work(self, ended: "asyncio.Future[Any]", *, is_wait: bool = False) -> None:
+        # Only the tasks of the code itself are observed, and not those of steps.
+        if observer.get() is self.observer:
+            self._work.add(ended, is_wait=is_wait)
+
+    @contextmanager
+    def working(self, *, holds: bool = True) -> Iterator[None]:
+        """For work that is no step, and must end before the task does. `holds`: it also prevents a suspension."""
+        ended: asyncio.Future[None] = self.attempt.loop.create_future()
+        self._add_work(ended)
+        try:
+            with self.hold() if holds else nullcontext():
+                yield
+        finally:
+            ended.set_result(None)
 
     async def admitted(self, name: str) -> None:
         """For an effect that is no open step. Waits until a probation lets it start."""
@@ -325,6 +346,7 @@ class Steps:
         try:
             try:
                 result = await self._own(code)
+                await self._finish_work()
             finally:
                 if self.probation is not None and self.is_running:
                     self.probation.conclude()
@@ -335,9 +357,6 @@ class Steps:
                 await self._threw(error)
             raise
         else:
-            for name, raised, task in self._raised_in:
-                if isinstance(task, ObservedTask) and not task.has_subscriber and task.has_unread_error:
-                    self.attempt.operations.add_failure(name, raised)
             if self._driver is not None or self.versions is not None:
                 await self._returned()
             return result
@@ -346,7 +365,16 @@ class Steps:
             if undoable := [step for step in self._open.values() if step.code and step.undo]:
                 report_when_ended(self._turns, undoable)
 
+    async def _finish_work(self) -> None:
+        """Raises the error of work that the code has not awaited."""
+        if self.observer.has_tasks and self.is_running:
+            # A handler that had not waited does not expect to run again.
+            with self.hold() if self.versions is None else nullcontext():
+                await self._work.finish(self.quiescent)
+        self.attempt.operations.require_started()
+
     async def _own(self, code: Awaitable[T]) -> T:
+        self._work.start()
         current.set(self)
         self.observer.start()
         token = observer.set(self.observer)
@@ -541,6 +569,9 @@ class Steps:
             _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
         ):
             return
+        # The API would count it as an interruption of a single attempt.
+        if self.versions is None and self.attempt.task["max_attempts"] == 1:
+            return
         if not (self.is_held or any(step.code for step in self._open.values()) or self._is_working()):
             self.attempt.abort(Stopping(f"Task '{self.attempt.id}' is replayed after the wait '{name}'."))
             self.attempt.check()
@@ -563,6 +594,7 @@ class Steps:
             self.timers.received(completion)
             self.changes.received(completion)
             self._last = (name, self.attempt.loop.time())
+            self._work.ended_waits += completion["kind"] in WAITS
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and self._running_count > 0
             self.attempt.is_replaying &= bool(self._expected or self._expected_waits)
             step.completion.set_result(_usable(completion, step) if completion.get("placeholder") else completion)

@@ -5,7 +5,6 @@ import logging
 import random
 import string
 import time
-import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextvars import ContextVar
 from typing import Any, TypeVar
@@ -55,8 +54,9 @@ def segment(value: str) -> str:
 
 
 def idempotent(key: str | None) -> dict[str, str]:
-    """The header that makes the retry after a lost response safe. A header can contain only ASCII."""
-    return {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
+    """The header that makes the retry after a lost response safe. Without a key, MarkedTransport provides one."""
+    # A header can contain only ASCII.
+    return {"idempotency-key": quote(key or "", safe=string.punctuation)}
 
 
 class Transport:

@@ -25,7 +25,7 @@ class Turns:
         versions: Sequence[str] | None,
         refuse_outcome: Refuse,
         is_strict: bool,
-        renews_keys: bool,
+        renews_keys: bool | None,
     ) -> None:
         self.number = 0
         self.roles: dict[str, str] = {}
@@ -63,8 +63,7 @@ class Turns:
             listed.update(self._roles(listed["steps"], traced))
             if self._versions is not None:
                 listed.update(reports_interrupted=True, timed=True, strict=self._is_strict)
-            if self._renews_keys:
-                listed["renew_keys"] = True
+            listed.update(present(renew_keys=self._renews_keys))
             try:
                 answer = await self.call(
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}

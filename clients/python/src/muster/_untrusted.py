@@ -4,7 +4,8 @@ import asyncio
 import base64
 import json
 import re
-from collections.abc import Callable, Mapping
+import uuid
+from collections.abc import Awaitable, Callable, Mapping
 from contextvars import ContextVar
 from typing import Any, Literal, Protocol
 
@@ -17,6 +18,7 @@ from .errors import MusterError
 
 Guard = Literal["ask", "refuse"]
 Mark = Mapping[str, Any]
+Send = Callable[[Mapping[str, str]], Awaitable[httpx.Response]]
 
 _MAX_VIA = 8
 _STARTS_WORK = re.compile("/api/v1/(tasks|runs|workflows|conversations|requests(/.*)?)")
@@ -46,8 +48,17 @@ class Work(Protocol):
     def began_at_0_2(self) -> bool:
         """See Attempt."""
 
+    def check_writing(self) -> None:
+        """See Attempt."""
+
     async def read_untrusted(self, mark: Mark) -> None:
         """Await it before the handler gets untrusted data."""
+
+
+class Recorder(Protocol):
+    """Makes a write take effect once per task. See _calls.py."""
+
+    async def perform(self, request: str, content: str | None, key: str | None, send: Send) -> httpx.Response: ...
 
 
 current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
@@ -114,6 +125,9 @@ class Delivery:
         if (task := asyncio.current_task()) is not None:
             task.add_done_callback(lambda _: setattr(self, "has_ended", True))
 
+    def check_writing(self) -> None:
+        """A listener is never suspended."""
+
     async def read_untrusted(self, mark: Mark) -> None:
         self.outgoing_mark = self.outgoing_mark or mark
 
@@ -135,9 +149,12 @@ def passed_on(task: str, mark: Mark) -> Mark:
 class MarkedTransport:
     """The calls of a client. They carry the mark of the calling work, and mark it with what they return."""
 
-    def __init__(self, transport: Transport | ClientTransport, own: Work | None = None) -> None:
+    def __init__(
+        self, transport: Transport | ClientTransport, own: Work | None = None, calls: Recorder | None = None
+    ) -> None:
         self._transport = transport
         self._own = own
+        self._calls = calls
 
     async def close(self) -> None:
         await self._transport.close()
@@ -156,7 +173,9 @@ class MarkedTransport:
         return ambient_headers() if self._own is None else self._own.headers
 
     def check(self, path: str, stated: Mapping[str, Any]) -> None:
-        """Raises if this write would escape the tenant or the budget of the running work."""
+        """Raises if this write follows a suspension, or would escape the tenant or the budget of the running work."""
+        for work in self.callers:
+            work.check_writing()
         if self._own is None:
             if not _names_tenant(stated):
                 _refuse_if_late()
@@ -166,7 +185,19 @@ class MarkedTransport:
         """Like Transport.call()."""
         if method != "GET":
             self.check(path, body if isinstance(body, Mapping) else {})
-        response = await self.send(method, path, None if body is None else dumps(body, keeps_order=True), **options)
+        content = None if body is None else dumps(body, is_exact=True)
+        headers = dict(options.pop("headers", None) or {})
+        key = headers.get("idempotency-key")
+        if key == "":
+            headers["idempotency-key"] = uuid.uuid4().hex
+
+        async def send(recording: Mapping[str, str]) -> httpx.Response:
+            return await self.send(method, path, content, headers={**headers, **recording}, **options)
+
+        if method == "GET" or self._calls is None:
+            response = await send({})
+        else:
+            response = await self._calls.perform(f"{method} {path}", content, key, send)
         return json.loads(response.content) if response.content else None
 
     async def send(self, method: str, path: str, content: Content | None = None, **options: Any) -> httpx.Response:

@@ -100,7 +100,7 @@ class Votes:
                 raise WaitTimeout(f"Vote '{found.id}' is still open. It closes at {found.closes_at}.")
 
     async def waiting(self) -> list[Vote]:
-        """The newest open votes that await the caller's ballot."""
+        """The open votes that await the caller's ballot, newest first."""
         page = await self._transport.call("GET", "/api/v1/collaboration/waiting-votes")
         return [vote_of(record) for record in page["items"]]
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
-from ._attempt import keeps_order
+from ._attempt import is_exact
 from ._json import dumps, present
 from ._options import TaskOptions, task_body
 from ._schema import schema_of
@@ -41,7 +41,7 @@ def optional_seconds(duration: Duration | None) -> float | None:
 
 def snapshot(value: object, name: str) -> Any:
     """The code may change an argument while its step is open."""
-    return json.loads(dumps(value, f"An argument of step '{name}'", keeps_order=keeps_order()))
+    return json.loads(dumps(value, f"An argument of step '{name}'", is_exact=is_exact()))
 
 
 def task_command(name: str, label: str, capability: str, input: object, options: TaskOptions) -> Json:

@@ -17,7 +17,6 @@ from ._results import Results
 from ._session import Session, survive
 from ._tracing import SpanSeries, span
 from ._transport import log
-from ._unawaited import report_unawaited
 from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
@@ -63,7 +62,7 @@ def _interruption(attempt: Attempt) -> HandlerOutcome | None:
     if not attempt.aborted.done():
         return None
     reason = attempt.aborted.result()
-    if isinstance(reason, Suspended):
+    if isinstance(reason, Suspended) and not isinstance(reason, Stopping):
         return HandlerOutcome("suspended")
     if isinstance(reason, Failed):
         return HandlerOutcome("failed", error=reason.args[0])
@@ -301,7 +300,6 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         }
         with span(f"process {name}", task, attributes, attempt.spans):
             output = await offer.call(attempt)
-        await report_unawaited(attempt.operations, attempt.call)
         return {"end": "complete", "output": output}
     except Suspended:
         return None

@@ -15,6 +15,7 @@ from langgraph.pregel import _runner
 from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 
+from .._step_code import CallScope, call_scope
 from . import _call_ids, _callers, _tool_calls, _turn_tools
 from ._conversation import TurnSaver
 from ._internals import require_internals
@@ -73,10 +74,12 @@ async def _arun_node(run: GraphRun, retrying: Any, task: Any, *args: Any, **opti
 def _running(run: GraphRun, task: Any) -> Iterator[None]:
     delivery = run.saver and run.saver.delivery
     token = _turn_tools.running_task.set(task)
+    scope_token = call_scope.set(CallScope(f"node {task.id}"))
     try:
         with delivery.running(task) if delivery else nullcontext():
             yield
     finally:
+        call_scope.reset(scope_token)
         _turn_tools.running_task.reset(token)
 
 

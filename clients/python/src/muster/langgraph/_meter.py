@@ -23,7 +23,7 @@ from .._pools import metering
 from .._step_code import running_step
 from .._untrusted import Delivery, before_listener, current_work
 from ._link import LinkedAttempt, is_on_loop, result_of, start, widen_executor
-from ._metering import model_of, prompt_of, usage_in, usage_of
+from ._metering import is_cut_off, model_of, prompt_of, usage_in, usage_of
 from ._output import ModelText
 
 if TYPE_CHECKING:
@@ -100,6 +100,7 @@ class Meter(BaseCallbackHandler):
             prices={**((graph and graph.spec.prices) or {}), **metadata.get("muster_prices", {})} or None,
             is_in_graph=graph is not None or "langgraph_node" in metadata,
             prices_syntax="prices=%s" if graph else "metadata={'muster_prices': %s} of the model",
+            sends_limit=False,
         )
         outer = self._outer_call()
         if outer is not None and not outer.delegates:
@@ -146,7 +147,7 @@ class Meter(BaseCallbackHandler):
             if call.outer is not None and usage is not None:
                 call.outer.inner.append(usage)
             if not call.has_relayed(usage):
-                result_of(start(call.metered.end(usage)), self._attempt)
+                result_of(start(call.metered.end(usage, is_cut_off=is_cut_off(response))), self._attempt)
         finally:
             self._forget(run_id)
 

@@ -13,6 +13,8 @@ _PROVIDERS = {"google_genai": "google", "google_vertexai": "google", "amazon_bed
 _URLS = ("openai_api_base", "azure_endpoint", "anthropic_api_url", "api_base", "base_url")
 _FILES = {"image": "image/*", "audio": "audio/*", "video": "video/*", "file": "application/pdf"}
 _LIMITS = ("max_tokens", "max_completion_tokens", "max_output_tokens")
+_ENDINGS = ("finish_reason", "stop_reason", "stopReason", "done_reason")
+_CUT_OFF = ("length", "model_length", "max_tokens", "max_output_tokens", "model_context_window_exceeded")
 
 
 def model_of(serialized: Mapping[str, Any], metadata: Mapping[str, Any], parameters: Mapping[str, Any]) -> Model:
@@ -67,6 +69,16 @@ def usage_of(result: LLMResult) -> Usage | None:
         output_audio=written.get("audio"),
         **labels,
     )
+
+
+def is_cut_off(result: LLMResult) -> bool:
+    """Whether an answer has ended at a limit of its length. The chunks of a stream may repeat the reason."""
+    for answer in (each for answers in result.generations for each in answers):
+        about = {**(answer.generation_info or {}), **getattr(getattr(answer, "message", None), "response_metadata", {})}
+        reasons = [*map(about.get, _ENDINGS), (about.get("incomplete_details") or {}).get("reason")]
+        if any(str(reason).lower().startswith(_CUT_OFF) for reason in reasons):
+            return True
+    return False
 
 
 def usage_in(error: Any, result: LLMResult | None, limit: int | None) -> Usage | None:

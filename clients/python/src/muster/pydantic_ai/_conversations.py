@@ -79,7 +79,9 @@ class Conversations:
         may_repeat = not has_tools or (start.keyed is None and self.steps.attempt.began_at_0_2)
         if (first := self._identified.get(own)) and not (may_repeat and first.prompt == prompt):
             await self._refuse(first, mark)
-        name = self._claim(_exact.find(self._records, start, identity), start)
+        if (past := _exact.find(self._records, start, identity)) is not None:
+            await _exact.require_key(self._records, start, past, mark)
+        name = self._claim(past, start)
         self._identified[own] = _Identified(start, prompt, name)
         return name, identity
 

@@ -39,6 +39,7 @@ from .._options import Retry
 from .._step_code import not_supported
 from .._steps import Steps, current_steps
 from .._tagged import tagged
+from .._unknown_options import unknown_option
 from ..errors import InvalidInput, UnrecordableResult
 from ._call import Call, current_call
 from ._chunks import arguments_of, emit_text
@@ -196,10 +197,8 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         if not (key is None or isinstance(key, str) or callable(key)):
             raise InvalidInput(f"`key` must be a string or a function, but is {key!r}.")
         for tool, terms in (approvals or {}).items():
-            if unknown := terms.keys() - {"timeout", "risk"}:
-                raise InvalidInput(
-                    f"The approvals of '{tool}' can have `timeout` and `risk`, but not `{min(unknown)}`."
-                )
+            if problem := unknown_option(terms, ApprovalTerms.__annotations__):
+                raise InvalidInput(f"The approvals of '{tool}' are invalid. {problem}")
         # Pydantic AI requires a name, which no step uses.
         super().__init__(name=name or "agent", models=models, event_stream_handler=self._emit)
         self._series = f"{name} " if name else ""

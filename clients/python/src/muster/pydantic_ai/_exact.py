@@ -2,18 +2,23 @@
 
 Invariant: a conversation is a step. Its identity is its key, or else its exact first request and its `deps`. A
 conversation without a record is held while a recorded one has not been reached, since it could be an edit of it. An
-identity is unique, since only their order would tell two such conversations apart.
+identity is unique, since only their order would tell two such conversations apart. A handler may skip a run that it has
+finished, and send the same request for another subject. So a finished run with tools needs a key or `deps`.
 """
 
 import json
 from collections.abc import Mapping
 from typing import Any
 
-from ._records import Past, Records, Start, identity_step
+from ._deps import deps_digest
+from ._records import Mark, Past, Records, Start, identity_step, twin_step
 
 Identity = Mapping[str, Any]
 
-_AMBIGUOUS = "a second run had the same key or request, so neither identifies this record"
+_AMBIGUOUS = (
+    "another run may have the same key or request, so neither identifies this record. Name the subject of each run "
+    "with tools, as in MusterDurability(key=lambda run: run.deps.customer)"
+)
 _CONTEXT = 6
 """How many words are shown on each side of the first difference."""
 
@@ -43,6 +48,16 @@ def find(records: Records, start: Start, identity: Identity) -> Past | None:
     elif records.steps.attempt.began_at_0_2:
         _require_twins(records, past, found[1:])
     return past
+
+
+async def require_key(records: Records, start: Start, past: Past, mark: Mark) -> None:
+    """The mark remains when the code gains keys, since these do not say whose record it is."""
+    steps = records.steps
+    may_be_skipped = steps.versions is None and past.has_acted and not past.expects_more
+    names_subject = bool(start.key) or start.deps != deps_digest(None)
+    if may_be_skipped and not names_subject and not steps.attempt.began_at_0_2:
+        await mark(twin_step(past.name))
+        records.stop(records.changed(past, _AMBIGUOUS))
 
 
 def _require_twins(records: Records, past: Past, twins: list[Past]) -> None:

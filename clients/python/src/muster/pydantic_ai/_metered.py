@@ -23,7 +23,7 @@ from .._json import present
 from .._model_calls import Charge, ModelCall, Prices, Usage, node_name
 from .._pools import is_pooled
 from .._step_code import running_step
-from ..errors import RateLimited
+from ..errors import MusterError, RateLimited
 from ._messages import prompt_of, written_in
 
 T = TypeVar("T")
@@ -184,12 +184,14 @@ class _Metered(WrapperModel):
             await on_loop_of(self._attempt, call.end(None))
         else:
             call.receive(written_in(response))
-            await on_loop_of(
-                self._attempt, call.end(_usage_of(response), is_cut_off=response.finish_reason == "length")
-            )
-        if may_fall_back and call.has_full_context:
-            self._note("unavailable", call.charge, None)
-            raise ModelAPIError(self.model_name, "The context of the model is full.")
+            is_cut_off = response.finish_reason == "length"
+            try:
+                await on_loop_of(self._attempt, call.end(_usage_of(response), is_cut_off=is_cut_off))
+            except MusterError as error:
+                if not (may_fall_back and call.has_full_context):
+                    raise
+                self._note("unavailable", call.charge, None)
+                raise ModelAPIError(self.model_name, str(error)) from error
         self._note("answered", call.charge, response)
 
     async def _fail(self, call: ModelCall, error: BaseException, partial: ModelResponse | None) -> bool:

@@ -7,13 +7,12 @@ import functools
 import inspect
 import math
 import time
-import warnings
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from .. import _replays, _settings, _time, _unawaited
+from .. import _replays, _settings, _time
 from .._agent import Agent
 from .._attempt import current_attempt
 from .._blocking import Blocking, LoopThread, blocking, in_thread, wait_on
@@ -49,12 +48,8 @@ class AsyncWorld:
         self.client = AsyncClient()
         self.patience: Duration = _PATIENCE
         """A handler that has run this long in real time counts as blocked, and time is skipped despite it."""
-        self.warnings: list[str] = []
-        """The mistakes that the code of its tasks has made so far, such as a forgotten `await`."""
         self._server = server
         self._cleanup = cleanup
-        _unawaited.listeners.append(self.warnings.append)
-        cleanup.callback(_unawaited.listeners.remove, self.warnings.append)
         self._fakes: dict[str, Callable[[Any], Awaitable[Any]]] = {}
 
     def now(self) -> datetime:
@@ -259,15 +254,7 @@ class World(Blocking[AsyncWorld]):
         return self._inner
 
     def close(self) -> None:
-        """Also issues each of `warnings` as a RuntimeWarning, which pytest reports or turns into a failure."""
         self._cleanup.close()
-        for warning in self.warnings:
-            warnings.warn(warning, RuntimeWarning, stacklevel=2)
-
-    @property
-    def warnings(self) -> list[str]:
-        """See AsyncWorld.warnings."""
-        return self._inner.warnings
 
     def __enter__(self) -> Self:
         return self

@@ -1,0 +1,208 @@
+"""A handler that is suspended and runs again has the effects of one uninterrupted run."""
+
+import asyncio
+import uuid
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Any
+from urllib.parse import urlencode
+
+import httpx
+import pytest
+
+from muster import Agent, Client, Context, Flow, MusterError, NonRetryable, Retry, SyncContext, TaskFailed, _replays
+from muster.testing import World
+
+agent = Agent("shop")
+outside = Client()
+seen: list[str] = []
+
+
+@pytest.fixture(params=["forced", "real"])
+def world(muster_world: World, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
+    """A world hands a task back after each wait, as a stopping agent does. Without that, only the API suspends it."""
+    seen.clear()
+    with monkeypatch.context() as patch:
+        if request.param == "real":
+            patch.setattr(_replays, "forced", None)
+        muster_world.start(agent)
+        yield muster_world
+
+
+def inputs(world: World, capability: str = "mail") -> list[Any]:
+    return sorted(world.client.task(task["id"])["parameters"] for task in world.client.tasks(capability=capability))
+
+
+@agent.capability
+def card() -> str:
+    return "card"
+
+
+@agent.capability
+def pay(context: SyncContext) -> str:
+    try:
+        context.sleep("settle", 60)
+        return str(context.subtask("card", "card"))
+    except Exception:
+        seen.append("debit")
+        return "debit"
+
+
+@agent.capability
+def stubborn(context: SyncContext) -> str:
+    try:
+        context.sleep("settle", 60)
+    except BaseException:
+        for write in (context.client.submit, outside.submit):
+            with suppress(BaseException):
+                write("mail", "fallback")
+        return "fallback"
+    return "settled"
+
+
+@agent.capability
+async def tidy(context: Context) -> str:
+    try:
+        await context.sleep("settle", 60)
+        return "settled"
+    finally:
+        await context.client.submit("mail", f"cleanup {uuid.uuid4()}")
+
+
+@agent.capability
+async def announce(context: Context) -> list[str]:
+    ids = []
+    for number in range(3):
+        later = datetime.now() + timedelta(days=300)
+        ids.append(await context.client.submit("mail", "hello", not_before=later))
+        await context.once(f"note {number}", context.client.submit, "mail", "hello")
+        await context.sleep(f"pause {number}", 60)
+    await asyncio.gather(*(context.client.submit("mail", name) for name in ("a", "b")))
+    await context.sleep("last", 60)
+    return ids
+
+
+@agent.on("order.placed")
+def count(data: Any) -> None:
+    seen.append(data)
+
+
+@agent.capability
+def place(context: SyncContext) -> None:
+    context.client.publish("order.placed", "first")
+    context.sleep("pause", 60)
+    context.client.publish("order.placed", "last")
+
+
+@agent.capability
+async def vary(context: Context) -> None:
+    await context.client.submit("mail", uuid.uuid4())
+    await context.sleep("pause", 60)
+
+
+@agent.capability
+def flaky() -> str:
+    seen.append("asked")
+    if len(seen) == 1:
+        raise NonRetryable("not yet")
+    return "yes"
+
+
+@agent.capability
+async def poll(context: Context) -> list[str]:
+    answers = []
+    for number in range(2):
+        try:
+            answers.append(await context.client.request("any", "flaky"))
+        except MusterError:
+            answers.append("no")
+            await context.sleep(f"pause {number}", 60)
+    return answers
+
+
+@agent.workflow(retry=Retry(max_attempts=1))
+async def book(flow: Flow) -> None:
+    await flow.context.client.submit("mail", "booking")
+    await flow.step("room", int, undo=lambda _: seen.append("undone"))
+    raise NonRetryable("no flight")
+
+
+def test_except_exception_does_not_see_a_suspension(world: World) -> None:
+    assert world.result(world.client.submit("pay")) == "card"
+    assert seen == []
+
+
+def test_a_handler_with_a_single_attempt_resumes_after_its_waits(world: World) -> None:
+    assert world.result(world.client.submit("pay", retry=Retry(max_attempts=1))) == "card"
+
+
+def test_writes_and_a_result_after_a_caught_suspension_have_no_effect(world: World) -> None:
+    assert world.result(world.client.submit("stubborn")) == "settled"
+    assert inputs(world) == []
+
+
+def test_finally_writes_only_when_the_handler_ends(world: World) -> None:
+    assert world.result(world.client.submit("tidy")) == "settled"
+    assert len(inputs(world)) == 1
+
+
+def test_each_submission_takes_effect_once(world: World) -> None:
+    assert len(set(world.result(world.client.submit("announce")))) == 3
+    assert inputs(world) == ["a", "b", *["hello"] * 6]
+
+
+def test_an_event_is_published_once(world: World) -> None:
+    world.result(world.client.submit("place"))
+    world.until(lambda: "last" in seen)
+    assert seen == ["first", "last"]
+
+
+def test_a_resumed_handler_gets_a_failure_again_and_may_then_repeat_the_call(muster_world: World) -> None:
+    seen.clear()
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("poll")) == ["no", "yes"]
+    assert seen == ["asked", "asked"]
+
+
+def test_varying_arguments_fail_the_task_without_a_second_effect(muster_world: World) -> None:
+    muster_world.start(agent)
+    with pytest.raises(TaskFailed, match=r"other arguments than in an earlier attempt.*context\.once"):
+        muster_world.result(muster_world.client.submit("vary"))
+    assert len(inputs(muster_world)) == 1
+
+
+def test_compensation_does_not_repeat_the_writes_of_its_workflow(world: World) -> None:
+    world.client.submit("book")
+    world.until(lambda: seen == ["undone"])
+    assert inputs(world) == ["booking"]
+
+
+def test_the_api_applies_the_same_rules_to_any_http_agent(muster_world: World) -> None:
+    with httpx.Client(base_url=muster_world.url, headers={"muster-agent": "curl"}, trust_env=False) as api:
+        card = {"agent_id": "curl", "agent_name": "curl", "capabilities": [{"name": "greet"}]}
+        api.post("/register", json=card).raise_for_status()
+        task = muster_world.client.submit("greet")
+
+        def claim() -> int:
+            return int(
+                api.post("/agents/curl/claim", json={"holding": [], "wait_seconds": 20}).json()["tasks"][0]["token"]
+            )
+
+        def submit(token: int, name: str) -> Any:
+            headers = {"muster-call": urlencode({"task": task, "token": token, "name": name})}
+            return api.post("/api/v1/tasks", json={"capability": "mail", "parameters": name}, headers=headers).json()
+
+        first = claim()
+        welcome = submit(first, "welcome")
+        wait = {"kind": "approval", "name": "#approval 1:go", "key": "go"}
+        for turn, mode in enumerate(("poll", "suspend"), 1):
+            body = {"token": first, "turn": turn, "steps": [wait], "mode": mode}
+            ended = api.post(f"/agents/curl/tasks/{task}/steps", json=body).json()
+        assert ended["ended"] == "suspended"
+        assert submit(first, "fallback")["code"] == "SUSPENDED"
+        muster_world.client.approve(task)
+        second = claim()
+        assert submit(first, "fallback")["code"] == "LEASE_LOST"
+        assert submit(second, "welcome")["id"] == welcome["id"]
+    assert inputs(muster_world) == ["welcome"]
