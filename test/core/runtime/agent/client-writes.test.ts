@@ -126,7 +126,7 @@ it('posts a message once', async () => {
     await nap('nap', HOUR);
   });
   const steps = await world.client.workflows.steps(id);
-  expect(steps.filter(({ name }) => name.startsWith('in #'))).toHaveLength(2);
+  expect(steps.filter(({ name }) => name?.startsWith('in #'))).toHaveLength(2);
 });
 
 it('classifies every method of the client', () => {

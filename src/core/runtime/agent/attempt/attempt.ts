@@ -53,10 +53,10 @@ import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
 import type { AttemptHolder } from './lock-holder.js';
 import type { OfferedTask } from './offered-task.js';
+import { Operations } from './operations.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
-import { Operations } from './unawaited.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 import type { WaitOrder } from './wait-order.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
@@ -548,7 +548,14 @@ export class Attempt implements Context, Host {
     return this.watch(method, key, this.haltIfSuspended() ?? begin());
   }
 
-  /** Returns the promise to give to the code. See unawaited.ts. */
+  /** The code has returned `result`. Resolves to it once the work that the code has not awaited has finished. */
+  readonly finishWork = <T>(result: T): T | Promise<T> => {
+    const { operations, steps } = this.#resources;
+    if (operations === undefined || this.#lifetime.isAborted) return result;
+    return operations.finish(() => steps?.holdHandler()).then(() => result);
+  };
+
+  /** Returns the promise to give to the code. See operations.ts. */
   readonly watch = <T>(method: string, name: unknown, promise: Promise<T>): Promise<T> => {
     // Compensation stops the replay at any point.
     if (this.#resources.calls?.isReplaying) return markHandled(promise);

@@ -129,7 +129,7 @@ export class Executor {
   #invoke(offer: Offer, input: unknown): Promise<unknown> {
     const { attempt } = this;
     const { middleware } = this.#deps;
-    const invoke = () => this.#lifetime.untilSuspended(offer.invoke(input, attempt));
+    const invoke = () => this.#lifetime.untilSuspended(offer.invoke(input, attempt).then(attempt.finishWork));
     if (middleware === undefined) return invoke();
     const { capability: name, id, tenant } = attempt;
     const kind = this.isWorkflow ? 'workflow' : 'task';

@@ -9,8 +9,8 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
+import type { Operations } from './operations.js';
 import type { RecordedCalls } from './recorded-calls.js';
-import type { Operations } from './unawaited.js';
 import { WaitOrder } from './wait-order.js';
 import type { AttemptWaits } from './waits.js';
 

@@ -48,6 +48,11 @@ export class TaskSteps {
     return this.#opening.then(use, (error) => this.host.haltIfSuspended?.() ?? Promise.reject(error));
   }
 
+  /** Keeps a plain handler from being suspended, until the returned function is called. */
+  holdHandler(): (() => void) | undefined {
+    return this.workflow === undefined ? this.#open?.execution.hold() : undefined;
+  }
+
   /** The handler has returned. */
   async completed(): Promise<void> {
     await (await this.#execution())?.completed();

@@ -69,7 +69,7 @@ async function runCode(
   attempt.flow = flow;
   try {
     attempt.signal.throwIfAborted();
-    const result = await Promise.race([execution.interrupted, run(input, flow)]);
+    const result = await Promise.race([execution.interrupted, run(input, flow).then(attempt.finishWork)]);
     execution.onCodeEnded(true);
     return result;
   } catch (error) {
