@@ -118,6 +118,13 @@ export interface WaitEntry {
   readonly nested?: true;
   /** Its code has ended like this, and waits for its position behind earlier completions. It does not run again. */
   readonly ended?: TimedEnd | undefined;
+  /**
+   * Stored in place of `ended` for an end with files or a large result, which 0.6.0 would read without them. The result
+   * is in the fields below, where the blob store can replace it. Progress turns them into `ended`.
+   */
+  readonly saved?: TimedEnd | undefined;
+  readonly output?: StepEntry['output'];
+  readonly output_blob?: ValueRef;
 }
 
 /** A caller has sent an event, or posted a message to an inbox. */

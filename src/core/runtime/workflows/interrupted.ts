@@ -34,7 +34,7 @@ export async function interruptedSteps(
   const read = ({ number, text }: StoredEntry, isInPage: boolean): void => {
     const entry = JSON.parse(text) as Entry;
     if (entry.kind === 'step') open.delete(entry.name);
-    else if (entry.kind === 'retry' || (entry.kind === 'wait' && entry.ended)) open.delete(entry.step);
+    else if (entry.kind === 'retry' || (entry.kind === 'wait' && (entry.ended ?? entry.saved))) open.delete(entry.step);
     else if (entry.kind === 'wait') {
       const earlier = open.get(entry.step);
       if (earlier !== undefined && which === 'all') interrupted.push(earlier);

@@ -2,6 +2,7 @@
 // earlier releases would take an entry of a new kind for the end of a step.
 import type { Follower } from './followers.js';
 import type { Mismatch } from './mismatch.js';
+import type { Reading } from './reading.js';
 
 /** flow.patched() was true for the first time, after `skips` calls that were false. */
 export interface Patch {
@@ -41,6 +42,8 @@ interface Notes {
   readonly abandoned: readonly string[];
   /** By key: a Reading of the input, or the reading of any value in the form of the HTTP agent that has sent it. */
   readonly readings: Readonly<Record<string, unknown>>;
+  /** Replaces the reading in the end of a step, to which a changed schema has added something. */
+  readonly reread: { readonly step: string; readonly reading: Reading };
   /** The replay of a compensated workflow begins. See followers.ts. */
   readonly followers: readonly Follower[];
   /** The replay with the input that was edited in this dead letter begins. The steps in `renews` get new keys. */

@@ -27,6 +27,9 @@ export class Dialogue {
   readonly turns: (Question | Answer)[] = [];
   readonly #instance: Instance;
   readonly #progress = new Progress();
+  /** By the number of a question: how many steps had ended when it was asked. */
+  readonly #askedAfter = new Map<number, number>();
+  #ends = 0;
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -42,7 +45,8 @@ export class Dialogue {
       if (page.length === 0) break;
       for (const { text, at, number } of page) {
         const entry = JSON.parse(text) as Entry;
-        this.#progress.add(entry, at);
+        if (this.#progress.add(entry, at) !== undefined) this.#ends += 1;
+        if (entry.kind === 'wait' && entry.question !== undefined) this.#askedAfter.set(number, this.#ends);
         if (entry.kind === 'wait') this.turns.push(...questionOf(entry, number));
         if (entry.kind === 'message' && entry.messageId !== undefined) this.turns.push(entry as Answer);
       }
@@ -50,19 +54,23 @@ export class Dialogue {
     return this;
   }
 
-  /** The oldest question that can still be answered. Approvals and other events are never among them. */
+  /**
+   * The question that a message answers: the first of those that the code has asked together most recently. An earlier
+   * one may have lost a race. Approvals and other events are never among them.
+   */
   get open(): Question | undefined {
     const { waits } = this.#progress;
     const { events } = this.#progress.messages;
     const now = this.#instance.ports.clock.now();
     return [...waits.values()]
       .filter(({ step, until = Infinity }) => now < until && !events.has(step))
-      .flatMap((wait) => questionOf(wait, wait.number))[0];
+      .flatMap((wait) => questionOf(wait, wait.number))
+      .sort((a, b) => this.#askedAfter.get(b.number)! - this.#askedAfter.get(a.number)!)[0];
   }
 
   /**
    * Records that the caller is shown `question`. Resolves to true if it may still believe an earlier question to be
-   * open: one has closed without its answer, and it has not been shown this one before. A message does not name the
+   * open: one has closed or was put aside without its answer, and it has not been shown this one before. A message does not name the
    * question that it answers.
    */
   async reveal(task: Task, question: Question): Promise<boolean> {

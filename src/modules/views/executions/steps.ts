@@ -19,7 +19,7 @@ export class StepLog {
     this.length += 1;
     switch (entry.kind) {
       case 'wait':
-        if (entry.ended === undefined) this.#wait(entry);
+        if ((entry.ended ?? entry.saved) === undefined) this.#wait(entry);
         return;
       case 'retry':
         this.#retry(entry, storedAt);

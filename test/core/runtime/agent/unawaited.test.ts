@@ -1,4 +1,4 @@
-// A forgotten `await` is reported by name, and correct code stays silent.
+// A forgotten `await` of a wait is reported by name, and correct code stays silent.
 import { type Context, capability, type Flow, type Offer, workflow } from 'muster';
 import { final, offer, outcome, start, useManualWorld, world } from './manual-workflows.js';
 
@@ -24,23 +24,10 @@ async function run(job: Offer) {
 
 it.each<[string, Offer]>([
   ["flow.approval('review') was never awaited", inFlow((flow) => Boolean(flow.approval('review')))],
-  ["flow.all('pages') was never awaited", inFlow((flow) => void flow.all('pages', []))],
   ["inbox.receive('mail') was never awaited", inFlow((flow) => void flow.inbox('mail').receive())],
   ["context.approval('review') was never awaited", inFlow((flow) => void flow.context.approval('review'))],
   ["context.sleep('nap') was never awaited", inHandler((context) => void context.sleep('nap', 10))],
-  ["context.once('load') was never awaited", inHandler((context) => void context.once('load', load))],
-  [
-    "context.handOff('other') was never awaited",
-    inHandler((context) => void context.handOff('other', { reason: 'x' })),
-  ],
   ["or '.catch()' to ignore the outcome", inFlow((flow) => void flow.event('cancel'))],
-  [
-    "flow.step('mail') was never awaited, and has failed: no mailbox",
-    inFlow(async (flow) => {
-      void flow.step('mail', () => Promise.reject(final('no mailbox')));
-      await flow.sleep('later', 60_000);
-    }),
-  ],
 ])('reports: %s', async (warning, job) => {
   const { status, task, log } = await run(job);
   expect(status).toBe('completed');
@@ -76,15 +63,15 @@ it.each<[string, Offer]>([
   expect([task.warnings, world.warnings]).toEqual([undefined, []]);
 });
 
-it('the warning about a failed step does not say that nothing was done', async () => {
-  const { task } = await run(
+it('the error of a step that was not awaited does not say that nothing was done', async () => {
+  const { error } = await run(
     inFlow(async (flow) => {
       void flow.step('pay', () => flow.context.client.submit('receipt', {}, { timeoutMs: -1 }));
       await flow.sleep('later', 60_000);
     }),
   );
-  expect(task.warnings).toEqual([expect.stringContaining('has failed: The task is not valid')]);
-  expect(task.warnings![0]).not.toMatch(/nothing was|send it again/i);
+  expect(error?.message).toContain('The task is not valid');
+  expect(error?.message).not.toMatch(/nothing was|send it again/i);
 });
 
 it('a promise in place of an id is named', async () => {

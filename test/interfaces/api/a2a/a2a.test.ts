@@ -61,7 +61,6 @@ const offers = [
       context.askCaller('size', 'Which size?', { schema: z.int() }),
       flow.event('size'),
     ]);
-    await context.client.workflows.send(context.id, 'caller:size');
     return [size, await context.askCaller('color', 'Which color?')];
   }),
   capability('delegate', { expose }).handle((_, context) =>
@@ -365,7 +364,7 @@ describe('questions', () => {
     expect(await answer(listed, 'no')).toEqual([['no answer', 'no']]);
   });
 
-  it('lets a handler withdraw a question that has lost a race', async () => {
+  it('gives the answer to the next question after one has lost a race', async () => {
     const ann = await as('ann', 'race');
     const { id: taskId } = await send(ann, 'a');
     await client.workflows.send(taskId, 'size', 3);

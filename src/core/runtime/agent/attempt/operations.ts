@@ -21,7 +21,8 @@ interface Moment {
   /** How often it has stopped to wait for anything. */
   readonly turns: number;
   readonly ends: number;
-  readonly waitEnds: number;
+  /** The ends that may have decided a race: those of waits, and of the members of a race. */
+  readonly wins: number;
 }
 
 interface Operation {
@@ -49,7 +50,7 @@ export class Operations {
   readonly #open = new Set<Operation>();
   /** Waits and failures to which nothing had subscribed when they ended. The code may still await them. */
   readonly #ignored: Operation[] = [];
-  #now: Moment = { turns: 0, ends: 0, waitEnds: 0 };
+  #now: Moment = { turns: 0, ends: 0, wins: 0 };
   /** The turn in which the code has received the end of a wait last. */
   #waitEndTurn = -1;
   #isTurnEnding = false;
@@ -112,19 +113,19 @@ export class Operations {
   }
 
   #isOwed({ method, isWait, began, promise }: Operation): boolean {
-    const { turns, waitEnds } = this.#now;
+    const { turns, wins } = this.#now;
     const isNew = began.turns === turns;
     if (isWait) return isNew && this.#waitEndTurn < turns && !LISTENERS.includes(method) && leadsOn(promise);
     if (!promise.isSubscribed || isNew) return true;
-    return !promise.isRaced && began.waitEnds === waitEnds;
+    return !promise.isRaced && began.wins === wins;
   }
 
   /** Returns whether the code gets the outcome. */
   #onEnd(operation: Operation, failure: Operation['failure']): boolean {
     const { isWait, promise } = operation;
-    const { turns, ends, waitEnds } = this.#now;
+    const { turns, ends, wins } = this.#now;
     this.#open.delete(operation);
-    this.#now = { turns, ends: ends + 1, waitEnds: waitEnds + Number(isWait) };
+    this.#now = { turns, ends: ends + 1, wins: wins + Number(isWait || promise.isRaced) };
     if (isWait) this.#waitEndTurn = turns;
     this.#endTurnSoon();
     operation.failure = failure;

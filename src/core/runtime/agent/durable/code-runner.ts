@@ -10,7 +10,6 @@ import { isInternal, type TimedEnd, type WaitEntry } from '../../workflows/histo
 import { encodeNote } from '../../workflows/notes.js';
 import type { Replayed } from '../../workflows/progress/progress.js';
 import { keyOfStep } from '../../workflows/rules.js';
-import { MAX_BYTES, MAX_ENTRIES } from '../../workflows/store.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -23,8 +22,6 @@ import { encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
-/** A saved end is stored twice, so ends are saved only while the history has used less than this share of its limits. */
-const SAVING_SHARE = 0.25;
 /** Precedes the name of a step in the scope of its chunks. */
 export const STEP = 'step ';
 
@@ -146,20 +143,18 @@ export class CodeRunner {
     await this.#deps.finish(step, end, at);
   }
 
-  /**
-   * Stores ends that wait for their positions: see WaitEntry.ended. Large results and saved files need the blob store,
-   * which only the entry of an end can refer to.
-   */
+  /** Stores ends that wait for their positions: see WaitEntry.ended. */
   async save(ends: readonly TimedEnd[]): Promise<void> {
     const { host, history } = this.#deps;
-    const { progress, workflow } = history;
-    if (workflow.entries > MAX_ENTRIES * SAVING_SHARE || workflow.bytes > MAX_BYTES * SAVING_SHARE) return;
+    const { progress } = history;
     const entries = ends.flatMap((ended): WaitEntry[] => {
       const { kind, name, files, undo, at, ms = 0 } = ended;
       const started = progress.waits.get(name);
-      if (kind !== 'step' || files !== undefined || started?.ended !== undefined) return [];
+      if (kind !== 'step' || started?.ended !== undefined) return [];
       const wait = { kind: 'wait', step: name, for: kind, at: at - ms, ...runnerOf(host), undo, ended } as const;
-      return host.client.instance.values.isLarge(JSON.stringify(wait)) ? [] : [wait];
+      if (files === undefined && !host.client.instance.values.isLarge(JSON.stringify(wait))) return [wait];
+      const { output, ...saved } = ended;
+      return [{ ...wait, ended: undefined, saved, output }];
     });
     if (entries.length > 0) await history.append(entries);
   }

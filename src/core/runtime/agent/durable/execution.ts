@@ -179,9 +179,8 @@ export class Execution implements Engine {
     return this.#steps.expose(promise, steps);
   }
 
-  /** The code of a step is not replayed, so it is always at the end of the history. */
   patched(name: string): boolean {
-    return this.#steps.enclosingStep() !== undefined || this.changes.patched(name);
+    return this.changes.patched(name, this.#steps.enclosingStep());
   }
 
   async recordReading(key: string, reading: Reading): Promise<void> {

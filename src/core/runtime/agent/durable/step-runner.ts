@@ -1,6 +1,7 @@
 // Runs the steps of one attempt against the history of its task. #run() lists the stages of a step, and
 // docs/internals/architecture.md has their map.
 
+import { markHandled } from '../../../../base/async/mark-handled.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import { WorkflowChanged } from '../../workflows/errors.js';
 import { byPlace, type Numbered, type StepEntry, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
@@ -124,6 +125,8 @@ export class StepRunner {
   readonly #disturbed = new Set<string>();
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
+  /** See #readAgain(). */
+  #readings: Promise<void> | undefined;
   #lastDelivered: Numbered<StepEntry> | undefined;
 
   constructor(deps: StepRunnerDeps) {
@@ -259,20 +262,36 @@ export class StepRunner {
     // What the history has about an approval counts only for the same question.
     const isCurrent =
       step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
-    this.#changes.onAsked(step.name, isCurrent ? undefined : recorded);
+    this.#changes.onAsked(step.name, within, isCurrent ? undefined : recorded);
     if (this.#changes.isComparing && this.#deps.isOver()) return this.halt();
 
     const ended = this.#expectEnd(step, within);
     if (recorded !== undefined && isCurrent) {
-      this.#deliveries.offer(recorded);
+      this.#deliveries.offer(this.#readAgain(step, recorded));
       return ended;
     }
     this.#changes.onOpen(step.name);
     if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update') this.#resume(step, wait);
     else if (wait?.ended !== undefined && this.#trial === undefined) this.#resumeEnded(wait.at, wait.ended);
-    // The step around a nested one is running, so neither changed code nor a pause holds it back.
-    else this.#admit(step, within === undefined ? 'examine' : 'hand-over');
+    else if (within === undefined) this.#admit(step, 'examine');
+    else this.#admitNested(step, within);
     return ended;
+  }
+
+  /** The step around it is running, so a pause does not hold it back. */
+  #admitNested(step: Step, within: string): void {
+    const start = (): void => this.#admit(step, 'hand-over');
+    this.#changes.examineNested(step.name, within, start, () => this.#nested.abandon(within));
+  }
+
+  /** A schema may have gained a default since the step ended. No later step starts before its first value is stored. */
+  #readAgain(step: Step, recorded: Numbered<StepEntry>): Numbered<StepEntry> {
+    const reading = step.readingOf?.(recorded);
+    if (reading === undefined) return recorded;
+    const stored = this.#history.append([encodeNote('reread', { step: step.name, reading })]);
+    this.#readings = markHandled(stored);
+    this.#track(this.#starting, () => stored);
+    return { ...recorded, reading };
   }
 
   /** Fails the attempt if the history has another kind of step under the name, or a library forbids the nesting. */
@@ -353,7 +372,8 @@ export class StepRunner {
       if (step.kind === 'update') return this.#update(step);
       return this.#waits.start(step);
     };
-    this.#track(this.#starting, start);
+    const stored = step.kind === 'step' ? this.#readings : undefined;
+    this.#track(this.#starting, () => stored?.then(start) ?? start());
   }
 
   #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {

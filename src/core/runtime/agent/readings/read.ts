@@ -84,7 +84,7 @@ export function stepReader<T>(
     readingOf(entry: StepEntry): Reading | undefined {
       const stored = variationOf(schema) === 'none' ? undefined : storedIn(entry);
       try {
-        return stored && readStored(schema, stored.value, what).reading;
+        return stored && readStored(schema, stored.value, what, entry.reading).reading;
       } catch {
         // read() throws this error to the code.
         return undefined;

@@ -51,6 +51,8 @@ export class Workspace {
   #baseline: Promise<void> | undefined;
   /** The recorded steps whose files are not applied yet, in the order in which the code sees them. */
   readonly #pending = new Map<string, Prepared>();
+  /** The same for ends that were saved before they had a position, by step. */
+  readonly #unplaced = new Map<string, readonly Loaded[]>();
   readonly #loaded = new Map<string, Promise<Loaded>>();
   readonly #applied = new Set<string>();
   /** Recorded paths of the workspace that do not exist on this agent. */
@@ -110,11 +112,13 @@ export class Workspace {
   }
 
   /** Downloads the files of recorded steps. Call it before the code receives their results. */
-  async prepare({ steps }: Progress, task = this.#host.id): Promise<void> {
+  async prepare({ steps, waits }: Progress, task = this.#host.id): Promise<void> {
     // The record of a step includes the changes of the steps inside it.
     const own = [...steps.values()].filter(({ files, within = '' }) => files !== undefined && !steps.has(within));
     for (const step of own.sort(byPlace))
       this.#pending.set(step.name, { step, changes: await this.#prepare(step.files!, task) });
+    for (const { ended } of waits.values())
+      if (ended?.files !== undefined) this.#unplaced.set(ended.name, await this.#prepare(ended.files, task));
   }
 
   /**
@@ -122,6 +126,12 @@ export class Workspace {
    * ones, whose files belong to the step around them. Without `reached`, all steps count as earlier.
    */
   reach(reached?: Numbered<StepEntry>): void {
+    this.#reachPlaced(reached);
+    for (const [name, changes] of this.#unplaced)
+      if (name === (reached?.name ?? name) && this.#unplaced.delete(name)) this.#apply(changes);
+  }
+
+  #reachPlaced(reached: Numbered<StepEntry> | undefined): void {
     for (const [name, { step, changes }] of this.#pending) {
       if (reached !== undefined && byPlace(step, reached) > 0) return;
       // The step was dropped, and has ended again.

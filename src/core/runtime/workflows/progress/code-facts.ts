@@ -14,6 +14,8 @@ export class CodeFacts {
   patches: readonly Numbered<Patch>[] = [];
   /** By step. */
   readonly mismatches = new Map<string, Mismatch['kind']>();
+  /** The steps that were reported as unreached, until the code declares a patch or continues with a new step. */
+  readonly missed = new Set<string>();
   /** The step before which the workflow is held, until any step ends. */
   heldAt: string | undefined;
   /** See Notes.readings. */
@@ -24,6 +26,8 @@ export class CodeFacts {
     if (kind === 'holder' || kind === 'handsOff') this.isShared = true;
     if (kind === 'patch') this.patches = [...this.patches, { ...value, number }];
     if (kind === 'mismatches') for (const mismatch of value) this.mismatches.set(mismatch.step, mismatch.kind);
+    if (kind === 'mismatches') for (const { kind, step } of value) if (kind === 'unreached') this.missed.add(step);
+    if (kind === 'patch') this.missed.clear();
     if (kind === 'heldAt') this.heldAt = value;
     if (kind === 'readings') for (const [key, reading] of Object.entries(value)) this.readings.set(key, reading);
   }

@@ -12,6 +12,7 @@ import {
   placeOf,
   type RetryEntry,
   type StepEntry,
+  type TimedEnd,
   type WaitEntry,
 } from '../history.js';
 import { decodeNotes, type Note } from '../notes.js';
@@ -26,6 +27,12 @@ import { Repeats } from './repeats.js';
 export type Replayed = Pick<Progress, 'steps' | 'waits'>;
 
 /** The current state of a history. */
+/** See WaitEntry.saved. A reader that does not load large values sees the reference in the end. */
+function withEnd(wait: WaitEntry): WaitEntry {
+  const { saved, output, output_blob } = wait;
+  return saved === undefined ? wait : { ...wait, ended: { ...saved, output, output_blob } as TimedEnd };
+}
+
 export class Progress {
   /** Steps that ended, by name, in the order of the history. */
   readonly steps = new Map<string, Numbered<StepEntry>>();
@@ -74,13 +81,14 @@ export class Progress {
     if (entry.kind !== 'message' && 'untrusted' in entry) this.untrusted ??= entry.untrusted;
     switch (entry.kind) {
       case 'wait':
+        if (!entry.nested) this.#onBegun(entry.step);
         this.compensation.onContinued();
         this.compensation.followers.delete(entry.step);
         this.#changes(entry.step);
         this.lastWaitAt = number;
         if (this.steps.delete(entry.step)) this.#completions = undefined;
         this.halted.delete(entry.step);
-        this.waits.set(entry.step, extended(entry, { number }));
+        this.waits.set(entry.step, extended(withEnd(entry), { number }));
         this.code.owners.add(entry.step, entry.for);
         if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
         if (entry.identity !== undefined) this.code.starts.set(entry.step, this.waits.get(entry.step)!);
@@ -150,6 +158,7 @@ export class Progress {
       case 'change':
         return undefined;
       default:
+        if (entry.within === undefined) this.#onBegun(entry.name);
         if (this.repeats.isAdvance(entry)) this.times.advancedAt = Math.max(entry.at ?? 0, storedAt);
         this.times.progressedAt = entry.error === undefined ? this.times.advancedAt : 0;
         this.compensation.onContinued();
@@ -229,6 +238,10 @@ export class Progress {
     return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
+  #onBegun(name: string): void {
+    if (this.code.missed.size > 0 && !this.knows(name)) this.code.missed.clear();
+  }
+
   #note(note: Note, number: number): void {
     const { kind, value } = note;
     const { code, compensation, repeats } = this;
@@ -242,6 +255,12 @@ export class Progress {
       case 'rejected':
         this.messages.rejections.set(value.step, value.why);
         break;
+      case 'reread': {
+        const step = this.steps.get(value.step);
+        if (step !== undefined) this.steps.set(value.step, { ...step, reading: value.reading });
+        this.#completions = undefined;
+        break;
+      }
       case 'abandoned':
         repeats.abandoned = value;
         break;

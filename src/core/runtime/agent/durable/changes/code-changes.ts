@@ -53,8 +53,11 @@ export class CodeChanges {
   }
 
   /** See Flow.patched. */
-  patched(name: string): boolean {
-    return this.#comparison!.patches.applies(name);
+  patched(name: string, within: string | undefined): boolean {
+    if (within === undefined) return this.#comparison!.patches.applies(name);
+    // The code of a step is not replayed, so it is always at the end of the history.
+    this.#comparison?.nested?.release(within);
+    return true;
   }
 
   /** Whether a step that is about to start may come from changed code. */
@@ -71,8 +74,15 @@ export class CodeChanges {
     });
   }
 
+  /** See Comparison.admitNested. */
+  examineNested(name: string, within: string, next: () => void, abandon: () => void): void {
+    if (this.#comparison === undefined) next();
+    else this.#comparison.admitNested(name, within, next, abandon);
+  }
+
   /** It may abort the attempt. `superseded`: the recorded decision of an approval whose question has changed. */
-  onAsked(name: string, superseded: Numbered<StepEntry> | undefined): void {
+  onAsked(name: string, within: string | undefined, superseded: Numbered<StepEntry> | undefined): void {
+    if (within !== undefined) this.#comparison?.nested?.onAsked(name, within);
     this.#comparison?.onAsked(name);
     if (superseded !== undefined) this.#comparison?.onAskedAgain(superseded);
   }

@@ -12,6 +12,7 @@ import type { Trial } from '../trial.js';
 import { Fit, type ResumedFit } from './fit.js';
 import { landmarksOf } from './frontier.js';
 import { Mismatches } from './mismatches.js';
+import { NestedEffects } from './nested-effects.js';
 import { Patches } from './patches.js';
 
 export interface ComparisonDeps {
@@ -34,6 +35,7 @@ export interface ComparisonDeps {
 export class Comparison {
   readonly fit: Fit;
   readonly patches: Patches;
+  readonly nested: NestedEffects | undefined;
   readonly #deps: ComparisonDeps;
   readonly #mismatches: Mismatches;
   #isHeld = false;
@@ -50,6 +52,7 @@ export class Comparison {
       ...known,
       clock: host.client.instance.ports.clock,
       hold: isStrict || trial !== undefined ? hold : undefined,
+      isStrict,
       resumed,
       roles,
       stallMs: trial?.stallMs,
@@ -58,8 +61,13 @@ export class Comparison {
     this.patches = new Patches({
       ...known,
       capability,
-      record: (patch) => void history.append([encodeNote('patch', patch)]).catch(onError),
+      record: (patch) => {
+        this.fit.onPatched();
+        history.append([encodeNote('patch', patch)]).catch(onError);
+      },
     });
+    const seesNested = isStrict && resumed === undefined && trial === undefined;
+    this.nested = seesNested ? new NestedEffects(progress, host.client.instance.ports.clock) : undefined;
   }
 
   /** A held attempt must leave `doing` as it found it, or the earlier code would not recognize its interrupted steps. */
@@ -103,6 +111,16 @@ export class Comparison {
     else this.fit.readmit(name, start);
   }
 
+  /** admit() for a step inside another. `abandon`: the step around it will not continue in this attempt. */
+  admitNested(name: string, within: string, start: () => void, abandon: () => void): void {
+    if (this.nested === undefined) return void start();
+    this.nested.admit(name, within, start, (unreached) => {
+      abandon();
+      if (!this.#deps.host.signal.aborted)
+        this.#deps.fail(this.#mismatches.hold([{ kind: 'behind', step: name }], unreached));
+    });
+  }
+
   onDelivered(step: Numbered<StepEntry>): void {
     this.patches.onDelivered(step);
     this.fit.onDelivered(step);
@@ -112,7 +130,7 @@ export class Comparison {
     const { history, isStrict, trial, fail } = this.#deps;
     this.#isHeld ||= isHeld;
     if (trial !== undefined) trial.onMismatches(found, isStrict);
-    else if (isHeld) fail(this.#mismatches.hold(found, this.fit.next()?.name));
+    else if (isHeld) fail(this.#mismatches.hold(found, (this.fit.next() ?? this.fit.missed())?.name));
     else {
       // A repeated turn finds them again.
       const fresh = found.filter(({ step }) => !history.progress.code.mismatches.has(step));

@@ -7,6 +7,9 @@
 //   - the code stalls or ends first, or receives the end of that step first;
 //   - the history shows that code began later than this step would have, so that write would have named it in `doing`.
 //
+// In a strict workflow, a new step is also a suspect if the code has passed a recorded effect without reaching it, since
+// it may be that effect under another name. A new patch declares that it is not.
+//
 // Invariant: unchanged code is never reported, as long as it awaits only steps.
 import { isDeepStrictEqual } from 'node:util';
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
@@ -30,6 +33,7 @@ export interface FitDeps {
   readonly doing: StoredWorkflow['doing'];
   /** Set if a suspect must not start before its verdict. The returned function ends the hold on the attempt. */
   readonly hold: (() => Cancel) | undefined;
+  readonly isStrict: boolean;
   readonly stallMs?: number | undefined;
   /** `isHeld`: steps among them have not started. They start afterwards, unless the call stops this object. */
   readonly onFound: (found: readonly Mismatch[], isHeld: boolean) => void;
@@ -77,6 +81,7 @@ export class Fit {
   readonly #openBehind = new Set<string>();
   /** The repeated steps that the code has reached. Later completions are withheld until they end. */
   readonly #repeating = new Set<string>();
+  readonly #reported = new Set<string>();
   /** Such a history lacks the steps of `context`. */
   readonly #isFormat1: boolean;
   #place = 0;
@@ -86,6 +91,7 @@ export class Fit {
   #cancelStall: Cancel | undefined;
   #release: Cancel | undefined;
   #lastProgress: FitProgress | undefined;
+  #isPatched: boolean;
   #isStopped = false;
 
   constructor(deps: FitDeps) {
@@ -93,6 +99,8 @@ export class Fit {
     const { landmarks, doing } = resumed ?? deps;
     this.#deps = { ...deps, doing };
     this.#isFormat1 = landmarks[0]?.beganAt === 0;
+    const patchedAt = progress.code.patches.at(-1)?.number ?? 0;
+    this.#isPatched = patchedAt > 0 && landmarks.every(({ place }) => place < patchedAt);
     const ordinary = ordinaryOf(landmarks, progress);
     for (const { name, place } of ordinary) this.#places.set(name, place);
     this.#frontier = new Frontier(
@@ -138,6 +146,21 @@ export class Fit {
     return undefined;
   }
 
+  /** The first recorded effect that the code has passed without reaching it, if that holds new steps. */
+  missed(place = this.#place): Landmark | undefined {
+    if (!this.#deps.isStrict) return undefined;
+    for (const landmark of this.#frontier.unreached) {
+      if (landmark.place > place) break;
+      if (isEffect(landmark, this.#deps.progress)) return landmark;
+    }
+    return undefined;
+  }
+
+  /** The code has declared a change that the history does not know yet. */
+  onPatched(): void {
+    this.#isPatched = true;
+  }
+
   get hasSuspects(): boolean {
     return this.#suspects.size > 0;
   }
@@ -168,7 +191,12 @@ export class Fit {
     const { progress, roles, doing } = this.#deps;
     const isExempt = roles.of(name) === 'bookkeeping' || (this.#isFormat1 && isInternal(name));
     const isNew = !progress.knows(name) && !Object.hasOwn(doing, name) && !isExempt;
-    return isNew && !this.#isStopped && this.#frontier.extendsBeyond(this.#place);
+    return isNew && !this.#isStopped && this.#owes(this.#place);
+  }
+
+  /** Whether a step that begins at this place has to wait for the code to reach more of the history. */
+  #owes(place: number): boolean {
+    return this.#frontier.extendsBeyond(place) || this.missed(place) !== undefined;
   }
 
   /** Whether the step is a suspect that must not start yet. */
@@ -179,6 +207,7 @@ export class Fit {
   /** Calls `start` when a step that has not ended may start. Call it after onAsked(). */
   admit(name: string, start: () => void): void {
     const { hold } = this.#deps;
+    if (this.#isPatched && this.doubts(name)) this.#pass(this.unreached.filter(({ place }) => place <= this.#place));
     if (!this.doubts(name)) return void start();
     if (this.#astray !== undefined) {
       this.#astray.add(name);
@@ -228,8 +257,16 @@ export class Fit {
     const isBlocked = [...askedAgain.keys()].some((name) => waits.has(name));
     // The code may reach the later ones after the wait.
     const mayContinue = !hasReturned && (isBlocked || this.#openBehind.size + (this.#astray?.size ?? 0) > 0);
-    const passed = this.unreached.filter(({ place }) => !mayContinue || place < this.#furthest);
-    for (const { name } of passed) this.#frontier.reach(name);
+    this.#pass(this.unreached.filter(({ place }) => !mayContinue || place < this.#furthest));
+  }
+
+  /** Reports steps as unreached. An effect stays owed, unless a patch explains its absence. */
+  #pass(landmarks: readonly Landmark[]): void {
+    const { isStrict, progress } = this.#deps;
+    for (const landmark of landmarks)
+      if (!isStrict || this.#isPatched || !isEffect(landmark, progress)) this.#frontier.reach(landmark.name);
+    const passed = landmarks.filter(({ name }) => !this.#reported.has(name) && !progress.code.missed.has(name));
+    for (const { name } of passed) this.#reported.add(name);
     if (passed.length > 0)
       this.#deps.onFound(
         passed.map(({ name }) => ({ kind: 'unreached', step: name })),
@@ -288,9 +325,9 @@ export class Fit {
   /** Clears the suspects without which the code has reached the rest of the history. The latest are cleared first. */
   #review(): void {
     const last = [...this.#suspects.values()].at(-1);
-    if (last !== undefined && !this.#frontier.extendsBeyond(last.place))
+    if (last !== undefined && !this.#owes(last.place))
       for (const [name, { place, start }] of this.#suspects) {
-        if (this.#frontier.extendsBeyond(place)) continue;
+        if (this.#owes(place)) continue;
         this.#suspects.delete(name);
         start?.();
       }
@@ -307,9 +344,18 @@ export class Fit {
   }
 }
 
-/** Those that have not been reported. */
-export const ordinaryOf = (landmarks: readonly Landmark[], { code }: Progress): Landmark[] =>
-  landmarks.filter(({ name }) => !code.mismatches.has(name));
+/** Those that have not been reported, or that are effects without which the code has not continued yet. */
+export const ordinaryOf = (landmarks: readonly Landmark[], progress: Progress): Landmark[] =>
+  landmarks.filter(
+    (each) =>
+      !progress.code.mismatches.has(each.name) || (progress.code.missed.has(each.name) && isEffect(each, progress)),
+  );
+
+/** Whether a step of the application has taken effect, or has submitted its task. */
+const isEffect = ({ name, kind, hasResult }: Landmark, progress: Progress): boolean =>
+  (kind === 'task' ? hasResult || progress.waits.has(name) : kind === 'step' && hasResult) &&
+  progress.roleOf(name) === 'application' &&
+  (!isInternal(name) || /^#(once |tasks?:)/.test(name));
 
 /**
  * The landmarks that unchanged code reaches. A repeated step starts anyway. `muster/ai` has its own rules for calls
