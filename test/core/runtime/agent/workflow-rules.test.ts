@@ -585,8 +585,7 @@ describe('the history', () => {
       capability('slow').handle((_, context) => context.sleep('long', 30 * DAY)),
       capability('transfer').handle((to) => paid.push(to)),
       workflow('pay', async (to, flow) => {
-        void flow.task('audit', 'slow');
-        await flow.task('transfer', 'transfer', to);
+        await Promise.race([flow.task('audit', 'slow'), flow.task('transfer', 'transfer', to)]);
         return flow.step('note', () => to);
       }),
     );

@@ -92,7 +92,11 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
     if (attempts.has(context)) {
       const run = recording.runs.push(seen) - 1;
       const { workflows } = context.client.instance.ports;
-      void workflows.find(context.id).then((found) => Object.assign(recording.beganAfter, { [run]: found?.entries }));
+      void workflows.find(context.id).then(
+        (found) => Object.assign(recording.beganAfter, { [run]: found?.entries }),
+        // A fault may have closed the connection of this agent.
+        (error) => (process.isInterrupted ? undefined : Promise.reject(error)),
+      );
     }
     return execute(program, perform, (name, text) => {
       // The waiting steps of a handler reject when its attempt ends.
