@@ -132,11 +132,11 @@ const withoutIncidental = (options: Options): Options =>
 
 /**
  * Whether Muster may add an idempotency key, which makes a crash between the write and its record harmless. In a run,
- * the key would name the task. In a step, it would make the task look like that of the step itself.
+ * the key would name the task. A task that has a key and the name of a step would pass for a subtask.
  */
 function acceptsKey({ key, returns }: Write, options: Options | undefined, calls: HandlerCalls): boolean {
   if (key === undefined || options === undefined) return false;
-  return returns === undefined || (calls.step ?? options.after ?? options.id) === undefined;
+  return returns === undefined || (calls.step ?? options.step ?? options.after ?? options.id) === undefined;
 }
 
 async function callWithKey(write: Write, method: Method, args: readonly unknown[], key: string): Promise<unknown> {

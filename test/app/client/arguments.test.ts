@@ -12,7 +12,7 @@ const failureOf = async (call: Call, args: unknown[]): Promise<string> =>
 function methodsOf(owner: object, prefix = ''): [string, Call][] {
   const names = new Set([...Object.keys(owner), ...Object.getOwnPropertyNames(Object.getPrototypeOf(owner))]);
   return [...names].flatMap((name): [string, Call][] => {
-    if (name in {} || ['instance', 'callerContext'].includes(name)) return [];
+    if (name in {} || ['instance', 'callerContext', 'direct'].includes(name)) return [];
     const member = Reflect.get(owner, name);
     if (typeof member === 'function') return [[prefix + name, member.bind(owner)]];
     return typeof member === 'object' && prefix === '' ? methodsOf(member, `${name}.`) : [];

@@ -165,7 +165,9 @@ describe('marked work', () => {
     const codes = await whileMarked(async (context) => {
       const used = which === 'its own' ? context.client : client;
       const features = membersOf(used)
-        .filter(([name, { get }]) => get !== undefined && !['identity', 'instance', 'callerContext'].includes(name))
+        .filter(
+          ([name, { get }]) => get !== undefined && !['identity', 'instance', 'callerContext', 'direct'].includes(name),
+        )
         .map(([name]): [string, object] => [name, used[name as keyof Client] as object]);
       const found: Record<string, unknown> = {};
       for (const [name, object] of [['client', used], ['session', used.sessions.at('s')], ...features] as const)
