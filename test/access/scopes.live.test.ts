@@ -316,6 +316,35 @@ describe('a submission', () => {
   });
 });
 
+describe('an idempotency key', () => {
+  const headers = (who: Who, key: string) => ({ ...headersOf(who), 'idempotency-key': key });
+  const submitWith = async (who: Who, key: string, fields = {}) =>
+    (await http.ask('POST /api/v1/tasks', { headers: headers(who, key), body: { capability: 'echo', ...fields } })).body
+      .id;
+
+  it("names one task for all of a tenant's credentials and the SDK, and another for other tenants", async () => {
+    const id = await submitWith('bits', 'order-7');
+    expect(await submitWith('backend', 'order-7')).toBe(id);
+    expect(await submitWith('both', 'order-7', { tenant: 'bits' })).toBe(id);
+    expect(await submitWith('acme', 'order-7')).not.toBe(id);
+  });
+
+  it("never gives a tenant an operator's task", async () => {
+    const { id } = await fleet.client.submit('echo', {}, { idempotencyKey: 'order-8' });
+    expect(await tenantOf({ id: await submitWith('bits', 'order-8') })).toBe('bits');
+    expect(await tenantOf({ id })).toBeUndefined();
+  });
+
+  it('finds the task that release 0.6.0 stored for these credentials', async () => {
+    const principal: Principal = { id: 'ann', kind: 'token', roles: ['operator'] };
+    const { sharesTaskKeys, ...earlier } = originOf({ principal, traceparent: '' });
+    const submitAs = (origin: ReturnType<typeof originOf>) =>
+      fleet.client.onBehalfOf(origin).submit('echo', {}, { idempotencyKey: 'order-9' });
+    const { id } = await submitAs(earlier);
+    expect((await submitAs({ ...earlier, sharesTaskKeys })).id).toBe(id);
+  });
+});
+
 describe('one subject with a token for each of two tenants', () => {
   it('has separate idempotency keys and guest tasks', async () => {
     const principalOf = (tenant: string): Principal => ({

@@ -14,6 +14,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   renew_keys: /parameters, renew_keys, default was/,
   'tree=False': /\.cancel, parameters, tree, default was/,
   hasRival: /ModelRecord\.prompt\.hasRival is gone/,
+  'agent.schema_unenforced': /agent\.schema_unenforced/,
   drain: /AgentOptions\.drain is gone/,
   // A union that contains Client is then compared with its other members.
   'client.instance':

@@ -8,6 +8,18 @@ export const isObject = (value: unknown): value is Schema =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 export const isSchema = (value: unknown): boolean => isObject(value) || typeof value === 'boolean';
 
+/** Those of 2020-12, and the annotations of OpenAPI. */
+export const KEYWORDS: readonly string[] = `
+  $id $ref $defs $anchor $dynamicRef $dynamicAnchor $comment $vocabulary definitions
+  type enum const format pattern minLength maxLength minimum maximum exclusiveMinimum exclusiveMaximum multipleOf
+  items prefixItems contains minContains maxContains minItems maxItems uniqueItems unevaluatedItems
+  properties patternProperties additionalProperties unevaluatedProperties propertyNames minProperties maxProperties
+  required dependentRequired dependentSchemas allOf anyOf oneOf not if then else
+  title description default examples deprecated readOnly writeOnly contentEncoding contentMediaType contentSchema
+  components discriminator example externalDocs xml`
+  .trim()
+  .split(/\s+/);
+
 const HOLDS_ONE =
   /^(items|contains|not|if|then|else|propertyNames|additionalProperties|unevaluated(Items|Properties))$/;
 const HOLDS_LIST = /^(prefixItems|(any|one|all)Of)$/;

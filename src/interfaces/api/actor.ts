@@ -31,9 +31,8 @@ export function namedAgent({ 'muster-agent': agent }: Headers): string | undefin
 }
 
 /**
- * The origin of the tasks that this caller submits. Idempotency keys are scoped per caller, except that `local` callers
- * share one scope with the SDK and the CLI. An operator who acts for an agent uses its name, but remains a person in
- * the journal.
+ * The origin of the tasks that this caller submits. An operator who acts for an agent uses its name, but remains a
+ * person in the journal.
  */
 export function originOf(call: { principal: Principal; traceparent: string; headers?: Headers }): Origin {
   const { principal, traceparent, headers = {} } = call;
@@ -52,7 +51,14 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   const author = agent ?? authorOf(principal);
   // One subject may hold a token for each of several tenants.
   const caller = [callerOf(principal), ...(principal.scope?.tenants?.toSorted() ?? [])].join(' ');
-  return { ...place, caller, author, isAgent: isOnly(principal, 'agent'), scope: principal.scope };
+  return {
+    ...place,
+    caller,
+    sharesTaskKeys: true,
+    author,
+    isAgent: isOnly(principal, 'agent'),
+    scope: principal.scope,
+  };
 }
 
 /** What the headers say about the work for which an agent calls. A tenant's credentials always call for that tenant. */

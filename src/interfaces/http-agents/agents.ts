@@ -20,8 +20,8 @@ import type { Held } from '../../core/queue/locks/store.js';
 import { storedCard } from '../../core/queue/registry/card.js';
 import { type AgentRecord, agentCard, isReplica } from '../../core/queue/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../core/queue/registry/errors.js';
+import { requireEnforceable } from '../../core/queue/registry/input-schemas.js';
 import { findAgent } from '../../core/queue/registry/manage.js';
-import { reportUnenforced } from '../../core/queue/registry/unenforced.js';
 import { failedWith, reportedFailure } from '../../core/queue/tasks/attempts/settle.js';
 import { settleFor, settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { storeWarning } from '../../core/queue/tasks/attempts/warnings.js';
@@ -110,6 +110,7 @@ export class HttpAgents {
     const { ports, emitter } = this.#instance;
     // Validated before queues are declared.
     const given = storedCard(validate(agentCard, card, 'The agent card'));
+    requireEnforceable(given);
     const checked = { ...given, lease_ms: shortLeaseMs, stuck_slots: undefined };
     const { agent_id: id } = checked;
     const capabilities = checked.capabilities.map(({ name }) => name);
@@ -136,7 +137,6 @@ export class HttpAgents {
     bindReturns(this.#instance, agent.agent_id, capabilities, 'once');
     if (agent.instance !== instance)
       emitter.emit('agent.joined', { agent: agent.agent_id, instance: agent.instance, capabilities });
-    reportUnenforced(emitter, agent);
     return agent;
   }
 

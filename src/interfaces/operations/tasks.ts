@@ -167,7 +167,7 @@ const sendTask = operation({
   answer: 'The task was stored.',
   creates: { location: '/api/v1/tasks/{id}', locationMeans: 'The path of the task.' },
   idempotency:
-    'Repeating a request with the same key and body returns the same task. Reusing the key with a different body is rejected. Keys are scoped to the caller.',
+    'Repeating a request with the same key and body returns the same task. Reusing the key with a different body is rejected. Each tenant has one set of keys.',
   errors: [
     'IDEMPOTENCY_CONFLICT',
     'SUBMISSION_IN_PROGRESS',

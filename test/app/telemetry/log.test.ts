@@ -247,7 +247,6 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'agent.health',
       'agent.joining',
       'agent.replaced',
-      'agent.schema_unenforced',
       'agent.stale',
       'agent.stalled',
       'archive.skipped',

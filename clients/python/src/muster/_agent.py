@@ -131,7 +131,9 @@ class Agent(Listeners):
         self.id = id
         self._concurrency = concurrency
         self._drain_timeout = _default_drain() if drain_timeout is _DRAIN_SECONDS else seconds(drain_timeout)
-        self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
+        self._card = present(
+            agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata, validates_input=True
+        )
         self._card.update(present(release=release or _setting("MUSTER_RELEASE") or None))
         self._card["request_delivery"] = "claim"
         self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))

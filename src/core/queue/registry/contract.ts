@@ -89,6 +89,9 @@ export const agentCard = z.looseObject({
     description:
       'A bus-only agent must set it to true, and run a task only after a manager has accepted its `task.started`.',
   }),
+  validates_input: z.boolean().optional().meta({
+    description: 'The agent checks its input, so its schemas may have keywords that Muster cannot apply.',
+  }),
   strict_events: z.boolean().optional().meta({
     description:
       'If true, the request events of an HTTP or bus-only agent have all fields, a UUID as `event_id` and an integer `timeout_seconds`.',

@@ -27,16 +27,6 @@ export const registryEvents = {
     level: 'info',
     message: (e) => `agent ${e.agent} left (${e.reason})`,
   }),
-  /** An agent registered an input schema with faulty keywords. See docs/reference/input-limits.md. */
-  'agent.schema_unenforced': event<{
-    readonly agent: string;
-    readonly capability: string;
-    readonly keywords: readonly string[];
-  }>({
-    level: 'warn',
-    message: (e) =>
-      `the input schema of ${e.capability} is only partly enforced, because ${e.keywords.join(', ')} cannot be used. Correct the card of agent ${e.agent}`,
-  }),
   /** This process is stopping because another joined with the same agent id. */
   'agent.replaced': event<{ readonly agent: string; readonly instance: string; readonly by: string }>({
     level: 'warn',

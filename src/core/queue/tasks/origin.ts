@@ -21,8 +21,10 @@ export interface Origin {
   readonly payer?: string | undefined;
   /** The HTTP caller that requests name as their `source_agent`. */
   readonly source?: string;
-  /** Scopes idempotency keys to an HTTP caller. Unset for SDK clients, which share one scope. */
+  /** Scopes idempotency keys to an HTTP caller or a trigger. Unset for SDK clients, which share one scope. */
   readonly caller?: string;
+  /** `caller` stands for credentials. The keys of its tasks are those of their tenant, whoever retries a submission. */
+  readonly sharesTaskKeys?: true;
   /**
    * The name of an authenticated HTTP caller in sessions, votes and threads: its agent, or its credentials. Unset for
    * SDK clients.

@@ -5,7 +5,6 @@ import { colocatedId, globalNeed, type PlacedTask, spreadId } from '../../../bas
 import type { Names } from '../../../base/time/clock.js';
 import type { Partitioning } from '../../stores.js';
 import type { Origin } from './origin.js';
-import { runIdOfKey } from './prepare.js';
 
 export interface PlacementDeps {
   readonly names: Names;
@@ -15,15 +14,12 @@ export interface PlacementDeps {
   readonly isTenantLimited: (tenant: string) => Promise<boolean>;
 }
 
-/** The id of a new run. If the run may be in any partition, the id encodes the partition. */
+/** The id of a new run without an idempotency key. If the run may be in any partition, the id encodes the partition. */
 export function newRunId(
   { names, partitions, spreads }: PlacementDeps,
   tasks: readonly PlacedTask[],
-  { hops = 0, root, caller }: Origin,
-  key: string | undefined,
+  { hops = 0, root }: Origin,
 ): string {
-  // A key must always map to the same partition, even if partitions are added.
-  if (key !== undefined) return runIdOfKey(key, caller);
   const id = names.runId();
   if (partitions === undefined) return id;
   // Handlers wait for the tasks they submit, and a script sees only one partition, usually the root's.

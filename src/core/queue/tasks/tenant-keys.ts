@@ -5,7 +5,7 @@ import { pathOf } from './lineage.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
 import type { NewTaskStore, TaskListing, TaskLookup } from './store.js';
-import { type Owned, storedName } from './tenant-names.js';
+import { newName, type Owned, storedName } from './tenant-names.js';
 import { digestOfKey } from './unique.js';
 
 type Tasks = NewTaskStore & TaskListing & TaskLookup;
@@ -21,15 +21,27 @@ export async function findOwner(tasks: Tasks, id: string): Promise<Owned | undef
   return task ?? (other === undefined ? undefined : (await tasks.findTreeTasks([other]))[0]);
 }
 
-/** The keys of steps begin with the id of their task, and those of a tenant's credentials are theirs alone. */
-export const mayCollide = (key: string | undefined, { tenant }: Owned, origin: Origin): key is string =>
-  key !== undefined &&
-  tenant !== undefined &&
-  origin.scope?.tenants?.length !== 1 &&
-  !pathOf(origin).includes(key.split('/', 1)[0]!);
+/** The keys of steps begin with the id of their task. */
+export const mayCollide = (key: string, { tenant }: Owned, origin: Origin): boolean =>
+  tenant !== undefined && !pathOf(origin).includes(key.split('/', 1)[0]!);
 
-export const storedIdempotencyKey = (tasks: Tasks, key: string, owner: Owned, origin: Origin): Promise<string> =>
-  storedName('idempotency key', key, owner, (stored) => findOwner(tasks, runIdOfKey(stored, origin.caller)));
+/** The id of the task or run with this idempotency key. Each tenant has one set of keys. */
+export async function idOfSubmission(tasks: Tasks, key: string, owner: Owned, origin: Origin): Promise<string> {
+  const { caller, scope, sharesTaskKeys } = origin;
+  const isSeparate = mayCollide(key, owner, origin);
+  const idFor = async (of: string | undefined): Promise<string> => {
+    const find = (stored: string) => findOwner(tasks, runIdOfKey(stored, of));
+    return runIdOfKey(isSeparate ? await storedName('idempotency key', key, owner, find) : key, of);
+  };
+  if (sharesTaskKeys !== true) return idFor(caller);
+  // Up to release 0.6, each set of credentials had its own keys.
+  const stored = scope?.tenants?.length === 1 ? runIdOfKey(key, caller) : await idFor(caller);
+  if ((await findOwner(tasks, stored)) !== undefined) return stored;
+  // A tenant's credentials must not find a task without a tenant.
+  return scope?.tenants === undefined
+    ? idFor(undefined)
+    : runIdOfKey(isSeparate ? newName('idempotency key', key, owner) : key);
+}
 
 type Keyed = Pick<SingleTaskSpec, 'capability' | 'tenant' | 'unique' | 'order_key'>;
 

@@ -5,11 +5,12 @@ import { isGarbled } from '../../../base/bus/codec.js';
 import { PROPERTIES } from '../../../base/bus/original.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
+import { closest } from '../../../base/validation/closest.js';
 import { validate } from '../../../base/validation/validate.js';
 import { tenantPassedOn } from '../../../core/queue/events/topics.js';
 import { withKeysOf } from '../../../core/queue/tasks/confine.js';
 import { isForeign, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
-import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
+import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf, valueAt } from '../patterns/template.js';
 import { timesOfCeleryTask } from './celery.js';
 import { type EventTrigger, type Plan, type QueueMessage, recipient, timedTask } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
@@ -90,11 +91,21 @@ function scopeOf({ id, type, event, message }: Arrival): Scope {
 const emptyIn = (template: string, scope: Scope): string | undefined =>
   [...expressionsIn(template)].map((text) => `\${${text}}`).find((one) => textOf(fill(one, scope)) === '');
 
+/** A hint at the field that the first missing segment of a template's path resembles. */
+function nearestField(template: string, scope: Scope): string {
+  const [path = []] = parseExpression([...expressionsIn(template)][0]!)!.paths;
+  const missing = path.findIndex((_, i) => valueAt(scope, path.slice(0, i + 1)) === undefined);
+  const meant =
+    missing < 0 ? undefined : closest(path[missing]!, Object.keys(Object(valueAt(scope, path.slice(0, missing)))));
+  return meant === undefined ? '' : ` (did you mean '${meant}'?)`;
+}
+
 function nameOf(template: string, field: string, scope: Scope): string {
   // An earlier version stored any text as the name of a lock.
   if (![...expressionsIn(template)].every((text) => isReadable(parseExpression(text)))) return template;
   const empty = emptyIn(template, scope);
-  if (empty !== undefined) throw InvalidInput('The task', `${field}: the event has no value for ${show(empty)}`);
+  if (empty !== undefined)
+    throw InvalidInput('The task', `${field}: the event has no value for ${show(empty)}${nearestField(empty, scope)}`);
   return textOf(fill(template, scope));
 }
 
@@ -146,7 +157,7 @@ export function workOf({ when, task: given, pattern, send }: EventTrigger, arriv
       );
     const { data = WHOLE_EVENT, labels, ...names } = send;
     const to = {
-      ...texts(names),
+      ...Object.fromEntries(Object.entries(names).map(([field, name]) => [field, nameOf(name, field, scope)])),
       ...(labels && { labels: texts(labels) }),
       ...(task.tenant && { tenant: task.tenant }),
       data: fill(data, scope),
@@ -162,7 +173,7 @@ export function workOf({ when, task: given, pattern, send }: EventTrigger, arriv
     ...ownedBy(task.tenant ?? (isSingleton ? undefined : inheritedFrom(arrival))),
     parameters: pattern === undefined ? input : { pattern, input },
     ...(task.labels && { labels: texts(task.labels) }),
-    ...(task.order_key && { order_key: text(task.order_key) }),
+    ...(task.order_key && { order_key: nameOf(task.order_key, 'order_key', scope) }),
   };
   const planned = validate(timedTask, filled, 'The task');
   if (planned.tenant === undefined) return { action: 'start', task: planned };

@@ -15,11 +15,12 @@ import { type IdentityRule, senderProblem } from '../../access/identity.js';
 import { endGraceOf } from '../../admission/grace.js';
 import { discardUnfinished } from '../../output/discard.js';
 import type { OutputStore } from '../../output/store.js';
+import { storedCard } from '../../registry/card.js';
 import type { AgentCard, AgentRecord } from '../../registry/contract.js';
 import { AgentNotFound } from '../../registry/errors.js';
+import { requireEnforceable } from '../../registry/input-schemas.js';
 import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
-import { reportUnenforced } from '../../registry/unenforced.js';
 import { claimReported } from '../attempts/claim.js';
 import { failedWith } from '../attempts/settle.js';
 import { heldAttempt, type SettleForDeps, settleFor, settleForDeps } from '../attempts/settle-on-behalf.js';
@@ -173,14 +174,14 @@ export class Reports {
 
   async #register(card: AgentCard): Promise<void> {
     requireAsking(card);
+    requireEnforceable(storedCard(card));
     const { agents, emitter, heartbeatMs } = this.#deps;
     const instance = holderOf(card.agent_id);
     const names = card.capabilities.map((capability) => capability.name);
-    const joined = await whileJoining(this.#deps, card.agent_id, names, async () => {
+    await whileJoining(this.#deps, card.agent_id, names, async () => {
       await openAgentQueues(this.#deps, card.agent_id, names);
       return agents.join(card, instance, 'bus', heartbeatMs);
     });
-    reportUnenforced(emitter, joined);
     emitter.emit('agent.joined', {
       agent: card.agent_id,
       instance,

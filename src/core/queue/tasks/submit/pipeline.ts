@@ -17,7 +17,7 @@ import type { Origin } from '../origin.js';
 import { atTenantLimits, newRunId } from '../placement.js';
 import { oversize } from '../prepare.js';
 import type { NewTask } from '../store-types.js';
-import { mayCollide, storedIdempotencyKey } from '../tenant-keys.js';
+import { idOfSubmission } from '../tenant-keys.js';
 import { closedBy, type Entrance } from '../watermark.js';
 import { hasRelativeTime, withAbsoluteTimes } from './relative-times.js';
 import { contextOf } from './writer.js';
@@ -91,10 +91,13 @@ async function place(deps: TaskCommandsDeps, request: SubmitRequest, origin: Ori
   refuseChosenId(origin.scope, request.id);
   const tasks = request.tasks.map((task) => confine(withDefaults(task, origin), origin.scope));
   const { key } = request;
-  const owner = tasks[0] ?? {};
-  const storedKey = mayCollide(key, owner, origin) ? await storedIdempotencyKey(deps.tasks, key, owner, origin) : key;
   const given = request.appendTo ?? request.id;
-  let id = given ?? newRunId(deps, request.tasks, origin, storedKey);
+  // A key must always map to the same partition, even if partitions are added.
+  const ofKey =
+    given === undefined && key !== undefined
+      ? await idOfSubmission(deps.tasks, key, tasks[0] ?? {}, origin)
+      : undefined;
+  let id = given ?? ofKey ?? newRunId(deps, request.tasks, origin);
   if (isSpread(id)) id = await atTenantLimits(deps, id, request.tasks, origin, given === undefined);
   checkColocated(id, request.tasks);
   checkBudgetTerms(request.terms);
