@@ -140,6 +140,10 @@ const DASHBOARDS = {
             '{{capability}}: {{unit}}, estimated',
             `3600 * ${rate('muster_cost_estimated_total', 'capability, unit', of)}`,
           ],
+          [
+            '{{capability}}: {{unit}}, replaced estimates',
+            `-3600 * ${rate('muster_cost_replaced_total', 'capability, unit', of)}`,
+          ],
         ),
         chart('Requests', 'Requests sent to agents, by action.', 'reqps', [
           '{{action}}',

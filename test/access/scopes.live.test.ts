@@ -323,16 +323,16 @@ describe('an idempotency key', () => {
       .id;
 
   it("names one task for all of a tenant's credentials and the SDK, and another for other tenants", async () => {
-    const id = await submitWith('bits', 'order-7');
-    expect(await submitWith('backend', 'order-7')).toBe(id);
-    expect(await submitWith('both', 'order-7', { tenant: 'bits' })).toBe(id);
-    expect(await submitWith('acme', 'order-7')).not.toBe(id);
+    const { id } = await fleet.client.submit('echo', {}, { tenant: 'bits', idempotencyKey: 'order-7' });
+    for (const who of ['bits', 'backend', 'both'] as const)
+      expect(await submitWith(who, 'order-7', { tenant: 'bits', parameters: {} })).toBe(id);
+    expect(await fleet.client.task(await submitWith('acme', 'order-7'))).toMatchObject({ tenant: 'acme' });
   });
 
   it("never gives a tenant an operator's task", async () => {
     const { id } = await fleet.client.submit('echo', {}, { idempotencyKey: 'order-8' });
-    expect(await tenantOf({ id: await submitWith('bits', 'order-8') })).toBe('bits');
-    expect(await tenantOf({ id })).toBeUndefined();
+    expect(await fleet.client.task(await submitWith('bits', 'order-8'))).toMatchObject({ tenant: 'bits' });
+    expect(await fleet.client.task(id)).not.toHaveProperty('tenant');
   });
 
   it('finds the task that release 0.6.0 stored for these credentials', async () => {

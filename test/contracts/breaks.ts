@@ -15,6 +15,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   'tree=False': /\.cancel, parameters, tree, default was/,
   hasRival: /ModelRecord\.prompt\.hasRival is gone/,
   'agent.schema_unenforced': /agent\.schema_unenforced/,
+  finished_last_minute: /finished_last_minute/,
   drain: /AgentOptions\.drain is gone/,
   // A union that contains Client is then compared with its other members.
   'client.instance':

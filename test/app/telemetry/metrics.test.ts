@@ -106,11 +106,13 @@ it('counts model calls, and keeps savings and estimates apart from usage', async
   tell('model.called', { model: 'small', reason: 'preferred', outcome: 'cached' });
   tell('cost.recorded', { ...task, used: { usd: 0 }, saved: { usd: 2 } });
   tell('cost.recorded', { ...task, used: { usd: 5 }, estimated: true });
+  tell('cost.recorded', { ...task, used: { usd: 1 }, replaces: { usd: 5 } });
   expect([...(await samples('muster_model_')), ...(await samples('muster_cost_'))]).toEqual([
     'muster_model_calls_total{model="small",reason="preferred",outcome="cached"} 1',
     'muster_cost_estimated_total{capability="summarise",unit="usd"} 5',
+    'muster_cost_replaced_total{capability="summarise",unit="usd"} 5',
     'muster_cost_saved_total{capability="summarise",unit="usd"} 2',
-    'muster_cost_total{capability="summarise",unit="usd"} 0',
+    'muster_cost_total{capability="summarise",unit="usd"} 1',
   ]);
 });
 

@@ -51,6 +51,12 @@ local function cut_short(id, task)
   redis.call('ZADD', KEY.stopping, 'XX', NOW, entry_of(id, task.order_key))
 end
 
+-- The handler is still running, and the next holder of its locks must not start beside it.
+local function keep_locks(id, task, ends)
+  if not (task.locks or task.owns_tickets) or lazy.task_locks.place_of(id, task.locks) == 'none' then return end
+  redis.call('ZADD', KEY.stopping, 'XX', 'GT', digits(ends), entry_of(id, task.order_key))
+end
+
 local function finish(id, order_key)
   if redis.call('ZREM', KEY.stopping, entry_of(id, order_key)) == 0 then return end
   local task = HMGET(KEY.task(id), TASK.state, TASK.finished_at)
@@ -74,6 +80,7 @@ return {
   lasts = lasts,
   tasks_and_runs = tasks_and_runs,
   cut_short = cut_short,
+  keep_locks = keep_locks,
   finish = finish,
   finish_due = finish_due,
 }

@@ -10,7 +10,13 @@ export const cost = counter('muster_cost_total', 'Usage that handlers reported, 
 
 export const estimates = counter(
   'muster_cost_estimated_total',
-  'Estimated usage of calls that ended without a report. A report that arrives later also counts in muster_cost_total.',
+  'Estimated usage of calls that ended without a report. Subtract muster_cost_replaced_total.',
+  { capability, unit: few },
+);
+
+export const replaced = counter(
+  'muster_cost_replaced_total',
+  'The estimates in muster_cost_estimated_total that a late report has replaced. That report counts in muster_cost_total.',
   { capability, unit: few },
 );
 
@@ -21,9 +27,10 @@ export const savings = counter(
 );
 
 export const counts: Counts<typeof costEvents> = {
-  'cost.recorded': ({ capability, used, saved = {}, estimated }, metrics) => {
+  'cost.recorded': ({ capability, used, saved = {}, replaces = {}, estimated }, metrics) => {
     const total = estimated ? estimates : cost;
     for (const [unit, amount] of Object.entries(used)) metrics.add(total, { capability, unit }, amount);
+    for (const [unit, amount] of Object.entries(replaces)) metrics.add(replaced, { capability, unit }, amount);
     for (const [unit, amount] of Object.entries(saved)) metrics.add(savings, { capability, unit }, amount);
   },
 };

@@ -46,8 +46,8 @@ export interface LockHolder {
   readonly within?: readonly string[];
   /** Aborts when the attempt ends, which releases all of the holder's locks. */
   readonly signal?: AbortSignal;
-  /** Set if the handler is still running when `signal` aborts. It keeps its locks until it returns, for up to `ms`. */
-  readonly grace?: { readonly ms: number; readonly returned: Promise<void> } | undefined;
+  /** Set if the handler is still running when `signal` aborts. It keeps its locks until this resolves. */
+  readonly returned?: Promise<void> | undefined;
   /** Set while the task runs as a workflow. */
   readonly workflow?: WorkflowLocks | undefined;
   /** Wraps the wait for a lock. `refuse` ends the wait with an error, as the victim of a deadlock. */
@@ -332,7 +332,7 @@ export class LockKeeper {
     emitter.emit('lock.acquired', { lock, lock_mode: mode, holder: instance, task, token, ...waited });
     // The timeout and the caller's signal apply only to the wait. The end of the attempt still releases the lock.
     for (const off of offs.splice(0)) off();
-    offs.push(onAbort(claim.holder.signal, (reason) => this.#endAfterGrace(claim, reason)));
+    offs.push(onAbort(claim.holder.signal, (reason) => this.#endAfterHandler(claim, reason)));
     claim.resolve({
       lock,
       token,
@@ -401,15 +401,14 @@ export class LockKeeper {
     void this.#releaseTicket(claim.request.ticket);
   }
 
-  #endAfterGrace(claim: Claim, why: unknown): void {
-    const { grace } = claim.holder;
+  #endAfterHandler(claim: Claim, why: unknown): void {
+    const { returned } = claim.holder;
     const end = (): void => this.#end(claim, why);
-    if (grace === undefined) {
+    if (returned === undefined) {
       end();
       return;
     }
-    claim.offs.push(this.#deps.clock.after(grace.ms, end));
-    void grace.returned.then(end);
+    void returned.then(end);
     claim.abort.abort(why);
   }
 

@@ -1,14 +1,15 @@
 // Releases expired locks, and those of dead processes. Runs on every manager.
+
 import { repeat, type Service } from '../../../base/async/service.js';
-import { partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
+import type { Task } from '../tasks/contract.js';
 
 const TURN_MS = 500;
 const LEFT_MS = 60_000;
 const PAGE = 100;
 const ENDED: readonly string[] = ['completed', 'dead', 'cancelled'];
 
-type EndedTask = NonNullable<Awaited<ReturnType<CoreInstance['ports']['tasks']['find']>>>;
+type Ports = CoreInstance['ports'];
 
 export function lockSweeper({ ports, emitter }: CoreInstance): Service {
   const turn = async (): Promise<void> => {
@@ -31,21 +32,16 @@ export function leftLocks(instance: CoreInstance): Service {
 }
 
 /** The task store releases the locks of a cancelled task in its own partition when the task's grace period ends. */
-function hasLeft({ id, status, finished_at: at = '' }: EndedTask, now: number): boolean {
-  const mayBeStopping = status !== 'completed' && partitionOf(id) === 0;
-  return ENDED.includes(status) && !(mayBeStopping && now - Date.parse(at) < LEFT_MS);
-}
+const hasLeft = async (tasks: Ports['tasks'], { id, status }: Task): Promise<boolean> =>
+  ENDED.includes(status) && !(await tasks.isStopping(id));
 
 /** Releases the tickets that a task owns if the task has ended or is gone. */
-export async function releaseIfEnded(
-  { locks, tasks, clock }: Pick<CoreInstance['ports'], 'locks' | 'tasks' | 'clock'>,
-  id: string,
-): Promise<void> {
+export async function releaseIfEnded({ locks, tasks }: Pick<Ports, 'locks' | 'tasks'>, id: string): Promise<void> {
   // Read first, so that tickets which the task takes after a replay are not included.
   const owned = await locks.ownedBy(id);
   if (owned.length === 0) return;
   const task = await tasks.find(id);
-  if (task === undefined || hasLeft(task, clock.now())) await locks.releaseOwned(id, owned);
+  if (task === undefined || (await hasLeft(tasks, task))) await locks.releaseOwned(id, owned);
 }
 
 export async function freeLeftLocks({ ports }: CoreInstance, signal?: AbortSignal): Promise<void> {
@@ -57,7 +53,7 @@ export async function freeLeftLocks({ ports }: CoreInstance, signal?: AbortSigna
       const found = await ports.tasks.find(task);
       const place = found?.locks?.indexOf(lock) ?? -1;
       // The name of a task's ticket is defined in task-locks.lua.
-      if (place >= 0 && hasLeft(found!, ports.clock.now()))
+      if (place >= 0 && (await hasLeft(ports.tasks, found!)))
         await ports.locks.release(instance, [`${task}#${place + 1}`]);
     }
     page = await ports.locks.list({}, PAGE, page.at(-1)!.lock);

@@ -4,11 +4,12 @@ import { type Argument, loadReader, loadScript, type Reply, runScript } from '..
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { parseRelease, recordsOf } from './records.js';
-import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore } from './store.js';
+import type { OpenRun, PromotionScope, ReleaseRecord, ReleaseStore, StoredRelease } from './store.js';
 
 const FOLDER = 'core/queue/releases';
 const scripts = {
   promote: loadScript(FOLDER, 'promote'),
+  copy: loadScript(FOLDER, 'copy'),
   remove: loadScript(FOLDER, 'remove'),
   pinned: loadReader(FOLDER, 'pinned'),
   runs: loadReader(FOLDER, 'runs'),
@@ -33,14 +34,30 @@ export class RedisReleaseStore implements ReleaseStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', ...args]);
   }
 
-  all(): Promise<readonly ReleaseRecord[]> {
+  stored(): Promise<readonly StoredRelease[]> {
     return withStoreErrors(async () => {
-      const stored = Object.entries(await this.#redis.hgetall(this.#keys.releases));
-      const records = stored.map(async ([name, text]) =>
-        recordsOf(name, parseRelease(text, await this.#redis.smembers(this.#keys.releaseCapabilities(name)))),
-      );
-      return (await Promise.all(records)).flat().sort((a, b) => b.rank - a.rank);
+      const records = await this.#redis.hgetall(this.#keys.releases);
+      const read = async (name: string): Promise<StoredRelease> => {
+        const offers = await this.#redis.smembers(this.#keys.releaseCapabilities(name));
+        return [name, records[name]!, offers.sort()];
+      };
+      return Promise.all(Object.keys(records).sort().map(read));
     }, 'releases');
+  }
+
+  async copy(releases: readonly StoredRelease[]): Promise<void> {
+    if (releases.length === 0) return;
+    await this.#run(
+      'copy',
+      releases.flatMap(([name, record, offers]) => [name, record, offers.join(',')]),
+    );
+  }
+
+  async all(): Promise<readonly ReleaseRecord[]> {
+    const records = (await this.stored()).flatMap(([name, record, offers]) =>
+      recordsOf(name, parseRelease(record, offers)),
+    );
+    return records.sort((a, b) => b.rank - a.rank);
   }
 
   async promote(

@@ -39,7 +39,14 @@ export interface OpenRun {
   readonly capability: string;
 }
 
+/** A release as it is stored: its name, its record and its offers. */
+export type StoredRelease = readonly [name: string, record: string, offers: readonly string[]];
+
 export interface ReleaseStore {
+  /** Sorted by name, as are the offers. */
+  stored(): Promise<readonly StoredRelease[]>;
+  /** Stores the releases of another partition. */
+  copy(releases: readonly StoredRelease[]): Promise<void>;
   /** Newest first. */
   all(): Promise<readonly ReleaseRecord[]>;
   /** Sets a release's share of new work. Unless that is 0, it becomes the newest. It need not have an agent yet. */

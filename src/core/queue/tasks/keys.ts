@@ -100,7 +100,7 @@ export const taskKeys = {
   ),
   kept: key(
     (run: string) => `kept:${run}`,
-    'zset per run; id of a task whose handler reads results of the run on every attempt -> ms when that was recorded; with the run, which is retained as long as any of these tasks',
+    'zset per run; id of a task whose handler reads results of the run on every attempt, or "#key:<ms>" for the end of its unique key -> ms when that was recorded; with the run, which is retained as long as any of these',
   ),
   suspended: key('suspended', 'zset; task id -> ms when a manager checks whether it can resume; suspended tasks'),
   handoffs: taskKey(

@@ -183,6 +183,8 @@ export interface AttemptStore {
    * false if the token is stale. For a cancelled attempt, 0 ms frees the limit slots that it has kept.
    */
   extend(id: string, token: number, ms: number): Promise<boolean>;
+  /** Whether a task that has ended keeps its locks or its order key, because its handler may still be running. */
+  isStopping(id: string): Promise<boolean>;
   /**
    * Records that the release of the attempt's agent does not accept the input. Resolves to true if another release may,
    * or one that was deployed when the task was accepted. The agent must then decline the task.

@@ -1,9 +1,10 @@
-// Copies pauses, caps and fleet-wide breakers from partition 0 to the others, whose scripts enforce them. The process
-// that makes a change copies it. Managers repeat the copy, since that process may fail or be of an earlier version.
+// Copies pauses, caps, fleet-wide breakers and releases from partition 0 to the others, whose scripts enforce them. The
+// process that makes a change copies it. Managers repeat the copy, since that process may fail, or a partition lose its data.
 
 import type { Cap } from '../../../core/queue/backlog/caps.js';
 import { isFleetWide } from '../../../core/queue/breakers/rules.js';
 import type { BreakerAnswer } from '../../../core/queue/breakers/store.js';
+import type { StoredRelease } from '../../../core/queue/releases/store.js';
 import type { ClosedGates } from '../../../core/queue/tasks/store-types.js';
 import type { PartitionStores } from './ports.js';
 import { PartitionRouter, type Report } from './router.js';
@@ -11,10 +12,11 @@ import { PartitionRouter, type Report } from './router.js';
 /** Managers call `release` ten times a second while no timer is due. */
 const RELEASES_PER_COPY = 10;
 
-type Copied = ClosedGates & { readonly caps: readonly Cap[] };
+type Copied = ClosedGates & { readonly caps: readonly Cap[]; readonly releases: readonly StoredRelease[] };
 
-async function copyTo({ tasks }: PartitionStores, { caps, ...gates }: Copied): Promise<void> {
-  const [stored] = await Promise.all([tasks.caps(), tasks.setGates(gates)]);
+async function copyTo(stores: PartitionStores, { caps, releases, ...gates }: Copied): Promise<void> {
+  const { tasks } = stores;
+  const [stored] = await Promise.all([tasks.caps(), tasks.setGates(gates), stores.releases.copy(releases)]);
   const [before, after] = [stored, caps].map((all) => new Map(all.map(({ name, max }) => [name, max])));
   for (const name of new Set([...before!.keys(), ...after!.keys()]))
     if (before!.get(name) !== after!.get(name)) await tasks.setCap(name, after!.get(name));
@@ -29,11 +31,16 @@ export function copyingGates<All extends PartitionStores>(
   const { agents, breakers, tasks } = joined;
   const router = new PartitionRouter(partitions, report);
   const read = async (): Promise<Copied> => {
-    const [paused, all, caps] = await Promise.all([agents.paused(), breakers.list(), tasks.caps()]);
+    const [paused, all, caps, stored] = await Promise.all([
+      agents.paused(),
+      breakers.list(),
+      tasks.caps(),
+      joined.releases.stored(),
+    ]);
     const open = all.flatMap(({ name, state }) =>
       isFleetWide(name) && state !== undefined && state.state !== 'closed' ? [[name, state] as const] : [],
     );
-    return { paused: [...paused].sort(), breakers: open, caps };
+    return { paused: [...paused].sort(), breakers: open, caps, releases: stored };
   };
   const copy = async (): Promise<void> => {
     let written: string | undefined;

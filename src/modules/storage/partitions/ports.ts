@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { BreakerStore } from '../../../core/queue/breakers/store.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
+import type { ReleaseStore } from '../../../core/queue/releases/store.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { Partitioning } from '../../../core/stores.js';
 
@@ -12,6 +13,7 @@ export interface PartitionStores {
   readonly copyGates?: () => Promise<void>;
   readonly agents: AgentStore;
   readonly breakers: BreakerStore;
+  readonly releases: ReleaseStore;
   readonly tasks: TaskStore;
 }
 

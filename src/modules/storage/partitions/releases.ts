@@ -10,6 +10,8 @@ export function joinReleaseStores(stores: readonly ReleaseStore[]): ReleaseStore
     return names.map((_, i) => all.reduce((sum, counts) => sum + counts[i]!, 0));
   };
   return {
+    stored: () => first.stored(),
+    copy: async (releases) => void (await router.all((store) => store.copy(releases))),
     all: () => first.all(),
     promote: async (...args) => void (await router.all((store) => store.promote(...args))),
     async remove(name) {

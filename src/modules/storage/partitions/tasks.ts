@@ -39,6 +39,7 @@ const BY_ID = [
   'dependencies',
   'effects',
   'extend',
+  'isStopping',
   'find',
   'findRun',
   'forget',

@@ -121,8 +121,8 @@ export const overview = z.strictObject({
     .meta({ description: 'The number of unlisted items by kind. At most 20 of each kind are listed.' }),
   agents: z.strictObject({ online: z.int(), draining: z.int() }),
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
-  finished_last_minute: z.int().meta({
-    description: 'Tasks completed in the last full minute. Counted only while an API server is running.',
+  finished_last_minute: z.int().optional().meta({
+    description: 'Tasks completed in the last full minute. Absent if no API server ran to count them.',
   }),
   counts_are_approximate: z.literal(true).optional().meta({
     description: 'Set if the counts of waiting tasks may be wrong, because no manager has indexed them yet.',

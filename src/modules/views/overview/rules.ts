@@ -142,7 +142,7 @@ export function overviewOf(fleet: Fleet): Overview {
     more: moreOf(all, unlisted(fleet)),
     agents: { online: online.length, draining: online.filter(({ draining }) => draining).length },
     slots: { total: sum(online, ({ capacity }) => capacity), busy: sum(online, busySlots) },
-    finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed ?? 0,
+    finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed,
     ...(fleet.backlog.isApproximate && { counts_are_approximate: true as const }),
     capabilities,
     idle,

@@ -49,7 +49,7 @@ export class ThroughputCounter extends EventCounter {
   }
 
   /** `atMs` comes from the emitter's clock, which may be wrong. */
-  #add(atMs: number, capability: string, counts: Counts): void {
+  #add(atMs: number, capability: string | undefined, counts: Counts): void {
     const { clock, names } = this.#deps;
     const now = clock.now();
     const number = Math.floor((atMs > now - KEPT_MS && atMs <= now ? atMs : now) / MINUTE_MS);
@@ -59,7 +59,8 @@ export class ThroughputCounter extends EventCounter {
       this.#minutes.set(number, minute);
     }
     minute.changedAt = clock.monotonic();
-    const isListed = minute.counts.has(capability) || minute.counts.size <= MAX_CAPABILITIES;
+    const isListed =
+      capability !== undefined && (minute.counts.has(capability) || minute.counts.size <= MAX_CAPABILITIES);
     for (const name of isListed ? [ALL, capability] : [ALL]) {
       addCounts(minute.counts, name, counts);
       minute.changed.add(name);
@@ -68,6 +69,8 @@ export class ThroughputCounter extends EventCounter {
 
   protected async store(): Promise<void> {
     const { store, clock } = this.#deps;
+    // A stored total of 0 distinguishes an idle minute from one that no process has counted.
+    if (!this.#minutes.has(Math.floor(clock.now() / MINUTE_MS))) this.#add(clock.now(), undefined, nothing());
     for (const [minute, { counter, counts, changed, changedAt }] of this.#minutes) {
       const names = [...changed];
       if (names.length > 0) {

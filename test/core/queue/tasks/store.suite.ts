@@ -178,6 +178,17 @@ function testUnique(stage: () => Stage): void {
       expect((await stage().world.stored()).filter((name) => /uniques|windows/.test(name) || name === 'k')).toEqual([]);
     });
 
+    it('retains a task for as long as its key returns it', async () => {
+      const { store, world } = stage();
+      await stage().submit('a', key(3 * RETENTION));
+      await stage().complete('a');
+      world.pass(2 * RETENTION);
+      expect(await store.expire(10)).toBe(0);
+      expect(await stage().submit('b', key(3 * RETENTION))).toEqual(held('a'));
+      world.pass(RETENTION);
+      expect(await store.expire(10)).toBe(1);
+    });
+
     it('keeps the id of a merged submission as an alias for as long as the surviving task is stored', async () => {
       const { store, world } = stage();
       const submit = (id: string, mergeDigest = 'same') =>
@@ -211,7 +222,7 @@ function testUnique(stage: () => Stage): void {
 
     it('does not apply an alias to a later task with the id of the surviving task', async () => {
       const { store, world } = stage();
-      await stage().submit('a', key(2 * RETENTION));
+      await stage().submit('a', key(RETENTION));
       await stage().complete('a');
       world.pass(RETENTION - 1);
       await store.submit(aTask('b', key(1000)), { ...aContext(), mergeDigest: 'b' }, 'b');

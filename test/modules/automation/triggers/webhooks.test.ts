@@ -236,6 +236,12 @@ it("keeps one tenant's unique key and order key from another's", async () => {
   expect((await tasks()).map(({ order_key }) => order_key).sort()).toEqual(['acme/pr-7', 'bits/pr-7']);
 });
 
+it('refuses a delivery that lacks a field of its order key, and names the nearest', async () => {
+  const { name } = await hook({ task: { capability: 'deploy', order_key: 'supplier:${event.invoice.suplier}' } });
+  const event = { invoice: { supplier: 'acme' } };
+  await expect(client.triggers.test(name, { event })).rejects.toThrow("did you mean 'supplier'?");
+});
+
 it('passes on an integer that a number cannot hold as a string', async () => {
   const { post, tasks } = await hook({ task: { capability: 'deploy' } });
   await post(fromGitHub('{"ids":[8202522731445525542,-8202522731445525542,7],"text":"\\" 8202522731445525542"}'));

@@ -53,6 +53,22 @@ async function everywhere(name: string, input: unknown, options = {}): Promise<s
   return ids;
 }
 
+it('gives new tasks to the current release after a partition has lost the order of the releases', async () => {
+  const offer = (release: string) => capability('which').handle(() => release);
+  for (const release of ['r1', 'r2']) await w.join(release, offer(release), { release });
+  // As if the agents had joined an empty partition in the other order.
+  const { releases } = keysFor(partitionPrefix(w.keyPrefix, 1));
+  const { r1, r2 } = await w.redis.hgetall(releases);
+  await w.redis.hset(releases, { r1: r2, r2: r1 });
+  const first = await w.redis.hgetall(keysFor(w.keyPrefix).releases);
+  await eventually(
+    () => w.redis.hgetall(releases),
+    (stored) => stored.r1 === first.r1 && stored.r2 === first.r2,
+  );
+  const results = await Promise.all((await everywhere('which', {})).map((id) => w.client.result(id)));
+  expect(new Set(results)).toEqual(new Set(['r2']));
+});
+
 it('lists the tasks of all partitions in one order, page by page', async () => {
   const ids = await everywhere('nobody', {});
   const { tasks } = w.client.instance.ports;

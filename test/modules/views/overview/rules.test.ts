@@ -84,7 +84,6 @@ it('a quiet fleet needs no attention', () => {
     more: {},
     agents: { online: 1, draining: 0 },
     slots: { total: 2, busy: 1 },
-    finished_last_minute: 0,
     capabilities: [],
     idle: ['a', 'b'],
   });

@@ -172,6 +172,17 @@ it('shows a rare group that causes most of the cost', async () => {
   expect((await read({ range: 'day', by: 'capability' })).groups.map(({ name }) => name)).toContain('rare');
 });
 
+it('replaces an estimate with the usage that is reported later', async () => {
+  const { recorder, event, read } = stage();
+  const process = recorder();
+  process.count([
+    event('cost.recorded', { capability: 'ask', used: { usd: 5 }, estimated: true }),
+    event('cost.recorded', { capability: 'ask', used: { usd: 1 }, replaces: { usd: 5 } }),
+  ]);
+  await process.stop();
+  expect((await read({ range: 'day', by: 'capability' })).groups[0]!.overall.cost).toEqual({ usd: 1 });
+});
+
 it('looks up the labels of a task that died outside an attempt, and ignores failed dependencies', async () => {
   const { recorder, event, read } = stage();
   const process = recorder();

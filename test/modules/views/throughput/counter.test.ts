@@ -47,6 +47,12 @@ it('counts only finished tasks and the errors of tools', async () => {
   );
 });
 
+it('stores a total for an idle minute, and none for a minute in which it did not run', async () => {
+  await counter.stop();
+  const minutes = await store.read(minute() - 1, minute());
+  expect(minutes.map((counted) => counted.get(ALL)?.completed)).toEqual([undefined, 0]);
+});
+
 it('counts an event in the minute in which it happened, unless its timestamp is implausible', async () => {
   const at = (ms: number) => ({ at: new Date(clock.now() + ms).toISOString() });
   counter.count([

@@ -276,6 +276,9 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return (await call('resetFailureCount', [id, token])) === 1;
     },
 
+    async isStopping(id: string): Promise<boolean> {
+      return (await call('isStopping', [id])) === 1;
+    },
     async extend(id: string, token: number, ms: number): Promise<boolean> {
       return (await call('extend', [id, token, Math.round(ms)])) === 1;
     },

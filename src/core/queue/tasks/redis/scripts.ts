@@ -55,6 +55,7 @@ export const scripts = {
   reviewMerges: taskScript('review-merges'),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait'),
+  isStopping: taskReader('read-stopping'),
   uniqueHolder: taskReader('read-unique-holder'),
   survivorOf: taskReader('read-survivor'),
   redrive: taskScript('redrive'),

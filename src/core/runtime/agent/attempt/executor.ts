@@ -35,6 +35,7 @@ import { isOutage, throughOutages } from '../durable/outage.js';
 import type { Slot } from '../intake/slots.js';
 import type { WorkflowCache } from '../intake/workflow-cache.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
+import { keepLocksUntil } from './keep-locks.js';
 import { type Ending, Lifetime } from './lifetime.js';
 import type { CheckedOffer, OfferedTask } from './offered-task.js';
 import { Resources } from './resources.js';
@@ -79,6 +80,7 @@ export class Executor {
   readonly #lifetime: Lifetime;
   readonly #resources = new Resources();
   #unwatchLocks: Cancel | undefined;
+  #isKeepingLocks = false;
   /** The encoded result, if a middleware has seen it. */
   #output: string | undefined;
 
@@ -206,6 +208,7 @@ export class Executor {
   #announceGrace(ms: number): void {
     const { tasks, emitter } = this.#deps;
     inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
+    this.#keepLocks();
   }
 
   /** If the task was cancelled, it keeps its slots, locks and order key until the store learns that the handler has returned. */
@@ -214,8 +217,15 @@ export class Executor {
     const { grant, message } = this.#offered.task;
     const mayHaveGrace = this.isWorkflow || graceMsOf(grant, message) !== undefined;
     if (!mayHaveGrace) return;
+    this.#keepLocks();
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
     inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
+  }
+
+  #keepLocks(): void {
+    if (this.#isKeepingLocks || !this.#lifetime.lockHolder.hasStoredLocks) return;
+    this.#isKeepingLocks = true;
+    keepLocksUntil(this.#lifetime.returned, this.attempt);
   }
 
   /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */

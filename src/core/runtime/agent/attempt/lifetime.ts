@@ -52,12 +52,13 @@ export class Lifetime {
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
       const error = TimedOut(`Task '${id}'`, limitMs);
       const end = { kind: 'timed_out', error: errorRecord(error) } as const;
-      const graceMs = this.lockHolder.hasSections?.() ? GRACE_MS : graceMsOf(grant, message);
+      const { hasStoredLocks } = this.lockHolder;
+      const graceMs = hasStoredLocks ? GRACE_MS : graceMsOf(grant, message);
       if (graceMs === undefined || this.isAborted) return this.stop(error, end);
       // The end of the attempt lets the next task start, so it waits for the handler.
       this.#timeout = end;
       this.timeLimit.stop();
-      this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
+      if (!hasStoredLocks) this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
       onGrace(graceMs);
       this.#abortWith(error);
       this.lockHolder.end(error);
@@ -207,8 +208,7 @@ export class Lifetime {
 
   #abortWith(why: Error): void {
     this.abortReason ??= why;
-    if (this.#handler !== undefined && !this.hasHandlerEnded)
-      this.lockHolder.grace = { ms: GRACE_MS, returned: this.returned };
+    if (this.#handler !== undefined && !this.hasHandlerEnded) this.lockHolder.returned = this.returned;
     const abort = (): void => this.#abort?.abort(why);
     // The listeners of the signal are code of this handler, whoever aborts it.
     if (this.#work === undefined) abort();

@@ -1,4 +1,4 @@
-// An attempt as a lock holder. Its locks are released when the attempt ends, or after a grace period if it has one.
+// An attempt as a lock holder. Its locks are released when the attempt has ended and its handler has returned.
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { LockHolder, WorkflowLocks } from '../../../queue/locks/keeper.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
@@ -9,7 +9,7 @@ export class AttemptHolder implements LockHolder {
   readonly began: number;
   readonly within: readonly string[];
   workflow: WorkflowLocks | undefined;
-  grace: LockHolder['grace'];
+  returned: LockHolder['returned'];
   waitFor: LockHolder['waitFor'];
   /** Whether the store has tickets for the sections of a workflow, which the end of the attempt may pass on. */
   hasSections: (() => boolean) | undefined;
@@ -26,6 +26,11 @@ export class AttemptHolder implements LockHolder {
     this.priority = priority;
     this.began = Math.floor(token / 1000);
     this.within = locks.map((_, i) => `${task}#${i + 1}`);
+  }
+
+  /** Whether the store keeps locks for the task, and would pass them on at the end of the attempt. */
+  get hasStoredLocks(): boolean {
+    return this.within.length > 0 || this.hasSections?.() === true;
   }
 
   /** Created on first access, since most handlers take no locks. */

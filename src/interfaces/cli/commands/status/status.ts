@@ -51,7 +51,8 @@ function triggerLines({ triggers = [], needs }: Overview): string[] {
 function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {
   const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;
   const online = `${count(agents.online, 'agent')} online${draining}`;
-  return `${online}, ${slots.busy} of ${count(slots.total, 'slot')} busy, ${count(finished, 'task')} finished in the last full minute.`;
+  const done = finished === undefined ? '' : `, ${count(finished, 'task')} finished in the last full minute`;
+  return `${online}, ${slots.busy} of ${count(slots.total, 'slot')} busy${done}.`;
 }
 
 function needLines({ kind, title, detail, note, since, last_at, until, command }: Need, nowMs: number): string[] {

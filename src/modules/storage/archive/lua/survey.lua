@@ -22,7 +22,9 @@ local function read_until(id)
   for _, reader in ipairs(redis.call('ZRANGE', KEY.kept(id), 0, -1)) do
     local task = HMGET(KEY.task(reader), TASK.state, TASK.finished_at)
     if task.state and not task.finished_at then return nil end
-    latest = math.max(latest, tonumber(task.finished_at) or (is_archived(reader) and now or 0))
+    -- A unique key counts as a reader until it expires.
+    local ends = tonumber(task.finished_at or string.match(reader, '^#key:(%d+)') or '')
+    latest = math.max(latest, ends or (is_archived(reader) and now or 0))
   end
   return latest
 end

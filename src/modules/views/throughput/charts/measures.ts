@@ -31,6 +31,8 @@ export const MEASURE = {
   queueTime: 'W',
   runTime: 'R',
   cost: '$',
+  /** Estimates in `cost` that a late report has replaced. */
+  replaced: '~',
   /** Followed by a tenant, in the series of a label that has counted only that tenant's work. For its erasure. */
   owner: '@',
 } as const;

@@ -147,6 +147,15 @@ const entriesOf = (value: unknown): [string, unknown][] =>
 const timed = (prefix: string, ms: unknown): Measures =>
   typeof ms === 'number' && ms >= 0 ? { [prefix + bucketOf(Math.min(ms, MAX_DURATION_MS))]: 1 } : {};
 
+const amounts = (prefix: string, byUnit: unknown): Measures =>
+  Object.fromEntries(
+    entriesOf(byUnit).flatMap(([unit, amount]) =>
+      NAME_PATTERN.test(unit) && typeof amount === 'number' && amount > 0 && amount <= 1e12
+        ? [[prefix + unit, amount]]
+        : [],
+    ),
+  );
+
 /** Converts events to measures, by event name. */
 const READ: Readonly<Record<string, (data: EventData) => Measures | undefined>> = {
   'task.started': ({ waited_ms }) => timed(MEASURE.queueTime, waited_ms),
@@ -154,13 +163,5 @@ const READ: Readonly<Record<string, (data: EventData) => Measures | undefined>> 
     undoes === undefined ? { [MEASURE.completed]: 1, ...timed(MEASURE.runTime, duration_ms) } : undefined,
   'task.retrying': () => ({ [MEASURE.retried]: 1 }),
   'task.dead': ({ reason }) => (reason === 'dependency_failed' ? undefined : { [MEASURE.dead]: 1 }),
-  // A series cannot decrease, so it keeps an estimate that a late report replaces.
-  'cost.recorded': ({ used, replaces }) =>
-    Object.fromEntries(
-      entriesOf(replaces === undefined ? used : {}).flatMap(([unit, amount]) =>
-        NAME_PATTERN.test(unit) && typeof amount === 'number' && amount > 0 && amount <= 1e12
-          ? [[MEASURE.cost + unit, amount]]
-          : [],
-      ),
-    ),
+  'cost.recorded': ({ used, replaces }) => ({ ...amounts(MEASURE.cost, used), ...amounts(MEASURE.replaced, replaces) }),
 };

@@ -104,7 +104,9 @@ function seriesOf(column: Column, samples: readonly number[]): ChartSeries {
 function pointOf(measures: Measures, samples: number): ChartPoint {
   const sum = (name: string): number => measures[name] ?? 0;
   const slots = sum(MEASURE.slots);
-  const costs = withPrefix(measures, MEASURE.cost).map(([unit, amount]) => [unit, rounded(amount, 9)] as const);
+  const costs = withPrefix(measures, MEASURE.cost).map(
+    ([unit, amount]) => [unit, rounded(amount - sum(MEASURE.replaced + unit), 9)] as const,
+  );
   return {
     completed: sum(MEASURE.completed),
     dead: sum(MEASURE.dead),

@@ -84,8 +84,9 @@ export class Tally {
   #withListedUnits(measures: Measures): Measures {
     let kept = measures;
     for (const name in measures) {
-      if (!name.startsWith(MEASURE.cost) || this.#units.has(name)) continue;
-      if (this.#units.size < MAX_UNITS) this.#units.add(name);
+      const unit = name.slice(1);
+      if (!(name.startsWith(MEASURE.cost) || name.startsWith(MEASURE.replaced)) || this.#units.has(unit)) continue;
+      if (this.#units.size < MAX_UNITS) this.#units.add(unit);
       else kept = Object.fromEntries(Object.entries(kept).filter(([other]) => other !== name));
     }
     return kept;

@@ -95,6 +95,7 @@ local function hold_unique_key(submission)
   redis.call('HSET', KEY.uniques, options.unique, id)
   if window then
     redis.call('ZADD', KEY.windows, now + window, options.unique)
+    keep_for_key(id, now + window)
   else
     redis.call('ZREM', KEY.windows, options.unique)
   end

@@ -458,6 +458,9 @@ local function finish_run(id)
   )
 end
 
+-- Retains a task for as long as submissions with its unique key return its id.
+local function keep_for_key(id, until_ms) redis.call('ZADD', KEY.kept(id), NOW, '#key:' .. digits(until_ms)) end
+
 -- Releases a task's unique key, unless another task now holds it. `unique`: the field TASK.unique.
 local function release_unique(id, unique)
   local _, digest = decode_unique(unique)

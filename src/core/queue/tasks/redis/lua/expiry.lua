@@ -67,6 +67,8 @@ end
 -- as their tasks.
 -- -> the time of the next check | nil: this task does not need it
 local function reads_until(id, reader, cutoff)
+  local key_ends = tonumber(string.match(reader, '^#key:(%d+)') or '')
+  if key_ends then return key_ends > now and key_ends or nil end
   local failed = string.match(reader, '^#failure:(%S*)')
   if failed then return is_failure_replayable(failed, id) and now + NEEDED_CHECK_MS or nil end
   local task = HMGET(KEY.task(reader), TASK.state, TASK.finished_at)

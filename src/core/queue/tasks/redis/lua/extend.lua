@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- Extends a running attempt's timeout, and records that it is active. The task's deadline is unchanged. For a cancelled
--- attempt, 0 ms ends its grace period.
+-- attempt, 0 ms ends its grace period, and more extends it if the task has locks.
 --
 -- ARGV[4..]: id, token, ms from now
 -- Reply: 1 | 0 if the token is stale
@@ -16,10 +16,17 @@ local task = HMGET(
   TASK.deadline_at,
   TASK.limit,
   TASK.order_key,
-  TASK.finished_at
+  TASK.finished_at,
+  TASK.locks,
+  TASK.owns_tickets
 )
 if task.state ~= 'running' or task.token ~= token then
-  if ms == '0' and task.finished_at and task.token == token then lazy.grace.cut_short(id, task) end
+  if not task.finished_at or task.token ~= token then return 0 end
+  if ms == '0' then
+    lazy.grace.cut_short(id, task)
+  else
+    lazy.grace.keep_locks(id, task, now + ms)
+  end
   return 0
 end
 redis.call('HSET', KEY.task(id), TASK.active_at, NOW)

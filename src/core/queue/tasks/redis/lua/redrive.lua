@@ -207,6 +207,7 @@ if unique ~= '' then
   redis.call('HSET', KEY.uniques, unique, id)
   if tonumber(span) then
     redis.call('ZADD', KEY.windows, now + span, unique)
+    keep_for_key(id, now + span)
     redis.call('HDEL', key, TASK.unique)
   else
     redis.call('ZREM', KEY.windows, unique)
