@@ -10,7 +10,15 @@ import { validate } from '../../../base/validation/validate.js';
 import { tenantPassedOn } from '../../../core/queue/events/topics.js';
 import { withKeysOf } from '../../../core/queue/tasks/confine.js';
 import { isForeign, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
-import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf, valueAt } from '../patterns/template.js';
+import {
+  type Expression,
+  expressionsIn,
+  fill,
+  parseExpression,
+  type Scope,
+  textOf,
+  valueAt,
+} from '../patterns/template.js';
 import { timesOfCeleryTask } from './celery.js';
 import { type EventTrigger, type Plan, type QueueMessage, recipient, timedTask } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';

@@ -9,7 +9,7 @@ import { keysFor } from '../../../../src/app/catalog.js';
 import { connect } from '../../../../src/app/client/connect.js';
 import { isSpread, partitionOf } from '../../../../src/base/partitions.js';
 import { isStoreFull } from '../../../../src/base/redis/memory.js';
-import { partitionPrefix } from '../../../../src/base/redis/slot.js';
+import { partitionPrefix, taggedPrefix } from '../../../../src/base/redis/slot.js';
 import { Blobs } from '../../../../src/core/queue/blobs/blobs.js';
 import { RedisBlobIndex } from '../../../../src/core/queue/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS } from '../../../../src/core/queue/blobs/store.js';
@@ -57,7 +57,7 @@ it('gives new tasks to the current release after a partition has lost the order 
   const offer = (release: string) => capability('which').handle(() => release);
   for (const release of ['r1', 'r2']) await w.join(release, offer(release), { release });
   // As if the agents had joined an empty partition in the other order.
-  const { releases } = keysFor(partitionPrefix(w.keyPrefix, 1));
+  const { releases } = keysFor(taggedPrefix(partitionPrefix(w.prefix, 1)));
   const { r1, r2 } = await w.redis.hgetall(releases);
   await w.redis.hset(releases, { r1: r2, r2: r1 });
   const first = await w.redis.hgetall(keysFor(w.keyPrefix).releases);
