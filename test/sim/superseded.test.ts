@@ -286,10 +286,11 @@ describe.each(['subtask', 'keyed', 'once', 'flow'] as const)('an order that pays
       // Only its second attempt shows that a handler keeps the tasks that it submitted without a key.
       for (let round = 0; round < (calls === 'once' ? 4 : rounds); round++) await replay();
       // The fallback has made both failures final.
-      const isFinal = calls === 'flow' && name.includes('later of two');
+      const isFinal = name.includes('later of two');
       const { status } = (await world.client.task(order))!;
       const { hint } = await explain(storeReader(world.client.instance), order);
-      if (isFinal) expect([hint, paid]).toEqual([`muster workflow restore ${order} STEP`, ['debit 2']]);
+      const remedy = calls === 'flow' ? `muster workflow restore ${order} STEP` : `${order} --with-superseded`;
+      if (isFinal) expect([hint, paid]).toEqual([expect.stringContaining(remedy), ['debit 2']]);
       else expect([status, paid.sort()]).toEqual(['completed', payments]);
     }),
   );
@@ -325,8 +326,7 @@ it('completes a handler that reported the failure of a group of subtasks', () =>
           [1, 2].map((usd) => ({ usd, ms: 0 })),
           ONCE,
         )
-        .catch(async (cause) => {
-          await context.once('notify', () => undefined);
+        .catch((cause) => {
           throw new Error('not paid', { cause });
         }),
     async ({ replay, paid }) => {
@@ -375,7 +375,7 @@ it.each<[string, object[], string[]]>([
   }),
 );
 
-it('runs a task that follows the one that a handler awaited', () =>
+it('does not supersede a task that follows the one that a handler awaited', () =>
   withShop(async ({ world, replay, paid, setBankDown }) => {
     const order = capability('order').handle(async (_, { client }) => {
       const first = await client.submit('debit', { usd: 1 });
@@ -386,7 +386,7 @@ it('runs a task that follows the one that a handler awaited', () =>
     await world.client.submit('order', {}, ONCE);
     await world.advance(5000);
     setBankDown(false);
-    await replay();
+    await replay({ force: 'not paid' });
     expect(paid).toEqual(['debit 1', 'card 10']);
     await world.until(worker.stop());
   }));
@@ -406,17 +406,17 @@ it('skips a task of a run whose dependent a handler has replaced', () =>
     await world.until(worker.stop());
   }));
 
-it.each<[string, Link[], string]>([
-  ['skips a step that was replaced', [FALLS_BACK, THROWS], 'debit 10'],
-  ['runs a task that nothing waited for', [{ calls: 'flow', does: 'does not wait' }], 'card 10'],
-  ['runs the step of a dead workflow', [THROWS], 'card 10'],
-])('%s, after the tree has expired', (_, links, payment) =>
+it.each<[string, Link[], string[]]>([
+  ['skips a step that was replaced', [FALLS_BACK, THROWS], ['debit 10']],
+  ['holds a task that nothing waited for', [{ calls: 'flow', does: 'does not wait' }], []],
+  ['runs the step of a dead workflow', [THROWS], ['card 10']],
+])('%s, after the tree has expired', (_, links, payments) =>
   withShop(async ({ world, fail, replay, paid }) => {
     const card = await fail(links);
     await world.advance(3 * DAY);
     expect(await world.client.task(card)).toBeUndefined();
     await replay();
-    expect(paid).toEqual([payment]);
+    expect(paid).toEqual(payments);
   }),
 );
 

@@ -115,7 +115,13 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     await flow.step(SAVE_STEP, () => save(flow.context, conversation, turn!));
     return text;
   }
-  return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors, strict });
+  return workflow(capability(name, { ...described, input: turnInput }), run, {
+    version,
+    previous,
+    errors,
+    strict,
+    renewKeys: false,
+  });
 }
 
 /** The end user of a turn, as the route's `authorize` returned them. */

@@ -62,7 +62,7 @@ export function codingAgent(
   return workflow(
     capability(name, { ...codingCapability, ...ofCapability, input, output }),
     (request, flow) => new Work(request, flow, program).run(),
-    { version, previous, errors, strict },
+    { version, previous, errors, strict, renewKeys: false },
   );
 }
 

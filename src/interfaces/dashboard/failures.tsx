@@ -84,6 +84,7 @@ export function Failures() {
                         <span class="soft">
                           {receiversOf(group)}, <Ago at={group.last_seen} />
                           {group.superseded !== undefined && `, ${group.superseded.toLocaleString('en')} superseded`}
+                          {group.callers !== undefined && `, and ${count(group.callers, 'caller')}`}
                         </span>
                       </span>
                     </a>

@@ -22,11 +22,11 @@ interface ReplayProps {
 }
 
 export function Replay({
-  group: { fingerprint, count: total, superseded = 0, capabilities, subscriptions, last_seen: until },
+  group: { fingerprint, count: total, superseded = 0, callers = 0, capabilities, subscriptions, last_seen: until },
   reload,
   onReplayed,
 }: ReplayProps) {
-  const all = total - superseded;
+  const all = total - superseded + callers;
   const noun = subscriptions === undefined ? 'task' : 'event';
   const [first, setFirst] = useState(1);
   const [rate, setRate] = useState(50);

@@ -1,13 +1,11 @@
 // The canary of a replay: the first few dead letters, whose outcome decides whether the rest are replayed.
 
-import type { MusterError } from '../../base/errors/muster-error.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { fingerprintOf } from '../../core/queue/dead-letters/letter.js';
 import type { TopicEvent } from '../../core/queue/events/topics.js';
 import { truncateError } from '../../core/queue/tasks/attempts/dead-letter.js';
 import type { TaskOutcome } from '../../core/queue/tasks/contract.js';
-import type { LetterDeps } from './find.js';
 
 /** A replayed dead letter. `task`: the task or run to wait for, if any. */
 export interface ReplayedLetter {
@@ -25,15 +23,11 @@ export interface CanaryResult {
 /** `failure`: the error of an event. */
 type End = 'completed' | TaskOutcome | { readonly failure: string };
 
-/** Waits for the outcome of a replayed task or run. For a run, reports only whether it completed. */
-export async function waitForEnd(outcomes: LetterDeps['outcomes'], id: string): Promise<End> {
-  try {
-    return await outcomes.wait(id);
-  } catch (error) {
-    if ((error as Partial<MusterError>).code !== 'INVALID_INPUT') throw error;
-    const { status } = await outcomes.waitForRun(id);
-    return status === 'completed' ? 'completed' : { id, status: 'dead', attempt: 0 };
-  }
+export interface CanaryEnd {
+  readonly letter: DeadLetter;
+  readonly how: End | 'late';
+  /** A task of its work that waits for an approval. */
+  readonly awaitingApproval?: string | undefined;
 }
 
 /** The outcomes of replayed events, which their subscribers publish. */
@@ -64,10 +58,7 @@ export async function watchEventEnds(instance: CoreInstance): Promise<EventEnds>
 }
 
 /** Stops the replay unless every task completed in time. */
-export function judgeCanary(
-  ends: readonly { readonly letter: DeadLetter; readonly how: End | 'late' }[],
-  timeoutMs: number,
-): CanaryResult {
+export function judgeCanary(ends: readonly CanaryEnd[], timeoutMs: number): CanaryResult {
   const canary = { completed: 0, failed: 0, undecided: 0 };
   let why: string | undefined;
   for (const { letter, how } of ends) {
@@ -78,11 +69,19 @@ export function judgeCanary(
       why ??= 'failure' in how ? `${letter.id} failed again: ${how.failure}` : failureText(letter, how);
     }
   }
-  if (canary.undecided > 0) why ??= `${canary.undecided} of the canary tasks did not finish within ${timeoutMs} ms`;
+  const waiting = ends.flatMap(({ awaitingApproval }) => awaitingApproval ?? []);
+  const approvals = waiting
+    .map((task) => `; task '${task}' waits for an approval ('muster task why ${task}')`)
+    .join('');
+  if (canary.undecided > 0)
+    why ??= `${canary.undecided} of the canary tasks did not finish within ${timeoutMs} ms${approvals}`;
   return why === undefined ? { canary } : { canary, stopped: 'canary', why };
 }
 
-function failureText({ id, fingerprint }: DeadLetter, { status, reason, error }: TaskOutcome): string {
+function failureText({ id, task, fingerprint }: DeadLetter, outcome: TaskOutcome): string {
+  const { status, reason, error } = outcome;
+  if (task !== undefined && outcome.id !== task)
+    return `${id} started '${outcome.id}', which ${status === 'dead' ? 'failed' : 'was cancelled'}${error ? `: ${error.message}` : ''}`;
   if (status === 'cancelled') return `${id} was cancelled`;
   if (error === undefined) return `${id} failed again`;
   const isSame = fingerprintOf(reason ?? 'unknown', truncateError(error)) === fingerprint;

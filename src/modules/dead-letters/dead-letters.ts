@@ -4,6 +4,7 @@ import type { CoreInstance } from '../../core/instance.js';
 import type { DeadLetter, ExportedLetter } from '../../core/queue/dead-letters/contract.js';
 import { currentActor } from '../../core/queue/journal/actor.js';
 import { reportsOf } from '../../core/queue/tasks/bus-only/reports.js';
+import { changesInput } from '../../core/queue/tasks/replay/ancestry.js';
 import { type ArrivalOptions, waitForLetters } from './arrivals.js';
 import { watchEventEnds } from './canary.js';
 import { applyAssignment, applyPatch, type Editable, type Edited, edit, openForEdit } from './edit.js';
@@ -19,13 +20,14 @@ import {
   selectLetters,
 } from './find.js';
 import { groupsOf, type LetterStats, statsOf } from './groups.js';
-import { changesInput, type Notice, noticeOf } from './notice.js';
+import { type Notice, noticeOf } from './notice.js';
 import { type PlannedLetter, plannedJson } from './plan.js';
 import { Replay, type ReplayOptions, type ReplayReport, withAwaited } from './replay.js';
+import { causesOfCallers, countCallers } from './rules/causes.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { LetterGroup } from './rules/groups.js';
 import { type ScanResult, scanQueue } from './scan-queue.js';
-import { type Judged, withSuperseded } from './superseded.js';
+import { type Judged, judged, standingsOf, withSuperseded } from './superseded.js';
 import { IndexSync } from './sync-index.js';
 import { exportLetters, type Imported, importLetters } from './transfer.js';
 
@@ -96,8 +98,15 @@ export class DeadLetters {
 
   async groups(filter: LetterFilter): Promise<LetterGroup[]> {
     const { ports } = this.#instance;
-    const letters = await this.judge(await this.select(filter));
-    return groupsOf({ ...this.#deps, breakers: ports.breakers }, letters, filter.tenant);
+    const letters = await this.select(filter);
+    const standings = await standingsOf(this.#deps, letters, { isLenient: true });
+    const causes = causesOfCallers(letters.map((letter, i) => ({ ...letter, waiter: standings[i]!.waiter })));
+    const own = letters.map((letter, i) => judged(letter, standings[i]!)).filter(({ id }) => !causes.has(id));
+    const groups = await groupsOf({ ...this.#deps, breakers: ports.breakers }, own, filter.tenant);
+    const callers = countCallers(causes);
+    return groups.map((group) =>
+      callers.has(group.fingerprint) ? { ...group, callers: callers.get(group.fingerprint)! } : group,
+    );
   }
 
   async stats(filter: LetterFilter): Promise<LetterStats> {

@@ -12,10 +12,11 @@ import { LetterBusy, LetterChanged, LetterNotFound } from '../../core/queue/dead
 import { digestOfBody } from '../../core/queue/dead-letters/letter.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { deadLetterIdOf, parseDeadLetterId } from '../../core/queue/tasks/attempts/dead-letter.js';
+import { changesInput } from '../../core/queue/tasks/replay/ancestry.js';
 import { isInScope } from '../../core/queue/tasks/scope.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
-import { changesInput, noticeOf } from './notice.js';
+import { noticeOf } from './notice.js';
 import { schemaChecks } from './schema.js';
 
 /** How long to wait for other consumers of the queue. Short, because a person is waiting for the response. */

@@ -1,6 +1,6 @@
 // Tells an operator what a replay does with recorded steps and idempotency keys. Every interface shows these notes.
 
-import type { DeadLetter, LetterEdit } from '../../core/queue/dead-letters/contract.js';
+import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { GRAPH_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import { type ReplayEffects, replayEffects } from '../../core/runtime/workflows/replay-effects.js';
@@ -15,9 +15,6 @@ export interface Notice {
   /** False if the task does not read its input again. */
   readonly readsInput: boolean;
 }
-
-/** False if later edits have reverted the earlier ones. */
-export const changesInput = (edits: readonly LetterEdit[] = []): boolean => edits[0]?.before !== edits.at(-1)?.after;
 
 export const isGraph = (agents: readonly AgentRecord[], capability: string): boolean =>
   agents.some(({ capabilities }) =>
@@ -43,7 +40,7 @@ export async function noticeOf(
 
 const REPEATED = 'these finished steps run again, since they followed an undone step';
 const SAME_RESULTS =
-  'A task among them takes effect again. A code step keeps its idempotency key, so a service may skip it, unless a result before it changes or the workflow has the option renewKeys';
+  'A task among them takes effect again. A code step gets a new idempotency key if a result before it changes. Otherwise the option renewKeys of the workflow decides, and the replay fails without it';
 const NEW_KEYS = 'They get new idempotency keys, so they take effect again';
 const OTHER_KEYS =
   'once(), tool calls and interrupted steps keep their idempotency keys, so a service that has seen one may ignore the edit';

@@ -6,15 +6,16 @@ import type { IncomingMessage } from '../../base/bus/port.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../../core/queue/tasks/contract.js';
-import { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
+import { Ancestry, changesInput } from '../../core/queue/tasks/replay/ancestry.js';
 import { positionIn } from '../../core/queue/tasks/replay/position.js';
 import { findSuperseded } from '../../core/queue/tasks/replay/superseded.js';
 import { isCompensation } from '../../core/queue/tasks/rules/of-workflow.js';
 import { digestOfKey } from '../../core/queue/tasks/unique.js';
 import { forgottenSteps } from '../../core/runtime/workflows/forgotten-steps.js';
+import { replayEffects } from '../../core/runtime/workflows/replay-effects.js';
 import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
-import { changesInput, isGraph, noticeOf } from './notice.js';
+import { isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
 
@@ -69,6 +70,8 @@ export interface PlanOptions {
 type Inspected = Pick<PlanInput, 'problems' | 'expiredResults'> & { readonly uniqueKey?: string | undefined };
 
 const MAX_RUN_TASKS = 5000;
+/** The reasons of tasks whose handlers did not report an outcome. */
+const CUT_OFF = ['timeout', 'deadline', 'agents_lost'];
 
 export type PlannerDeps = Pick<LetterDeps, 'tasks' | 'workflows' | 'letters' | 'turns'> & {
   readonly values: Pick<LetterDeps['values'], 'load'>;
@@ -192,6 +195,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
           isEdited,
           stepNotes: isChanged || options.isDryRun ? (await noticeOf(deps, agents, letter, isChanged)).notes : [],
           openUndo: isEdited && letter.task !== undefined ? await openUndoOf(deps, letter.task) : undefined,
+          uncertain: isChanged && letter.task !== undefined ? await uncertainSteps(deps, letter.task) : [],
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
@@ -217,6 +221,16 @@ async function openUndoOf({ workflows, tasks }: PlannerDeps, id: string): Promis
   const undo = (await workflows.find(id))?.undo;
   const status = undo === undefined ? undefined : (await tasks.find(undo))?.status;
   return status === undefined || status === 'completed' || status === 'cancelled' ? undefined : undo;
+}
+
+/** The failed steps that may have taken effect, and to which an edit gives new idempotency keys. */
+async function uncertainSteps({ workflows, tasks }: PlannerDeps, id: string): Promise<string[]> {
+  const { uncertain = [], failedTasks = new Map<string, string>() } = (await replayEffects(workflows, id)) ?? {};
+  const found = failedTasks.size === 0 ? [] : await tasks.findTreeTasks([...failedTasks.values()]);
+  const cutOff = new Set(
+    found.flatMap(({ id, attempt, reason = '' }) => (attempt > 0 && CUT_OFF.includes(reason) ? id : [])),
+  );
+  return [...uncertain, ...[...failedTasks].flatMap(([step, task]) => (cutOff.has(task) ? step : []))];
 }
 
 /** Only for a dry run. A replay checks in replay-one.ts, since a workflow can continue while a batch waits for its rate. */

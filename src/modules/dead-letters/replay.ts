@@ -10,7 +10,8 @@ import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { deadLetterIdOf } from '../../core/queue/tasks/attempts/dead-letter.js';
 import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
 import { retiredText } from '../../core/queue/tasks/rules/of-workflow.js';
-import { type EventEnds, judgeCanary, type ReplayedLetter, waitForEnd } from './canary.js';
+import { namesTasks, type Selection, type SelectionOptions, selectByTree } from './by-tree.js';
+import { type CanaryEnd, type EventEnds, judgeCanary, type ReplayedLetter } from './canary.js';
 import {
   addToJournal,
   journalObject,
@@ -19,28 +20,21 @@ import {
   messageKeyOf,
   pagesOf,
   removeMessages,
-  selectLetters,
 } from './find.js';
 import { createPlanner, type Destination, type PlannedLetter, type PlanOptions } from './plan.js';
 import { readingProblem, replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
 import { planSuperseded, refuse } from './rules/plan.js';
-import { callerOf, type Judged, withCancelled, withSuperseded } from './superseded.js';
+import { StartedWork } from './started-work.js';
+import { callerOf, type Judged, withSuperseded } from './superseded.js';
 
-export interface ReplayOptions {
-  readonly filter: LetterFilter;
-  /** Maximum number of dead letters. */
-  readonly limit?: number;
+export interface ReplayOptions extends SelectionOptions {
   /** Dead letters per second. Default: no limit. */
   readonly rate?: number;
   /** Replay this many of each fingerprint first, and continue only if all of them complete. */
   readonly canary?: number;
   readonly canaryTimeoutMs?: number;
   readonly to?: Destination;
-  /** The reason for replaying despite a refusal. It covers a superseded or held task only if the filter names it. */
-  readonly force?: string;
-  /** The ids in the filter are the result of another filter, so they do not count as named. */
-  readonly isPreselected?: boolean;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: ReplayProgress) => void;
   readonly onReplayed?: (letter: DeadLetter, task: string) => void;
@@ -109,14 +103,19 @@ export class Replay {
 
   /** What a replay would currently do with each dead letter. Changes nothing. */
   static async plan(deps: LetterDeps, options: ReplayOptions): Promise<PlannedLetter[]> {
-    const chosen = await selectForReplay(deps, options);
+    const { letters: chosen, held } = await selectByTree(deps, options);
     const plan = createPlanner(deps, await deps.agents.all(), { ...planning(options), isDryRun: true });
     const planned: PlannedLetter[] = [];
     for (let from = 0; from < chosen.length; from += PLAN_BATCH_SIZE)
       // Drop the bodies, which together may not fit in memory.
       for (const one of await plan(chosen.slice(from, from + PLAN_BATCH_SIZE))) {
         const { superseded } = one.letter as Judged<DeadLetter>;
-        const skip = superseded && planSuperseded(one, superseded, false);
+        const why = held.get(one.letter.id);
+        const skip = superseded
+          ? planSuperseded(one, superseded, false)
+          : why === undefined
+            ? undefined
+            : refuse('unobserved', why);
         // An event is delivered in any case, since its subscriber decides what it can read.
         const problem = one.letter.source === 'subscription' ? undefined : readingProblem(deps, one, options.to);
         const unreadable = problem === undefined ? undefined : refuse('unreadable', problem);
@@ -141,10 +140,12 @@ export class Replay {
     if (force?.trim() === '')
       throw InvalidInput('--force', 'it is empty; give a reason for replaying payloads that do not match their schema');
     const began = this.#deps.clock.monotonic();
-    const matching = await selectForReplay(this.#deps, this.#options);
+    const { letters: matching, held, awaited } = await selectByTree(this.#deps, this.#options);
     const wanted = matching.filter(({ superseded }) => superseded === undefined);
-    const chosen = force === undefined ? wanted : callersLast(wanted);
-    this.#skipped = matching.length - chosen.length;
+    const free = wanted.filter(({ id }) => !held.has(id));
+    const chosen = force === undefined ? free : callersLast(free);
+    this.#skipped = matching.length - wanted.length;
+    for (const [letter, why] of held) this.#refused.push({ letter, code: 'UNOBSERVED', why });
     this.#refused.push(...(await retiredAmong(this.#deps, this.#options.filter, chosen)));
     this.#of = chosen.length + this.#refused.length;
     if (chosen.length === 0) return this.#report(this.#of, began);
@@ -155,7 +156,7 @@ export class Replay {
     };
     // Written first, so that the journal records the actor even if this process is killed.
     await addToJournal(this.#deps, { action: 'letter.replay', ...about, outcome: 'begun' });
-    const outcome = await this.#replay(chosen, Math.min(canary, chosen.length));
+    const outcome = await this.#replay(chosen, awaited, Math.min(canary, chosen.length));
     const report = { ...this.#report(this.#of, began), ...outcome };
     const { redriven, refused, left, stopped } = report;
     const words = `${redriven} redriven, ${refused.length} refused, ${left} left${stopped === undefined ? '' : `, stopped: ${stopped}`}`;
@@ -175,7 +176,11 @@ export class Replay {
     };
   }
 
-  async #replay(chosen: readonly DeadLetter[], canary: number): Promise<Partial<ReplayReport>> {
+  async #replay(
+    chosen: readonly DeadLetter[],
+    awaited: Selection['awaited'],
+    canary: number,
+  ): Promise<Partial<ReplayReport>> {
     const plan = createPlanner(this.#deps, await this.#deps.agents.all(), planning(this.#options));
     let outcome: Partial<ReplayReport> = {};
     try {
@@ -184,7 +189,7 @@ export class Replay {
         this.#step = 'canary';
         const hasEvents = chosen.some(({ source }) => source === 'subscription');
         const events = hasEvents ? await this.#deps.watchEventEnds() : undefined;
-        const first = await this.#replayCanary(plan, chosen, canary, events).finally(() => events?.stop());
+        const first = await this.#replayCanary(plan, chosen, awaited, canary, events).finally(() => events?.stop());
         outcome = first.verdict;
         rest = first.verdict.stopped === undefined ? chosen.filter((letter) => !first.taken.has(letter)) : [];
       }
@@ -227,18 +232,22 @@ export class Replay {
   }
 
   /**
-   * Replays the first dead letters of each cause, and waits for their tasks. A success says nothing about another cause.
-   * `taken`: those attempted, including refusals.
+   * Replays the first dead letters of each cause and then their callers, and waits for their work. A success says nothing
+   * about another cause. `taken`: those attempted, including refusals.
    */
   async #replayCanary(
     plan: (letters: readonly DeadLetter[]) => Promise<PlannedLetter[]>,
     chosen: readonly DeadLetter[],
+    awaited: Selection['awaited'],
     canary: number,
     events: EventEnds | undefined,
   ): Promise<{ readonly verdict: Partial<ReplayReport>; readonly taken: ReadonlySet<DeadLetter> }> {
     const replayed: ReplayedLetter[] = [];
     const taken = new Set<DeadLetter>();
-    for (const ofCause of groupBy(chosen, ({ fingerprint }) => fingerprint).values()) {
+    const isChosen = new Set(chosen);
+    const tasksOf = ({ id }: DeadLetter) => awaited.get(id)?.filter((letter) => isChosen.has(letter)) ?? [];
+    const causes = chosen.filter((letter) => tasksOf(letter).length === 0);
+    for (const ofCause of groupBy(causes, ({ fingerprint }) => fingerprint).values()) {
       // A refusal does not count, because it predicts nothing about the rest.
       const enough = replayed.length + canary;
       const isOpen = (): boolean => replayed.length < enough && !this.#aborted;
@@ -250,6 +259,12 @@ export class Replay {
           for (const { letter } of some) taken.add(letter);
         }
       }
+    }
+    const isDue = (caller: DeadLetter): boolean =>
+      !taken.has(caller) && tasksOf(caller).length > 0 && tasksOf(caller).every((letter) => taken.has(letter));
+    for (let callers = chosen.filter(isDue); callers.length > 0; callers = chosen.filter(isDue)) {
+      replayed.push(...(await this.#replayAll(await plan(callers))));
+      for (const caller of callers) taken.add(caller);
     }
     if (replayed.length === 0 && !this.#aborted)
       return { verdict: { stopped: 'canary', why: 'every dead letter was refused, so there is no canary' }, taken };
@@ -265,10 +280,12 @@ export class Replay {
     const timeoutMs = this.#options.canaryTimeoutMs ?? CANARY_MS;
     const late = this.#sleep(timeoutMs).then(() => 'late' as const);
     const ends = await Promise.all(
-      replayed.map(async ({ letter, task, isEvent }) => {
+      replayed.map(async ({ letter, task, isEvent }): Promise<CanaryEnd> => {
         if (isEvent) return { letter, how: await Promise.race([events!.of(letter), late]) };
         if (task === undefined) return { letter, how: 'completed' as const };
-        return { letter, how: await Promise.race([waitForEnd(this.#deps.outcomes, task), late]) };
+        const work = new StartedWork(this.#deps, letter, task);
+        const how = (await Promise.race([work.failure(), late])) ?? 'completed';
+        return { letter, how, awaitingApproval: how === 'late' ? await work.awaitingApproval() : undefined };
       }),
     );
     this.#wake();
@@ -366,16 +383,14 @@ function callersLast(letters: readonly DeadLetter[]): DeadLetter[] {
 /** A filter that names the selected dead letters, and the superseded ones that their tasks would wait for again. */
 export async function withAwaited(stores: AncestryStores, options: ReplayOptions): Promise<LetterFilter> {
   const { tenant } = options.filter;
-  const callers = (await selectForReplay(stores, options)).filter(({ superseded }) => superseded === undefined);
+  const { letters, held } = await selectByTree(stores, options);
+  const callers = letters.filter(({ id, superseded }) => superseded === undefined && !held.has(id));
   const tasks = new Set(callers.flatMap(({ task }) => task ?? []));
   const ids = callers.map(({ id }) => id);
   for await (const page of pagesOf(stores, { tenant }))
     for (const letter of await withSuperseded(stores, page)) if (tasks.has(callerOf(letter) ?? '')) ids.push(letter.id);
   return { ids, ...(tenant !== undefined && { tenant }) };
 }
-
-export const namesTasks = ({ filter, isPreselected }: ReplayOptions): boolean =>
-  isPreselected !== true && (filter.ids ?? filter.task) !== undefined;
 
 function planning(options: ReplayOptions): PlanOptions {
   const force = options.force !== undefined;
@@ -385,20 +400,6 @@ function planning(options: ReplayOptions): PlanOptions {
     isForcedByName: force && namesTasks(options),
     isOfTenant: options.filter.tenant !== undefined,
   };
-}
-
-/** The matching dead letters, oldest first. Those to skip have `superseded`, and do not count towards the limit. */
-async function selectForReplay(stores: AncestryStores, options: ReplayOptions): Promise<Judged<DeadLetter>[]> {
-  if (namesTasks(options)) return selectLetters(stores, options.filter, options.limit);
-  const found: Judged<DeadLetter>[] = [];
-  let left = options.limit ?? Number.POSITIVE_INFINITY;
-  for await (const page of pagesOf(stores, options.filter))
-    for (const letter of await withCancelled(stores, await withSuperseded(stores, page))) {
-      if (left <= 0) return found;
-      found.push(letter);
-      if (letter.superseded === undefined) left -= 1;
-    }
-  return found;
 }
 
 /**

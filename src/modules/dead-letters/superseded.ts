@@ -7,7 +7,8 @@ import { BY_DEADLINE } from '../../core/queue/tasks/cancellation/rules.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
 import { adoptedBy } from '../../core/queue/tasks/replay/client-waits.js';
-import { findSuperseded, findSupersededTask } from '../../core/queue/tasks/replay/superseded.js';
+import { positionIn } from '../../core/queue/tasks/replay/position.js';
+import { findStanding, type Standing } from '../../core/queue/tasks/replay/superseded.js';
 
 const BATCH_SIZE = 100;
 /** How many of the newest dead letters are searched for the tasks of one caller. */
@@ -17,36 +18,45 @@ export type Positioned = Pick<DeadLetter, 'task' | 'root' | 'position'>;
 export type Judged<Letter> = Letter & { readonly superseded?: Superseded };
 
 /**
- * Adds the field `superseded` where it applies. Lists must work while PostgreSQL is unavailable, so they then lack the
- * field. That is safe, because a replay checks each dead letter itself, and stops if it cannot.
+ * Lists must work while PostgreSQL is unavailable, so `isLenient` then yields empty standings. That is safe, because a
+ * replay is never lenient.
  */
+export async function standingsOf(
+  stores: AncestryStores,
+  letters: readonly Positioned[],
+  { isLenient = false } = {},
+): Promise<Standing[]> {
+  const ancestry = new Ancestry(stores);
+  const judge = async ({ task, root, position }: Positioned): Promise<Standing> => {
+    if (task === undefined) return {};
+    // Earlier releases index no position.
+    const isUnplaced = position === undefined && root !== undefined;
+    return findStanding(ancestry, task, isUnplaced ? positionIn(task, await stores.tasks.body(task)) : position);
+  };
+  const standings: Standing[] = [];
+  try {
+    for (let from = 0; from < letters.length; from += BATCH_SIZE)
+      standings.push(...(await Promise.all(letters.slice(from, from + BATCH_SIZE).map(judge))));
+  } catch (error) {
+    if (!isLenient || errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
+  }
+  return letters.map((_, i) => standings[i] ?? {});
+}
+
+export const judged = <Letter extends object>(letter: Letter, { superseded }: Standing): Judged<Letter> =>
+  superseded === undefined ? letter : { ...letter, superseded };
+
+/** Adds the field `superseded` where it is known to apply. */
 export async function withSuperseded<Letter extends Positioned>(
   stores: AncestryStores,
   letters: readonly Letter[],
 ): Promise<Judged<Letter>[]> {
-  const ancestry = new Ancestry(stores);
-  const judge = async (letter: Letter): Promise<Judged<Letter>> => {
-    const { task, root, position } = letter;
-    if (task === undefined) return letter;
-    // Earlier releases index no position.
-    const isUnplaced = position === undefined && root !== undefined;
-    const superseded = await (isUnplaced
-      ? findSupersededTask(ancestry, task)
-      : findSuperseded(ancestry, task, position));
-    return superseded === undefined ? letter : { ...letter, superseded };
-  };
-  const judged: Judged<Letter>[] = [];
-  try {
-    for (let from = 0; from < letters.length; from += BATCH_SIZE)
-      judged.push(...(await Promise.all(letters.slice(from, from + BATCH_SIZE).map(judge))));
-  } catch (error) {
-    if (errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
-  }
-  return [...judged, ...letters.slice(judged.length)];
+  const standings = await standingsOf(stores, letters, { isLenient: true });
+  return letters.map((letter, i) => judged(letter, standings[i]!));
 }
 
 /** The dead task that waits for this one again when it is replayed, although a replay skips this one. */
-export const callerOf = ({ superseded }: Judged<object>): string | undefined =>
+export const callerOf = ({ superseded }: Standing): string | undefined =>
   superseded?.cause === 'failed' ? superseded.by : undefined;
 
 /** Whether this dead task is the callerOf() a dead letter. */

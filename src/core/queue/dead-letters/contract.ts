@@ -160,6 +160,10 @@ export const letterGroup = gives(
     fingerprint: z.string(),
     count: z.int(),
     superseded: z.int().optional().meta({ description: 'How many of them a replay skips, if any.' }),
+    callers: z.int().optional().meta({
+      description:
+        'How many callers have died of these tasks, if any. They are not in `count`, and are replayed with the group.',
+    }),
     reason: z.string(),
     code: z.string(),
     message: z.string(),

@@ -238,6 +238,7 @@ export const TASK = defineHash('TASK', {
   step: text('sp', 'its name in its tree'),
   labels: json('lb', 'JSON of its labels, including inherited ones'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
+  expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
   detached_ancestor: text('da', 'nearest detached task above it'),
   budgeted: flag('bg', '1: its root has a budget'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),

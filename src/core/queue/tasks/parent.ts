@@ -6,6 +6,7 @@ import { taskId } from '../../../base/names.js';
 import { traceIdOf } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Owners } from '../access/contract.js';
+import type { CancellationStore } from './cancellation/store.js';
 import type { TaskMessage } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import { originBelow, placeOf } from './lineage.js';
@@ -16,11 +17,13 @@ import { levelOfTask } from './rules/level.js';
 import type { TaskLookup } from './store.js';
 import { markOfResult } from './untrusted/contract.js';
 
+type ParentStore = TaskLookup & Pick<CancellationStore, 'expectChildren'>;
+
 /**
  * The origin that the handler of `parent` would have, with the identity of `caller`. The parent may have finished,
  * because a repeated submission can arrive late. Rejects with TASK_NOT_FOUND or INVALID_INPUT.
  */
-export async function originOfParent(tasks: TaskLookup, parent: string, caller: Origin | undefined): Promise<Origin> {
+export async function originOfParent(tasks: ParentStore, parent: string, caller: Origin | undefined): Promise<Origin> {
   if (caller?.parent === parent) return caller;
   validate(taskId, parent, 'The parent');
   const [task, body] = await Promise.all([tasks.find(parent), tasks.body(parent)]);
@@ -29,6 +32,7 @@ export async function originOfParent(tasks: TaskLookup, parent: string, caller: 
   if (caller?.parent !== undefined)
     throw InvalidInput('The parent', `the handler of '${caller.parent}' cannot submit for another task; omit 'parent'`);
   if (task === undefined || body === undefined) throw TaskNotFound(parent);
+  if (task.attempt === 0) await tasks.expectChildren(parent);
   const message = JSON.parse(body) as TaskMessage;
   const stored = task.traceparent ?? '';
   // A span of the caller within the parent's trace is more precise.
@@ -50,7 +54,7 @@ export const mayJoinPayer = ({ payer, parent }: Origin, spec: { budget?: unknown
   payer !== undefined && parent === undefined && spec.budget === undefined;
 
 /** If the task for which the request was sent has a budget, the work becomes its child. Requires mayJoinPayer(). */
-export async function originBelowPayer(tasks: TaskLookup, caller: Origin): Promise<Origin> {
+export async function originBelowPayer(tasks: ParentStore, caller: Origin): Promise<Origin> {
   const task = await tasks.find(caller.payer!);
   if (task?.budgeted !== true || (caller.tenant ?? task.tenant) !== task.tenant) return caller;
   return { ...(await originOfParent(tasks, task.id, caller)), traceparent: caller.traceparent };

@@ -89,6 +89,12 @@ export const CannotUndo = defineError(
   (type: string, steps: string) =>
     `The code of workflow '${type}' no longer reaches ${steps}, so there is no 'undo' to call. Run an agent with the earlier code and replay this task, with --to-agent if it has been moved from that release, or undo the effects manually and discard the dead letter.`,
 );
+export const ReplayUndeclared = defineError(
+  'REPLAY_UNDECLARED',
+  { status: 409, retryable: false },
+  (type: string, step: string) =>
+    `Step '${step}' of workflow '${type}' had finished after a step that was then undone, and a replay would skip it. If that 'undo' also removes its effect, give the workflow the option { renewKeys: true }, and otherwise { renewKeys: false } (renew_keys in Python). Deploy that, and replay again.`,
+);
 export const UndoIncomplete = defineError(
   'UNDO_INCOMPLETE',
   { status: 424, retryable: false },

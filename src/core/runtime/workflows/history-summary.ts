@@ -17,6 +17,8 @@ export interface HistorySummary {
   /** The tasks that began after a step with a result and `undo`. They are outdated if the workflow fails. */
   readonly followUndoable: ReadonlySet<string>;
   readonly hasApprovals: boolean;
+  /** The last dead letter with whose edited input the code has run. */
+  readonly editedIn: string | undefined;
 }
 
 export async function summarizeHistory(store: WorkflowStore, history: StoredWorkflow): Promise<HistorySummary> {
@@ -49,7 +51,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
   }
   for (const task of repeats.abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'abandoned');
   for (const task of outdated) if (tasks.get(task) === 'pending') tasks.set(task, 'outdated');
-  return { tasks, followUndoable, hasApprovals };
+  return { tasks, followUndoable, hasApprovals, editedIn: repeats.editedIn };
 }
 
 function awaitedIn(entry: Entry): readonly [step?: string, task?: string | undefined] {

@@ -199,7 +199,8 @@ export const turnFields = {
       'Set it in every turn of a workflow to have changed code reported. True: a new step behind the history is held.',
   }),
   renew_keys: z.boolean().optional().meta({
-    description: 'True in every turn: after compensation, the steps that had followed an undone step get new keys.',
+    description:
+      'Set it in every turn: whether the steps that had followed an undone step get new keys. Without it, a replay that would skip one fails.',
   }),
   fit: z.string().optional().meta({ description: 'From the last response, if that had one.' }),
   trace: z

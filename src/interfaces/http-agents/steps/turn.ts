@@ -80,7 +80,7 @@ function serveTurn(
   const { versions, received, end, strict, fit, patches } = request;
   const isFirst = open.size === 0 && [received, end, fit, patches].every((field) => field === undefined);
   return host.serve(async () => {
-    const opened = await openHistory(host, versions !== undefined, isFirst);
+    const opened = await openHistory(host, versions !== undefined, { isFirst, renewsKeys: request.renew_keys });
     const { history } = opened;
     const holder = new AttemptHolder(
       host.id,

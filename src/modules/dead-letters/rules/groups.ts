@@ -25,6 +25,8 @@ export interface LetterGroup {
   readonly count: number;
   /** How many of them are superseded, if any. */
   readonly superseded?: number;
+  /** How many callers have died of these tasks, if any. They are not in `count`. */
+  readonly callers?: number;
   readonly reason: string;
   readonly code: string;
   readonly message: string;

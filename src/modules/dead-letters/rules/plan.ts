@@ -19,6 +19,8 @@ export interface PlanInput {
   readonly stepNotes?: readonly string[];
   /** A compensation task that has not completed, and would read the edited input. */
   readonly openUndo?: string | undefined;
+  /** The failed steps that may have taken effect, and would take effect again with the edited input. */
+  readonly uncertain?: readonly string[];
   /** The payload's schema violations. */
   readonly problems: readonly string[];
   /** The steps of its workflow that would take effect again, since the records of their tasks have expired. */
@@ -27,7 +29,7 @@ export interface PlanInput {
   readonly expiredResults?: readonly string[];
   /** An approval was given for what the task was before its edit or its move to another capability. */
   readonly needsApproval?: boolean;
-  /** Replay it despite `problems`, `forgotten`, `expiredResults` and the loss of its run. */
+  /** Replay it despite `problems`, `uncertain`, `forgotten`, `expiredResults` and the loss of its run. */
   readonly isForced: boolean;
   /** Replay it although a recovery holds it. */
   readonly isForcedByName?: boolean | undefined;
@@ -59,6 +61,7 @@ export interface Planned {
     | 'no_body'
     | 'schema'
     | 'forgotten'
+    | 'unobserved'
     | 'run_expired'
     | 'deduplicated'
     | 'unreadable';
@@ -95,6 +98,12 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse(
       'forgotten',
       `task '${seen.openUndo}' would undo its steps with the edited input. Wait for that task, or replay it first`,
+    );
+  const uncertain = seen.uncertain?.slice(0, 10).map((name) => `'${name}'`) ?? [];
+  if (uncertain.length > 0 && !isForced)
+    return refuse(
+      'forgotten',
+      `these steps may have taken effect before they failed, and the edit gives them new idempotency keys: ${uncertain.join(', ')}. Check them, revert any effect, and use --force`,
     );
   const repeats = `these steps may take effect twice, since their records have expired: ${forgotten.slice(0, 10).join(', ')}`;
   if (forgotten.length > 0 && !isForced)

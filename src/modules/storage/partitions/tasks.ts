@@ -33,6 +33,7 @@ const BY_ID = [
   'body',
   'findWithBody',
   'cancel',
+  'expectChildren',
   'resetFailureCount',
   'answerKeys',
   'countTasks',

@@ -10,7 +10,8 @@ import { remedyCommand } from '../../../core/queue/tasks/replay/advice.js';
 import type { AncestryStores } from '../../../core/queue/tasks/replay/ancestry.js';
 import { mayBeRefused } from '../../dead-letters/plan.js';
 import { editCommand, needsEdit } from '../../dead-letters/rules/advice.js';
-import { callerOf, type Positioned, withSuperseded } from '../../dead-letters/superseded.js';
+import { causesOfCallers, countCallers } from '../../dead-letters/rules/causes.js';
+import { callerOf, type Positioned, standingsOf } from '../../dead-letters/superseded.js';
 import type { OverviewReader } from './ports.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
@@ -37,6 +38,7 @@ type Known = Positioned &
     readonly remedy: string | undefined;
     isWanted?: boolean;
     caller?: string | undefined;
+    waiter?: string | undefined;
   };
 
 export class Failures {
@@ -70,13 +72,18 @@ export class Failures {
     const isRescan = nowMs - this.#judgedAtMs > RESCAN_MS;
     if (isRescan) this.#judgedAtMs = nowMs;
     // A step looks superseded for an instant before its workflow fails too, so only `true` is kept until a rescan.
-    const unsure = valid.filter(({ isWanted }) => isRescan || !isWanted);
-    for (const [i, judged] of (await withSuperseded(stores, unsure)).entries()) {
-      unsure[i]!.isWanted = judged.superseded === undefined;
-      unsure[i]!.caller = callerOf(judged);
+    // A caller usually dies after its task, which is then judged again.
+    const added = new Set(missing.map((letter) => found.get(nameOf(letter))?.task));
+    const hasNewCaller = ({ position }: Known): boolean => position?.ancestors.some((id) => added.has(id)) === true;
+    const unsure = valid.filter((letter) => isRescan || !letter.isWanted || hasNewCaller(letter));
+    for (const [i, standing] of (await standingsOf(stores, unsure, { isLenient: true })).entries()) {
+      unsure[i]!.isWanted = standing.superseded === undefined;
+      unsure[i]!.caller = callerOf(standing);
+      unsure[i]!.waiter = standing.waiter;
     }
     const callers = new Set(valid.flatMap(({ caller }) => caller ?? []));
-    const wanted = valid.filter(({ isWanted }) => isWanted);
+    const causes = causesOfCallers(valid.filter(({ isWanted }) => isWanted));
+    const wanted = valid.filter(({ id, isWanted }) => isWanted && !causes.has(id));
     const withTask = async (each: FailureGroup): Promise<FailureGroup> => {
       const newest = wanted.find(({ fingerprint }) => fingerprint === each.fingerprint)!;
       if (newest.task === undefined) return each;
@@ -84,7 +91,7 @@ export class Failures {
       const needsPreview = each.instead === undefined && letter !== undefined && (await isRefused?.(letter));
       return { ...each, ...(task?.pinned && { pinnedTo: task.release }), ...(needsPreview && { needsPreview }) };
     };
-    const groups = group(wanted, callers);
+    const groups = group(wanted, callers, countCallers(causes));
     const failures = [
       ...(await Promise.all(groups.slice(0, MAX_EXAMINED).map(withTask))),
       ...groups.slice(MAX_EXAMINED),
@@ -139,7 +146,11 @@ export function refusalCheck(stores: OverviewReader, nowMs: number): RefusalChec
 }
 
 /** `letters` must be sorted newest first. `callers`: the tasks that wait for superseded ones. */
-function group(letters: readonly Known[], callers: ReadonlySet<string>): FailureGroup[] {
+function group(
+  letters: readonly Known[],
+  callers: ReadonlySet<string>,
+  diedOf: ReadonlyMap<string, number>,
+): FailureGroup[] {
   const groups = new Map<string, Known[]>();
   for (const letter of letters) {
     const known = groups.get(letter.fingerprint);
@@ -157,6 +168,7 @@ function group(letters: readonly Known[], callers: ReadonlySet<string>): Failure
     return {
       fingerprint,
       count: all.length,
+      ...(diedOf.has(fingerprint) && { callers: diedOf.get(fingerprint)! }),
       code,
       message,
       capabilities,

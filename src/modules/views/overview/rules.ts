@@ -52,6 +52,8 @@ const MAX_CAPABILITIES = 200;
 export interface FailureGroup {
   readonly fingerprint: string;
   readonly count: number;
+  /** How many callers have died of these tasks. */
+  readonly callers?: number;
   readonly code: string;
   readonly message: string;
   readonly capabilities: readonly string[];
@@ -303,7 +305,7 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
   const afterRaise = group.code === 'BUDGET_SPENT' ? ` Once their budgets are raised, run '${replay}'.` : '';
   return {
     kind: 'failures',
-    title: `${died}: ${group.code}`,
+    title: `${died}${group.callers === undefined ? '' : `, and ${count(group.callers, 'caller')} with them`}: ${group.code}`,
     detail: errorLine(group.message),
     ...(group.isOfTasks ? { note: note + advice + afterRaise } : {}),
     since: group.firstAt,

@@ -92,6 +92,12 @@ it('grants no further attempt to an undoable task that it has let finish its att
   expect(effects).toEqual(['attempt', 'released']);
 });
 
+it('cancels a child that a program has submitted for a task that has never run', async () => {
+  const parent = await world.client.submit('unoffered');
+  await world.client.submit('charge', {}, { parent: parent.id });
+  expect(await world.until(world.client.cancel(parent))).toMatchObject({ descendants: 1 });
+});
+
 it('stores nothing for a task that has never run', async () => {
   const { id } = await world.client.submit('charge');
   await world.until(world.client.cancel(id));

@@ -118,20 +118,27 @@ it('a replay repeats the steps that followed an undone step, and keeps the other
 it.each([
   ['has no result', undefined, 1],
   ['has a result', 'seat', 2],
-])('if an undone step %s, a replay gives the next step no new idempotency key', async (_, booked, runs) => {
-  const keys: string[] = [];
-  let isBroken = true;
-  await offer(
-    workflow('trip', async (_, flow) => {
-      await flow.step('book', () => booked, { undo() {} });
-      await flow.step('charge', (key) => keys.push(key));
-      if (isBroken) throw final('declined');
-    }),
-  );
-  const id = await start('trip');
-  await result(`${id}.undo-1`);
-  isBroken = false;
-  await replay(id);
-  await result(id);
-  expect(keys).toEqual(Array(runs).fill(`${id}/charge`));
-});
+])(
+  'without renewing keys, if an undone step %s, a replay gives the next step no new idempotency key',
+  async (_, booked, runs) => {
+    const keys: string[] = [];
+    let isBroken = true;
+    await offer(
+      workflow(
+        'trip',
+        async (_, flow) => {
+          await flow.step('book', () => booked, { undo() {} });
+          await flow.step('charge', (key) => keys.push(key));
+          if (isBroken) throw final('declined');
+        },
+        { renewKeys: false },
+      ),
+    );
+    const id = await start('trip');
+    await result(`${id}.undo-1`);
+    isBroken = false;
+    await replay(id);
+    await result(id);
+    expect(keys).toEqual(Array(runs).fill(`${id}/charge`));
+  },
+);

@@ -111,7 +111,7 @@ it('a failed step has a new key exactly when an edit has changed the input', asy
       for (const amount of amounts) await edit(id, { usd: amount });
       if ((amounts.at(-1) ?? usd) !== usd) version += 1;
       usd = amounts.at(-1) ?? usd;
-      await replay(id);
+      await world.until(world.client.deadLetters.replay({ task: id }, { force: 'declined' }));
       await world.advance(5000);
     }
     expect(calls).toHaveLength(2 * (rounds.length + 1));
@@ -155,9 +155,7 @@ it('a dead letter names the finished steps that run again, and an edit renews th
   await result(`${id}.undo-1`);
   const letters = await deadLetters();
   const { notes } = await world.until(letters.notice(await world.until(letters.show(id))));
-  expect(notes).toEqual([
-    expect.stringMatching(/run again.*: 'install'\. A task .* A code step keeps its idempotency key/),
-  ]);
+  expect(notes).toEqual([expect.stringMatching(/run again.*: 'install'\. A task .* the option renewKeys/)]);
   expect((await edit(id, { size: 2 })).notes![0]).toContain("'install'. They get new idempotency keys");
   await replay(id);
   await result(id);

@@ -4,8 +4,8 @@
 // compensation tasks. From the moment a mark is stored, the store refuses new children of a covered task, and grants no
 // attempt to a covered descendant or task of a run. A sweep (sweep.ts) then ends them.
 //
-// The script that cancels a task, or ends it at its deadline, also stores its mark. A task that has never run has no
-// descendants, and gets none.
+// The script that cancels a task, or ends it at its deadline, also stores its mark. A task that has never run gets
+// none, unless a caller has named it as a parent.
 //
 // A redrive exempts the tasks that it revives, and their descendants, from the marks that cover them. An exemption is
 // stored and copied like a mark (rules.ts), under the root of its task. It does not apply to a later mark.
@@ -55,6 +55,8 @@ export interface Sweep {
 }
 
 export interface CancellationStore {
+  /** Call before a child is submitted for a task that has never run. */
+  expectChildren(id: string): Promise<void>;
   /** Stores a mark in the partition of its top, and schedules a sweep by a manager. Idempotent. */
   markCancelled(request: MarkRequest): Promise<MarkAnswer>;
   /**

@@ -15,6 +15,7 @@ import { taskScript } from './scripts.js';
 
 const scripts = {
   mark: taskScript('mark-cancelled'),
+  expect: taskScript('expect-children'),
   covered: taskScript('covered'),
   sweeps: taskScript('sweeps'),
 };
@@ -35,6 +36,10 @@ export function taskCancellation({ redis, keys, execute }: TaskConnection): Canc
   }
 
   return {
+    async expectChildren(id: string): Promise<void> {
+      await execute(scripts.expect, [id]);
+    },
+
     async markCancelled({ id, isRun, by }: MarkRequest): Promise<MarkAnswer> {
       const reply = await execute(scripts.mark, [id, isRun ? 1 : 0, by]);
       const [outcome, root, mark] = reply as [MarkAnswer['outcome'], string, string];

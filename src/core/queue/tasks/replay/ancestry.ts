@@ -2,9 +2,9 @@
 import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import { type HistorySummary, summarizeHistory } from '../../../runtime/workflows/history-summary.js';
 import type { CoreStores } from '../../../stores.js';
-import type { DeadLetter } from '../../dead-letters/contract.js';
+import type { DeadLetter, LetterEdit } from '../../dead-letters/contract.js';
 import { deadLetterIdOf } from '../attempts/dead-letter.js';
-import type { Task } from '../contract.js';
+import { isFinal, type Task, type TaskMessage } from '../contract.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
 import { adoptersAmong } from './client-waits.js';
 
@@ -20,6 +20,13 @@ export interface Member {
   readonly letter: DeadLetter | undefined;
   readonly history: HistorySummary | undefined;
 }
+
+/** The id of its dead letter, if it is dead. */
+export const letterIdOf = ({ id, status, task, letter }: Member): string | undefined =>
+  status === 'dead' && task?.deaths ? deadLetterIdOf(id, task.deaths) : letter?.id;
+
+/** False if later edits have reverted the earlier ones. */
+export const changesInput = (edits: readonly LetterEdit[] = []): boolean => edits[0]?.before !== edits.at(-1)?.after;
 
 /** What depends on a failed task within its run. */
 export interface Dependents {
@@ -64,6 +71,18 @@ export class Ancestry {
     if ((await letters.find(deadLetterIdOf(id, task.deaths))) !== undefined) return false;
     const now = await tasks.find(id);
     return now?.status === 'dead' && now.deaths === task.deaths && now.retired_by === undefined;
+  }
+
+  /** Whether its input was edited, and its code has yet to run with that input. */
+  async hasUnreadEdit(member: Member): Promise<boolean> {
+    const { tasks, letters } = this.stores;
+    const { id, task, history } = member;
+    const letter = letterIdOf(member);
+    if (letter !== undefined) return changesInput((await letters.edited([letter])).get(letter)?.edits);
+    if (!task?.deaths || isFinal(task.status)) return false;
+    const replayed = deadLetterIdOf(id, task.deaths);
+    const { edited_in: editedIn } = JSON.parse((await tasks.body(id)) ?? '{}') as Partial<TaskMessage>;
+    return editedIn === replayed && history?.editedIn !== replayed;
   }
 
   async dependents(id: string): Promise<Dependents> {

@@ -5,6 +5,8 @@
 // waits, or has failed because of that task. The search ends at a detached task and at compensation, which outlive their
 // trees.
 //
+// A caller whose input was edited has given up the tasks that it started with the old input.
+//
 // The dead task is not marked. The result follows from the tasks above it, so it covers tasks that die later and data of
 // earlier releases, and a task is wanted again if its workflow returns to that step. The store checks in the redrive
 // that none of those tasks has acted since it was read.
@@ -13,9 +15,10 @@ import { splitTaskId } from '../../../../base/names.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
 import { isIdOfKey } from '../prepare.js';
+import { isRunByManagers } from '../rules/of-managers.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
 import type { Premise } from '../store-types.js';
-import type { Ancestry, Awaited, Dependents, Member } from './ancestry.js';
+import { type Ancestry, type Awaited, type Dependents, letterIdOf, type Member } from './ancestry.js';
 import { type FoundWait, findWait, isFailure } from './client-waits.js';
 import { positionIn } from './position.js';
 
@@ -26,11 +29,23 @@ const RETRY_MS = 200;
 /** How many of the tasks that end with a dead one are checked for waits. Callers usually wait for the last. */
 const MAX_FALLEN = 100;
 
+/** What the tasks above a dead task say about its replay. */
+export interface Standing {
+  readonly superseded?: Superseded | undefined;
+  /** The dead letter of the caller that has died while it waited for this task. */
+  readonly waiter?: string | undefined;
+  /** Set if a caller that recorded no wait may have seen the failure, for example by polling. Names that caller. */
+  readonly unobserved?: string | undefined;
+}
+
 /** One search upwards from a dead task. */
 class Judgment {
   /** A running task may have learned of the failure without having recorded it yet. */
   isUndecided = false;
   readonly premises: Premise[] = [];
+  waiter: Standing['waiter'];
+  unobserved: Standing['unobserved'];
+  #dead = '';
   readonly #ancestry: Ancestry;
   readonly #adopters = new Set<string>();
 
@@ -39,6 +54,7 @@ class Judgment {
   }
 
   ofDead(id: string, position: TreePosition | undefined): Promise<Superseded | undefined> {
+    this.#dead = id;
     return this.#above({ id, isStep: position?.step !== undefined, status: 'dead' }, position);
   }
 
@@ -100,13 +116,37 @@ class Judgment {
     const mayHaveWaited = ofStep === undefined && task !== undefined && child.status !== 'completed';
     const { wait, values = {} } = mayHaveWaited ? await findWait(this.#ancestry.stores.tasks, by, targets) : {};
     const awaited = ofStep ?? (wait && awaitedByClient(caller, child, wait));
+    if (child.id === this.#dead && (awaited === 'pending' || awaited === 'outdated'))
+      this.waiter ??= letterIdOf(caller);
     const cause = causeAt(caller, child, awaited, isDetached);
     if (cause !== undefined) return { by, cause, why: `${nameOf(caller)} ${CAUSES[cause]}` };
     if (awaited === 'pending' && !isDetached && (await this.#ancestry.isDiscarded(caller)))
       return { by, cause: 'deleted', why: `the dead letter of ${nameOf(caller)} was discarded` };
+    if (awaited === 'pending' && (await this.#predatesEdit(caller)))
+      return { by, cause: 'resubmits', why: `${nameOf(caller)} has started it with an input that was edited since` };
+    if (awaited === undefined && !isDetached && (await this.#mayHaveSeenFailure(caller, child)))
+      this.unobserved ??= `${nameOf(caller)} may have seen '${child.id}' fail, and done its work in another way`;
     this.isUndecided ||= ofStep === 'pending' && status === 'running' && isFailure(child.status);
     this.premises.push({ id: by, attempt: task?.attempt ?? 0, isRetired: task?.retired_by !== undefined, values });
     return undefined;
+  }
+
+  /** An edit of the dead task itself shows that the operator wants that task to run. */
+  async #predatesEdit(caller: Member): Promise<boolean> {
+    const ancestry = this.#ancestry;
+    return (await ancestry.hasUnreadEdit(caller)) && !(await ancestry.hasUnreadEdit(await ancestry.member(this.#dead)));
+  }
+
+  /** A caller that had ended when its child failed cannot have reacted to that. One that is dead runs again. */
+  async #mayHaveSeenFailure({ id, status, task }: Member, child: Child): Promise<boolean> {
+    const isInSameRun = splitTaskId(id).run === splitTaskId(child.id).run;
+    if (child.status !== 'dead' || status === 'dead' || isInSameRun || isRunByManagers(task?.capability)) return false;
+    const dead = await this.#ancestry.member(child.id);
+    const failedAt = dead.task?.finished_at ?? dead.letter?.died_at;
+    const endedAt = task?.finished_at;
+    if (endedAt === undefined || failedAt === undefined) return true;
+    // Times have a resolution of 1 ms, and stand still on a virtual clock.
+    return endedAt >= failedAt && endedAt !== dead.task?.submitted_at;
   }
 }
 
@@ -119,6 +159,17 @@ export function findSuperseded(
   position: TreePosition | undefined,
 ): Promise<Superseded | undefined> {
   return new Judgment(ancestry).ofDead(id, position);
+}
+
+/** Rejects with STORE_UNAVAILABLE. */
+export async function findStanding(
+  ancestry: Ancestry,
+  id: string,
+  position: TreePosition | undefined,
+): Promise<Standing> {
+  const judgment = new Judgment(ancestry);
+  const superseded = await judgment.ofDead(id, position);
+  return { superseded, waiter: judgment.waiter, unobserved: judgment.unobserved };
 }
 
 /**
@@ -149,7 +200,7 @@ export async function findSupersededTask(ancestry: Ancestry, id: string): Promis
 
 const CAUSES = {
   continued: 'has continued without it',
-  failed: 'did not fail with its error, and may have continued without it',
+  failed: 'has failed, and may have continued without it before',
   resubmits: 'may submit a new task in its place when it runs again',
   cancelled: 'was cancelled, and no longer waits for it',
   deleted: 'is no longer stored, and may have continued without it',

@@ -96,13 +96,14 @@ export class RecordedWaits {
     await Promise.all([...waits.values()].map(({ stored }) => stored));
     if (blamed === undefined) return;
     const isExplained = blamed.some((id) => waits.has(id));
+    const fatal = blamed.filter((id) => !this.#order.mayHaveReplaced(waits.get(id)?.work, this.#grant.id));
     for (const id of blamed) waits.delete(id);
     const endBeside = async ([id, { work }]: [string, Begun]): Promise<void> => {
       const isLeft = !isExplained || this.#order.mayHaveLeft(work, false);
       if (!(await this.#store(() => mayHaveLeft(this.#deps.tasks, this.#grant, id, isLeft))))
         await this.#end(id, 'fatal');
     };
-    await Promise.all([...blamed.map((id) => this.#end(id, 'fatal')), ...[...waits].map(endBeside)]);
+    await Promise.all([...fatal.map((id) => this.#end(id, 'fatal')), ...[...waits].map(endBeside)]);
   }
 
   #begin(id: string): Begun {

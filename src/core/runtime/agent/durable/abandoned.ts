@@ -55,7 +55,12 @@ export function abandonTasks(
   // Outcomes may arrive in another order in a later attempt, so only blame makes a task wanted again.
   const abandoned = new Set(progress.repeats.abandoned);
   for (const name of begun) if (taskOf(name) !== undefined && isLeft(name)) abandoned.add(taskOf(name)!);
-  for (const name of fatal) abandoned.delete(taskOf(name) ?? '');
+  for (const name of fatal) {
+    const task = taskOf(name);
+    if (task === undefined) continue;
+    if (order.mayHaveReplaced(works.get(name)?.work, history.workflow.id)) abandoned.add(task);
+    else abandoned.delete(task);
+  }
   const isSame =
     abandoned.size === progress.repeats.abandoned.length && progress.repeats.abandoned.every((id) => abandoned.has(id));
   return isSame ? [] : [encodeNote('abandoned', [...abandoned])];

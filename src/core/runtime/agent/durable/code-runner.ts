@@ -13,7 +13,7 @@ import { keyOfStep } from '../../workflows/rules.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
-import { throughOutages } from './outage.js';
+import { isOutage, throughOutages } from './outage.js';
 import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
 import type { CodeStep, StepEnd } from './step.js';
@@ -31,7 +31,7 @@ export interface CodeRunnerDeps {
   readonly replayed: Replayed;
   readonly activity: Activity;
   /** See WorkflowOptions.renewKeys. */
-  readonly renewsKeys: boolean;
+  readonly renewsKeys: boolean | undefined;
   /** By the clock of the task store. */
   readonly now: () => number;
   readonly beforeUndoable: () => Promise<void>;
@@ -215,8 +215,11 @@ export class CodeRunner {
         // As after a crash, the step stays in progress, and the next attempt emits its chunks again.
         else return;
       } else {
-        // After the attempt has ended, an error is most likely caused by its signal.
-        if (host.signal.aborted) return runsOnce(step) ? undefined : this.#withdraw(step, interrupted);
+        // After the attempt has ended, an error is most likely caused by its signal. An outage instead leaves the outcome
+        // unknown, as when the response to a commit is lost.
+        if (host.signal.aborted && runsOnce(step)) return;
+        if (host.signal.aborted)
+          return this.#withdraw(step, isOutage(error) ? history.progress.waits.get(name) : interrupted);
         const next = await planRetry(instance, error, retry, tries);
         if (next === undefined) return this.#finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
         await this.#deps.beforeRetry(name, error);
@@ -279,8 +282,8 @@ export class CodeRunner {
   }
 
   /**
-   * Records that this run of a step with `undo` has not taken effect. `interrupted`: the start of a run in an earlier
-   * attempt. That run may have taken effect, so the step then stays in progress, where compensation finds it.
+   * Records that this run of a step with `undo` has stopped. `interrupted`: the start of a run that may have taken
+   * effect. The step then stays in progress, and compensation runs it again with the same key to learn its result.
    */
   async #withdraw(step: CodeStep<unknown>, interrupted: WaitEntry | undefined): Promise<void> {
     const { name, undo } = step;

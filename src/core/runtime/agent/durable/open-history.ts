@@ -22,8 +22,18 @@ export interface Opened {
   readonly ownSince: number;
 }
 
-/** `isFirst`: false if an earlier turn of this attempt has opened the history. */
-export async function openHistory(host: Host, isWorkflow: boolean, isFirst = true): Promise<Opened> {
+export interface OpenOptions {
+  /** False if an earlier turn of this attempt has opened the history. */
+  readonly isFirst?: boolean;
+  /** See WorkflowOptions.renewKeys. */
+  readonly renewsKeys?: boolean | undefined;
+}
+
+export async function openHistory(
+  host: Host,
+  isWorkflow: boolean,
+  { isFirst = true, renewsKeys }: OpenOptions = {},
+): Promise<Opened> {
   const beganAt = host.client.instance.ports.clock.monotonic();
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
@@ -37,7 +47,7 @@ export async function openHistory(host: Host, isWorkflow: boolean, isFirst = tru
   if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
   await reinstateLostFailure(host, view, history);
   await dropCancelledWaits(host, view, history);
-  await discardOutdated(host, history);
+  await discardOutdated(host, history, renewsKeys);
   await noteEdit(host, history);
   await host.files?.prepare(history.progress);
   return opened;

@@ -1,8 +1,9 @@
 // Prepares a replay: discards the steps that may have used the result of an undone step, and notes an edit of the input.
 import { isDeepStrictEqual } from 'node:util';
 import type { StateData } from '../../workflows/contract.js';
+import { ReplayUndeclared } from '../../workflows/errors.js';
 import { type Follower, hasResult } from '../../workflows/followers.js';
-import type { Entry } from '../../workflows/history.js';
+import type { Entry, StepEntry } from '../../workflows/history.js';
 import { encodeNote } from '../../workflows/notes.js';
 import { readProgress } from '../../workflows/read-progress.js';
 import type { History } from './history.js';
@@ -10,9 +11,9 @@ import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
 import { beganAt } from './repeats.js';
 
-/** Call before the code runs. */
-export async function discardOutdated(host: Host, history: History): Promise<void> {
-  const { outdated } = history.progress.compensation;
+/** Call before the code runs. `renewsKeys`: the workflow's option. */
+export async function discardOutdated(host: Host, history: History, renewsKeys: boolean | undefined): Promise<void> {
+  const outdated = await outdatedSteps(history, renewsKeys);
   const { steps, waits } = history.progress;
   // A restore may have dropped some.
   const names = outdated.filter((name) => steps.has(name) || waits.has(name));
@@ -31,6 +32,27 @@ export async function discardOutdated(host: Host, history: History): Promise<voi
     outdated: true,
   } as const;
   await history.append([...notes, { ...entry, ...set }], set);
+}
+
+/**
+ * Whether an `undo` also removes the effects of later steps is known only to the author, who may state it after the
+ * compensation. Throws REPLAY_UNDECLARED if a finished step would be skipped without that.
+ */
+async function outdatedSteps(history: History, renewsKeys: boolean | undefined): Promise<readonly string[]> {
+  const { compensation, steps, waits } = history.progress;
+  const { outdated, later, lastUndone } = compensation;
+  const hasResumed = !compensation.awaitsReplay || lastUndone.some((name) => steps.has(name) || waits.has(name));
+  if (hasResumed || renewsKeys === false) return outdated;
+  if (renewsKeys) {
+    if (!compensation.renewsKeys) await history.append([encodeNote('renewsKeys', true)]);
+    return [...new Set([...outdated, ...later])];
+  }
+  const isFinishedEffect = ({ kind, error }: StepEntry): boolean => kind !== 'update' && error === undefined;
+  const skipped = later.find(
+    (name) => !outdated.includes(name) && steps.has(name) && isFinishedEffect(steps.get(name)!),
+  );
+  if (skipped !== undefined) throw ReplayUndeclared(history.workflow.type, skipped);
+  return outdated;
 }
 
 type Begun = readonly [name: string, at: number];
@@ -68,10 +90,16 @@ export function noteEdit({ message }: Host, history: History): Promise<void> | u
   return history.append([encodeNote('edit', { letter, renews: history.progress.reusingKeys() })]);
 }
 
-/** Call before a step uses its key. undefined: the key stays. Agents of every release count such an entry. */
-export function renewKey(history: History, name: string, renewsKeys: boolean): Promise<void> | undefined {
-  const isNeeded = history.progress.compensation.followers.needsNewKey(name, renewsKeys);
-  return isNeeded ? history.append([{ kind: 'repeat', names: [name] }]) : undefined;
+/**
+ * Call before a step uses its key. undefined: the key stays. Agents of every release count such an entry. Rejects with
+ * REPLAY_UNDECLARED if a service would skip the step, and the workflow does not state that this is right.
+ */
+export function renewKey(history: History, name: string, renewsKeys: boolean | undefined): Promise<void> | undefined {
+  const { compensation, repeats } = history.progress;
+  const { followers } = compensation;
+  if (followers.needsNewKey(name, renewsKeys === true)) return history.append([{ kind: 'repeat', names: [name] }]);
+  const isUndeclared = renewsKeys === undefined && followers.needsNewKey(name, true) && repeats.earlierEnds.has(name);
+  return isUndeclared ? Promise.reject(ReplayUndeclared(history.workflow.type, name)) : undefined;
 }
 
 /** Reverts the fields that the updates at these positions changed, so that a change is not applied twice. */

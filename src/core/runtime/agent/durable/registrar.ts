@@ -34,7 +34,7 @@ export interface RegistrarDeps {
   readonly view: TaskView;
   readonly followed: FollowedTasks;
   /** See WorkflowOptions.renewKeys. */
-  readonly renewsKeys: boolean;
+  readonly renewsKeys: boolean | undefined;
   /** Called when something may have ended. */
   readonly poke: () => void;
   /** The signal of a step's wait has aborted. */
@@ -287,13 +287,20 @@ export class Registrar {
     // Ids in other partitions are never used again, and the clocks of partitions differ.
     const isOfEarlierTask = createdAt !== undefined && createdAt < this.#bornAt && partitionOf(host.id) === 0;
     const ids = this.#renewalsOf(step, isOfEarlierTask ? keyOfReusedId : key).map((each) => idOf(step, each));
-    while (ids.length > 1 && (await isCancelledWithTree(host, view, ids[0]!))) ids.shift();
+    while (ids.length > 1 && (await this.#isReplaced(ids[0]!))) ids.shift();
     if (step.kind === 'task' && ids[0] !== id) await view.reserve(ids[0]!);
     else if (step.kind === 'task' && createdAt === undefined) this.#unsubmitted.add(id);
     return ids[0]!;
   }
 
-  /** A step with a fixed key keeps its task when it runs again, unless that task was cancelled with its tree. */
+  async #isReplaced(task: string): Promise<boolean> {
+    const { host, history, view } = this.#deps;
+    if (await isCancelledWithTree(host, view, task)) return true;
+    if (!history.progress.repeats.outdatedTasks.has(task)) return false;
+    return (await view.call(() => host.client.instance.ports.tasks.find(task)))?.retired_by !== undefined;
+  }
+
+  /** A step with a fixed key keeps its task when it runs again, unless a cancellation or an edit has replaced it. */
   #renewalsOf({ name, kind, target }: Creating, key: string): string[] {
     const isFixed = kind === 'task' && 'key' in target && target.key !== undefined;
     const length = isFixed ? this.#deps.history.progress.repeats.taskNumber(name) : 1;
@@ -304,10 +311,11 @@ export class Registrar {
   async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
     const { host, history, view } = this.#deps;
     const { taskCommands } = host.client.instance;
-    const isSuperseded = history.progress.repeats.abandoned.includes(failed);
+    const { abandoned, outdatedTasks } = history.progress.repeats;
+    const isSuperseded = abandoned.includes(failed);
     // Of a replay of the failed task and a new task for its step, only one may happen.
     const continues =
-      isFixed || isSuperseded
+      (isFixed && !outdatedTasks.has(failed)) || isSuperseded
         ? isReplayable(await view.call(() => host.client.instance.ports.tasks.find(failed)))
         : (await view.call(() => taskCommands.retire(failed, host.id))) === 'replayed';
     if (!continues) return false;

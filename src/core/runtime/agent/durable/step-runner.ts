@@ -149,7 +149,7 @@ export class StepRunner {
     });
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.activity = new Activity(instance, history, deps.interrupt);
-    const renewsKeys = workflow?.renewsKeys === true;
+    const renewsKeys = workflow?.renewsKeys;
     const beforeUndoable = async (): Promise<void> => {
       await workflow!.beforeUndoable();
       if (renewsKeys && !history.progress.compensation.renewsKeys)

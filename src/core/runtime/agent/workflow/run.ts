@@ -26,7 +26,7 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
   if (undone !== undefined) return undoSteps(undone, attempt.steps.host, undoCode(attempt, codeOf));
 
   const { host } = attempt.steps;
-  const opened = await openHistory(host, true);
+  const opened = await openHistory(host, true, { renewsKeys: versions[0].renewsKeys });
   const { history } = opened;
   await awaitUndoTask(attempt, history);
   const code = codeOf(history);

@@ -38,8 +38,8 @@ export interface WorkflowOptions {
    */
   readonly strict?: boolean;
   /**
-   * In a replay after compensation, a step that had finished or failed after an undone step always gets a new
-   * idempotency key. Default: false, so it gets one only if a result before it has changed.
+   * In a replay after compensation, whether a step that had finished or failed after an undone step always gets a new
+   * idempotency key, or only if a result before it has changed. Without it, a replay that would skip such a step fails.
    */
   readonly renewKeys?: boolean;
 }

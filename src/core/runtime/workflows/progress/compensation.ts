@@ -18,6 +18,8 @@ export class Compensation {
    * them. Empty once the workflow has continued.
    */
   outdated: readonly string[] = [];
+  /** The work that began after the steps of `lastUndone`, whether or not those had results. */
+  later: readonly string[] = [];
   /** Whether steps were undone, and no replay has begun since. */
   awaitsReplay = false;
   readonly followers = new Followers();

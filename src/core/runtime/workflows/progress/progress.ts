@@ -125,6 +125,7 @@ export class Progress {
       case 'undo':
         this.#revocable = undefined;
         this.compensation.onUndo(number, entry.names, this.#dependentsOf(entry.names));
+        this.compensation.later = this.#workAfter(entry.names, () => true).names;
         for (const name of [...(this.locks.hasLocks ? this.locks.sectionsAround(entry.names) : []), ...entry.names]) {
           if (entry.keepsPlaces) this.repeats.keepPlace(name);
           this.repeats.keepEnd(name);
@@ -266,6 +267,7 @@ export class Progress {
         break;
       case 'edit':
         repeats.editedIn = value.letter;
+        for (const task of repeats.failedTasks.values()) repeats.outdatedTasks.add(task);
         compensation.followers.onEdited(value.renews);
         break;
       default:
@@ -311,10 +313,18 @@ export class Progress {
    * for the whole task, and the request of a model call shows what it depends on.
    */
   #dependentsOf(undone: readonly string[]): string[] {
+    const { compensation } = this;
+    const { names, aiSteps } = this.#workAfter(undone, (end) => compensation.renewsKeys || hasResult(end));
+    for (const name of aiSteps) compensation.mayBeOutdated.add(name);
+    return names;
+  }
+
+  /** The work that began after the first of the undone steps that `counts`. */
+  #workAfter(undone: readonly string[], counts: (end: StepEntry) => boolean): { names: string[]; aiSteps: string[] } {
     const names = new Set(undone);
     const ends = undone.flatMap((name) => this.steps.get(name) ?? []);
-    const [first] = ends.filter((end) => this.compensation.renewsKeys || hasResult(end)).sort(byPlace);
-    if (first?.at === undefined) return [];
+    const [first] = ends.filter(counts).sort(byPlace);
+    if (first?.at === undefined) return { names: [], aiSteps: [] };
     const isLater = (beganAt: number, entry: Numbered<object>): boolean =>
       beganAt >= first.at! && byPlace(entry, first) > 0;
     const later: { name: string; kind: StepKind; within?: string | undefined }[] = [
@@ -329,10 +339,12 @@ export class Progress {
     const isAiStep = (name: string): boolean => this.roleOf(name) !== 'application';
     const isKept = (name: string): boolean =>
       isInternal(name) || names.has(name) || (isAiStep(name) && !(hadFiles && this.steps.get(name)?.files));
-    for (const { name } of later) if (isAiStep(name)) this.compensation.mayBeOutdated.add(name);
-    return later.flatMap(({ name, kind, within = '' }) =>
-      work.includes(kind) && !isKept(name) && !isAiStep(within) ? name : [],
-    );
+    return {
+      names: later.flatMap(({ name, kind, within = '' }) =>
+        work.includes(kind) && !isKept(name) && !isAiStep(within) ? name : [],
+      ),
+      aiSteps: later.map(({ name }) => name).filter(isAiStep),
+    };
   }
 
   /** Returns a function that reverses #drop() of these steps. */

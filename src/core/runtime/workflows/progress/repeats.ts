@@ -14,6 +14,8 @@ export class Repeats {
   abandoned: readonly string[] = [];
   /** The dead letter of the last Notes.edit. */
   editedIn: string | undefined;
+  /** The tasks that had failed before an edit of the input. Their steps get new ones, even with a fixed key. */
+  readonly outdatedTasks = new Set<string>();
   /** By step: how many times it was dropped. Each new run of the step gets a new task. */
   readonly dropped = new Map<string, number>();
   /**

@@ -80,11 +80,12 @@ const remedyOf = ({ task, root, reason, error }: DeadLetter): string | undefined
 function groupText(group: LetterGroup, now: number, remedy: string | undefined): string[] {
   const { fingerprint, reason, code, message, first_seen, last_seen, agents, versions, sample, changed } = group;
   const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
-  const isWanted = group.superseded !== group.count;
+  const isWanted = group.superseded !== group.count || group.callers !== undefined;
   const correction = isInputError(reason) ? editCommand(sample, fingerprint, group.count) : remedy;
   const facts = pairs([
     ['  reason', reason],
     ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
+    ['  callers', group.callers === undefined ? undefined : `${group.callers} died of them, and are replayed too`],
     ['  seen', `first ${ago(first_seen, now)} ago, last ${ago(last_seen, now)} ago`],
     ['  capabilities', capabilitiesOf(group).join(', ') || undefined],
     ['  subscriptions', group.subscriptions?.join(', ')],

@@ -33,10 +33,11 @@ end
 local BY_DEADLINE = 'its deadline'
 
 -- Cancels what a task has started. Call it in the script that ends the task, so that no descendant starts in between.
--- `task`: the result of read_task. -> its root and the mark | nothing, if it has never run
+-- `task`: the result of read_task. -> its root and the mark | nothing, if it can have no children
 local function cancel_descendants(id, task, requester)
   -- A task that was stored again from a backup or a dead letter counts its attempts from 0.
-  if next_attempt(task) == 1 and not task.defaults and not task.deaths then return end
+  local has_run = next_attempt(task) > 1 or task.defaults or task.deaths
+  if not has_run and not task.expects_children then return end
   local root = task.root or split(id)
   has_marks[root] = true
   return root, lazy.cancel_marks.add(root, id, 0, requester)

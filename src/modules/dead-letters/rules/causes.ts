@@ -1,0 +1,26 @@
+// Assigns dead callers to the failure group of the task that they have died of, so that one cause is one group.
+
+interface Linked {
+  readonly id: string;
+  readonly fingerprint: string;
+  /** The dead letter of the caller that waits for it. */
+  readonly waiter?: string | undefined;
+}
+
+/** By dead letter of a caller among `letters`: the fingerprint of the failure at the bottom of its chain of waits. */
+export function causesOfCallers(letters: readonly Linked[]): ReadonlyMap<string, string> {
+  const byId = new Map(letters.map((letter) => [letter.id, letter]));
+  const waiters = new Set(letters.map(({ waiter }) => waiter));
+  const causes = new Map<string, string>();
+  for (const { fingerprint, waiter } of letters.filter(({ id }) => !waiters.has(id)))
+    for (let id = waiter; id !== undefined && byId.has(id) && !causes.has(id); id = byId.get(id)!.waiter)
+      causes.set(id, fingerprint);
+  return causes;
+}
+
+/** By fingerprint: the number of callers in its group. */
+export function countCallers(causes: ReadonlyMap<string, string>): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const fingerprint of causes.values()) counts.set(fingerprint, (counts.get(fingerprint) ?? 0) + 1);
+  return counts;
+}
