@@ -11,6 +11,8 @@ export interface CallSpec {
   readonly target?: unknown;
   /** Other arguments in a later attempt are intended: the call has a key, or its content derives from stored state. */
   readonly mayVary?: boolean;
+  /** The result names tasks that the call has submitted. */
+  readonly startsWork?: boolean;
   /** The call only waits, so the task may be suspended meanwhile. */
   readonly isWait?: boolean;
 }

@@ -90,6 +90,7 @@ async function record(caller: Caller, write: Write, method: Method, given: unkno
     by: client.identity,
     target: write.isAddressed && content[0],
     mayVary: hasOwnKey,
+    startsWork: write.returns === 'task' || write.returns === 'run',
   };
   let original: { readonly value: unknown } | undefined;
   const stored = await calls.once(spec, async ({ key }) => {

@@ -145,11 +145,14 @@ export class Sandbox {
     this.cases.delete(record.id);
   }
 
-  /** Stores the calls that the code has made through its client, so that they have their recorded results. */
+  /**
+   * Stores the calls that the code has made through its client, so that they have their recorded results. A submission
+   * is made again, since its task does not exist in the sandbox.
+   */
   async restoreCalls(id: string, token: number): Promise<void> {
     const { tasks } = this.#instance.ports;
     for (const [key, value] of Object.entries(this.cases.get(id)?.record.calls ?? {}))
-      await tasks.once(id, token, key, value);
+      if (!key.endsWith(':result') || JSON.parse(value).startsWork !== true) await tasks.once(id, token, key, value);
   }
 
   async #copyHistory({ id, type, first_type, version, state, doing, entries }: WorkflowRecord): Promise<void> {

@@ -303,7 +303,7 @@ describe('a patch', () => {
 });
 
 describe('a strict workflow', () => {
-  it('continues without a step that was removed, which is reported', async () => {
+  it('continues without a step that was removed only after a patch', async () => {
     const id = await begin(charging('debit'));
     const code: Code = async (flow, step) => {
       await flow.event('shipped');
@@ -312,8 +312,15 @@ describe('a strict workflow', () => {
     expect(await check(code)).toEqual(['unreached: debit']);
     await deploy(code, { strict: true });
     await send(id, 'shipped');
+    await world.advance(60_000);
+    expect(await world.client.task(id)).toMatchObject({ error: { code: 'WORKFLOW_HELD' } });
+    const patched: Code = async (flow, step) => {
+      await flow.event('shipped');
+      if (flow.patched('no debit')) await step('mail');
+    };
+    await deploy(patched, { strict: true });
     await result(id);
-    expect(await logOf(id)).toEqual([expect.stringContaining("step 'debit'")]);
+    expect(await logOf(id)).toContainEqual(expect.stringContaining("step 'debit'"));
   });
 
   it('does not bypass an approval that was removed', async () => {

@@ -30,6 +30,7 @@ export class Dialogue {
   /** By the number of a question: how many steps had ended when it was asked. */
   readonly #askedAfter = new Map<number, number>();
   #ends = 0;
+  #isSuspended = false;
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -38,6 +39,7 @@ export class Dialogue {
   /** Reads what the history has gained since the last call. */
   async read(task: Task): Promise<this> {
     const { workflows } = this.#instance.ports;
+    this.#isSuspended = task.status === 'suspended';
     const history = await workflows.find(task.id);
     if (history === undefined || !(await adopt(this.#instance, history, task))) return this;
     while (this.#progress.length < history.entries) {
@@ -56,15 +58,18 @@ export class Dialogue {
 
   /**
    * The question that a message answers: the first of those that the code has asked together most recently. An earlier
-   * one may have lost a race. Approvals and other events are never among them.
+   * one may have lost a race, so it returns only when the task has nothing else to do. Approvals and other events are never among them.
    */
   get open(): Question | undefined {
     const { waits } = this.#progress;
     const { events } = this.#progress.messages;
     const now = this.#instance.ports.clock.now();
+    const latest = [...this.#askedAfter.values()].at(-1);
+    const isIdle = this.#isSuspended && ![...waits.keys()].some((step) => events.has(step));
     return [...waits.values()]
       .filter(({ step, until = Infinity }) => now < until && !events.has(step))
       .flatMap((wait) => questionOf(wait, wait.number))
+      .filter(({ number }) => isIdle || this.#askedAfter.get(number) === latest)
       .sort((a, b) => this.#askedAfter.get(b.number)! - this.#askedAfter.get(a.number)!)[0];
   }
 

@@ -292,7 +292,10 @@ export class RecordedCalls implements Calls {
       throw error;
     });
     // If the attempt has ended meanwhile, nothing is recorded, and the next one repeats the write with the same key.
-    await Promise.all([series?.add(record), this.#keep(resultRecord, { value })]);
+    await Promise.all([
+      series?.add(record),
+      this.#keep(resultRecord, { value, startsWork: spec.startsWork || undefined }),
+    ]);
     return value;
   }
 
