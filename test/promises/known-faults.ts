@@ -29,7 +29,7 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {};
 export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
   {
     reason: 'A task that is not a workflow exists only in Redis, so it is lost or rewound with it.',
-    ways: ['handler', 'http', 'langgraph-js', 'python-langgraph'],
+    ways: ['handler', 'single-attempt', 'http', 'langgraph-js', 'python-langgraph'],
     under: ['redis-lost', 'redis-rewound'],
     symptoms: [
       'work lost',
@@ -45,5 +45,11 @@ export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
     ways: WAY_NAMES,
     under: ['redis-lost', 'redis-rewound'],
     symptoms: ['interrupted usage not recorded', 'budget exceeded'],
+  },
+  {
+    reason: "A handler's record of its submissions exists only in Redis, so it may submit a task again.",
+    ways: ['single-attempt'],
+    under: ['redis-lost', 'redis-rewound'],
+    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
   },
 ];

@@ -25,6 +25,7 @@ const plans = [
   ...witnesses(),
   ...UNFINISHED_WORK.map(parsePlan),
   ...['workflow incompatible@approval redis-lost@approved', 'http incompatible@approval'].map(parsePlan),
+  ...['kill@refund', 'cancel@approval', 'replay@refund'].map((strike) => parsePlan(`single-attempt ${strike}`)),
   // There are more disturbances than ways, and the fixed seed omits this one.
   parsePlan('handler queue@queued'),
   // Every way with one disturbance. The full run also has every way undisturbed.

@@ -31,6 +31,6 @@ export function taskTicket(
       return { status: task.status === 'cancelled' ? 'cancelled' : 'open', text: '' };
     },
     cancel: async () =>
-      (await callApi(`${tasks}/${id}/tree/cancel`, {}).catch(ignoring('TASK_NOT_FOUND')))?.cancelled === true,
+      (await callApi(`${tasks}/${id}/cancel`, {}).catch(ignoring('TASK_NOT_FOUND')))?.cancelled === true,
   };
 }

@@ -26,6 +26,8 @@ export interface Effect extends Partial<Payment> {
   readonly tool: 'credit' | 'refund';
   readonly key: string;
   readonly receipt: string;
+  /** Its task has one attempt, so not even an interruption may repeat it. */
+  readonly isSingle?: true | undefined;
 }
 
 export interface ModelCall {

@@ -14,7 +14,8 @@ import {
 import { type Prompt, type Reply, replyTo } from './model.js';
 
 type Tool = Effect['tool'] | 'look_up' | 'track' | 'reopen';
-type BankRequest = Partial<Payment> & { readonly customer: Customer; readonly key: string; readonly by?: 'cheque' };
+type BankRequest = Partial<Payment> &
+  Pick<Effect, 'isSingle'> & { readonly customer: Customer; readonly key: string; readonly by?: 'cheque' };
 
 export interface Call {
   readonly customer: Customer;
@@ -32,7 +33,7 @@ export interface Interference {
 const USAGE = { prompt_tokens: 10, completion_tokens: TOKENS_PER_CALL - 10, total_tokens: TOKENS_PER_CALL };
 
 export async function startServices(evidence: Evidence, orders: Record<Customer, Payment>, interference: Interference) {
-  function transact(tool: Tool, { customer, key, account, usd }: BankRequest): string {
+  function transact(tool: Tool, { customer, key, account, usd, isSingle }: BankRequest): string {
     if (tool === 'track') return `The parcel of ${customer} is in transit.`;
     if (tool === 'look_up') return `ORDER-${customer} account ${orders[customer].account} usd ${orders[customer].usd}`;
     if (tool === 'reopen') return `Ticket ${evidence.push({ kind: 'compensation', customer })} is open again.`;
@@ -40,7 +41,7 @@ export async function startServices(evidence: Evidence, orders: Record<Customer,
     const effects = entriesOf(evidence, 'effect');
     const first = effects.find((effect) => effect.key === key);
     const receipt = first?.receipt ?? `${tool.toUpperCase()}-${customer}-${101 + effects.length}`;
-    evidence.push({ kind: 'effect', customer, tool, key, account, usd, receipt });
+    evidence.push({ kind: 'effect', customer, tool, key, account, usd, receipt, isSingle });
     return receipt;
   }
 

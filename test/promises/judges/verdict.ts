@@ -63,7 +63,10 @@ function* repeats(evidence: Evidence): Findings {
     latest.set(effect.tool, effect);
     if (earlier === undefined) continue;
     if (earlier.key !== effect.key) yield ['effect repeated with a new key', `${earlier.receipt}, ${effect.receipt}`];
-    else if (!wasInterrupted(evidence.slice(evidence.indexOf(earlier), evidence.indexOf(effect)), earlier))
+    else if (
+      effect.isSingle ||
+      !wasInterrupted(evidence.slice(evidence.indexOf(earlier), evidence.indexOf(effect)), earlier)
+    )
       yield ['finished effect repeated', effect.receipt];
   }
 }
@@ -173,6 +176,8 @@ function* answers(evidence: Evidence, customer: Customer): Findings {
 
 function mayEndUnserved(evidence: Evidence, { status, text }: Report): boolean {
   const isRepaired = entriesOf(evidence, 'replay').length > 0 && status === 'failed' && !text.includes('BUDGET_SPENT');
+  // A task with one attempt ends at an interruption, and says so.
+  if (text.includes('has max_attempts: 1') && entriesOf(evidence, 'interruption').length > 0) return true;
   return evidence.some((entry) =>
     entry.kind === 'obstacle'
       ? entry.cause === 'timeout' || !isRepaired

@@ -4,6 +4,7 @@ import type { Way } from './way.js';
 
 export const WAYS = {
   handler: (): Way => require('./handler.js').handler,
+  'single-attempt': (): Way => require('./single-attempt.js').singleAttempt,
   workflow: (): Way => require('./workflow.js').durableWorkflow,
   'ai-sdk': (): Way => require('./ai-sdk.js').toolLoop,
   'sub-agent': (): Way => require('./ai-sdk.js').subAgent,
