@@ -1,10 +1,16 @@
 #!lua flags=allow-oom
--- Records that a caller other than its handler submits children for a task, so that its cancellation looks for them.
+-- Prepares a task that has never run for a child that another caller submits: its cancellation, whether earlier or
+-- later, must cover that child.
 --
 -- ARGV[4]: id
 
 -- @include prelude
+-- @include cancel-gate
 
-local key = KEY.task(ARGV[4])
-if not is_final(redis.call('HGET', key, TASK.state)) then redis.call('HSET', key, TASK.expects_children, 1) end
+local id = ARGV[4]
+local task = read_task(id)
+if not task.state or task.expects_children then return 0 end
+redis.call('HSET', KEY.task(id), TASK.expects_children, 1)
+task.expects_children = '1'
+if task.state == 'cancelled' then cancel_descendants(id, task, '') end
 return 0
