@@ -112,7 +112,7 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
     capability('workflow', { input }),
     (given, flow) =>
       run(given, flow.context, performWithFlow(flow, given.subject, subjects(given.subject).recording, process)),
-    { errors: [Declined, Transient], strict: true },
+    { errors: [Declined, Transient], strict: true, renewKeys: false },
   );
   const asHandler = capability('handler', { input }).handle((given, context) =>
     run(given, context, performWithContext(context, given.subject)),
