@@ -358,10 +358,10 @@ export class Attempt implements Context, Host {
     });
   }
 
-  readonly emit: Context['emit'] = (chunk) => markHandled(this.gate.pass(() => this.emitChunk(chunk)));
+  readonly emit: Context['emit'] = (chunk) => this.haltIfSuspended() ?? this.emitChunk(chunk, this.gate);
 
-  /** emit() for an adapter, which must clean up after a suspension: it then rejects. */
-  readonly emitChunk = (chunk: unknown): Promise<void> => {
+  /** Without `gate`, it rejects after a suspension, so that an adapter can clean up. */
+  readonly emitChunk = (chunk: unknown, gate?: AttemptGate): Promise<void> => {
     try {
       if (this.#lifetime.isAborted) throw this.#lifetime.abortReason;
       if (!this.#lifetime.isOpen)
@@ -369,7 +369,7 @@ export class Attempt implements Context, Host {
       // Compensation replays the code of a workflow, which has emitted its chunks already.
       if (this.calls.isReplaying) return Promise.resolve();
       const catchingUp = this.openChunks().emit(chunk, this.calls.run);
-      return catchingUp === undefined ? Promise.resolve() : markHandled(catchingUp);
+      return catchingUp === undefined ? Promise.resolve() : markHandled(gate?.result(catchingUp) ?? catchingUp);
     } catch (error) {
       // Callbacks often emit without awaiting. That must not end the process, or pass for a complete stream.
       if (!this.#lifetime.isAborted && this.#lifetime.isOpen) return this.openChunks().refuse(error, this.calls.run);

@@ -315,6 +315,8 @@ export class Executor {
 
   #close(end: Ending): void {
     this.#resources.waits?.stop();
+    // Their promises would keep the code of a suspended run in memory.
+    this.#resources.operations = undefined;
     this.#lifetime.close();
     this.#unwatchLocks?.();
     this.#deps.onEnded(this.attempt, this.isCached ? 'abandoned' : end);
