@@ -1,9 +1,8 @@
-// The judges accept correct work and notice each symptom, and the list of known faults excuses nothing else.
+// The judges accept correct work and notice each symptom, and only what is not promised is excused.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Effect, Entry, Evidence, Report } from './judges/evidence.js';
 import { judge, type Symptom } from './judges/verdict.js';
-import type { KNOWN_FAULTS } from './known-faults.js';
 import { drawPlans, PAIRS, parsePlan, planText } from './plan.js';
 import { classify } from './result.js';
 
@@ -120,19 +119,11 @@ describe('the judges', () => {
   });
 });
 
-it('excuses a known fault only in its cells, and fails a witness that no longer shows it', () => {
-  const witness = 'chat cancel@credit';
-  const symptom = 'finished effect repeated';
-  const known: typeof KNOWN_FAULTS = {
-    planted: { description: '', ways: ['chat'], under: ['cancel'], symptoms: [symptom], witness },
-  };
-  const failures = (plan: string, symptoms: Symptom[]) => {
-    const found = symptoms.map((each) => ({ symptom: each, detail: 'x' }));
-    return classify(parsePlan(plan), ['cancel'], found, known).failures;
-  };
-  expect(failures(witness, [symptom])).toEqual([]);
-  expect(failures(witness, [])).toEqual([expect.stringContaining("'planted' did not occur")]);
-  expect(failures('workflow cancel@credit', [symptom])).toEqual([`${symptom} (x)`]);
+it('excuses what is not promised only in its cells', () => {
+  const found = [{ symptom: 'work lost', detail: 'x' }] as const;
+  expect(classify(parsePlan('handler'), ['redis-lost'], found).failures).toEqual([]);
+  expect(classify(parsePlan('handler'), ['kill'], found).failures).toEqual(['work lost (x)']);
+  expect(classify(parsePlan('workflow'), ['redis-lost'], found).failures).toEqual(['work lost (x)']);
 });
 
 it.each(Object.keys(BROKEN) as Symptom[])("fails an undisturbed workflow with '%s'", (symptom) => {

@@ -6,7 +6,7 @@ import { DISTURBANCE_NAMES } from './disturbances.js';
 import { stopLaunchers } from './installation/processes.js';
 import { drawPlans, needsServers, oneOf, PAIRS, type Plan, parsePlan, planText } from './plan.js';
 import { story, summary } from './report.js';
-import { type Result, runPlan, witnesses } from './result.js';
+import { type Result, runPlan } from './result.js';
 import { WAY_NAMES } from './ways/index.js';
 
 const atLeast = (min: number) => (text: string) => {
@@ -45,7 +45,7 @@ function selectPlans(): Plan[] {
   const seed = options.seed ?? seedOr(randomInt(2, 1_000_000));
   log(`To repeat this run, pass --seed ${seed}`);
   return ways
-    .flatMap((way) => [...drawPlans(way, seed, options.pairs), ...witnesses().filter((plan) => plan.way === way)])
+    .flatMap((way) => drawPlans(way, seed, options.pairs))
     .filter(({ disturbances }) => names === undefined || disturbances.some(({ name }) => names.includes(name)));
 }
 
@@ -56,8 +56,7 @@ async function runAll(plans: readonly Plan[]): Promise<Result[]> {
     for (const plan of queue) {
       const began = performance.now();
       const result = await runPlan(plan);
-      const faults = [...new Set(result.violations.flatMap((violation) => violation.faults))];
-      const verdict = result.failures.length > 0 ? `FAILED: ${result.failures.join('; ')}` : faults.join(', ') || 'ok';
+      const verdict = result.failures.length > 0 ? `FAILED: ${result.failures.join('; ')}` : 'ok';
       log(
         `${results.push(result)}/${plans.length} ${planText(plan)} (${Math.round((performance.now() - began) / 1000)} s): ${verdict}`,
       );
@@ -76,11 +75,9 @@ async function main(): Promise<number> {
   await require('../support/global-teardown.cjs')();
 
   const failed = results.filter(({ failures }) => failures.length > 0);
-  const faulty = results.filter(({ failures, violations }) => failures.length === 0 && violations.length > 0);
   const lines = [
     ...(command.args.length > 0 ? [] : [summary(results), '']),
     ...failed.map(({ plan, failures }) => `FAILED '${planText(plan)}': ${failures.join('; ')}`),
-    `${faulty.length} of the trials that passed show a known fault`,
     `${results.length - failed.length} passed, ${failed.length} failed`,
   ];
   await new Promise((resolve) =>

@@ -2,12 +2,11 @@
 import { DISTURBANCE_NAMES } from './disturbances.js';
 import { receiptsIn } from './judges/evidence.js';
 import { PROMISES, SYMPTOMS } from './judges/verdict.js';
-import { covers, KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
+import { covers, NOT_PROMISED } from './not-promised.js';
 import { CANNOT_COMBINE } from './plan.js';
 import type { Result } from './result.js';
 import { WAY_NAMES, type WayName } from './ways/index.js';
 
-const FAULT_NAMES = Object.keys(KNOWN_FAULTS);
 const letter = (index: number): string => String.fromCharCode(97 + index);
 
 function table(rows: readonly (readonly string[])[]): string {
@@ -29,15 +28,12 @@ function cell(results: readonly Result[], promises: readonly string[] = PROMISES
     .flatMap((result) => result.violations)
     .filter(({ symptom }) => promises.includes(SYMPTOMS[symptom]));
   const isUnjudged = results.some((result) => result.failures.length > 0 && result.violations.length === 0);
-  if (isUnjudged || violations.some(({ faults }) => faults.length === 0)) return 'FAILED';
-  const numbers = FAULT_NAMES.flatMap((name, i) =>
-    violations.some(({ faults }) => faults.includes(name)) ? [i + 1] : [],
-  );
+  if (isUnjudged || violations.length > 0) return 'FAILED';
   const notes = NOT_PROMISED.flatMap((cells, i) => {
     const applies = results.some(({ plan, struck }) => covers(cells, plan.way, struck));
     return applies && cells.symptoms.some((symptom) => promises.includes(SYMPTOMS[symptom])) ? [`(${letter(i)})`] : [];
   });
-  return [numbers.join(' ') || 'ok', ...notes].join(' ');
+  return ['ok', ...notes].join(' ');
 }
 
 const columnOf = ({ plan: { disturbances } }: Result): string =>
@@ -60,29 +56,21 @@ function byPromise(results: readonly Result[]): string {
     way,
     ...PROMISES.map((promise) => cell(resultsOf(results, way), [promise])),
   ]);
-  const notes = [
-    ...FAULT_NAMES.map((name, i) => `- Known fault ${i + 1}, ${name}: ${KNOWN_FAULTS[name]!.description}`),
-    ...NOT_PROMISED.map(({ reason }, i) => `- (${letter(i)}) ${reason}`),
-  ];
+  const notes = NOT_PROMISED.map(({ reason }, i) => `- (${letter(i)}) ${reason}`);
   return `${table([['Way', ...PROMISES], ...rows])}\n\n${notes.join('\n')}`;
 }
 
 export const summary = (results: readonly Result[]): string =>
   [byDisturbance(results), CANNOT_COMBINE, byPromise(results)].join('\n\n');
 
-/** The worst result that passes: every disturbance strikes, and every known fault occurs. */
-function worstPassing(way: WayName): Result {
-  const violations = Object.entries(KNOWN_FAULTS)
-    .filter(([, { ways }]) => ways.includes(way))
-    .flatMap(([name, { symptoms }]) => symptoms.map((symptom) => ({ symptom, detail: '', faults: [name] })));
-  return {
-    plan: { way, disturbances: [], seed: 1 },
-    evidence: [],
-    struck: DISTURBANCE_NAMES,
-    violations,
-    failures: [],
-  };
-}
+/** The worst result that passes: every disturbance strikes. */
+const worstPassing = (way: WayName): Result => ({
+  plan: { way, disturbances: [], seed: 1 },
+  evidence: [],
+  struck: DISTURBANCE_NAMES,
+  violations: [],
+  failures: [],
+});
 
 /** The table of docs/operations/guarantees.md. A trial that is worse than its cell fails the suite. */
 export const promisedTable = (): string => byPromise(WAY_NAMES.map(worstPassing));

@@ -5,7 +5,7 @@ import { DISTURBANCE_NAMES } from './disturbances.js';
 import { stopLaunchers } from './installation/processes.js';
 import { drawPlans, needsServers, type Plan, parsePlan, planText } from './plan.js';
 import { story } from './report.js';
-import { runPlan, witnesses } from './result.js';
+import { runPlan } from './result.js';
 import { WAY_NAMES } from './ways/index.js';
 
 jest.setTimeout(240_000);
@@ -22,7 +22,6 @@ const UNFINISHED_WORK = [
   ...['handler', 'langgraph-js', 'python-langgraph'].map((way) => `${way} failing-tool@credit`),
 ];
 const plans = [
-  ...witnesses(),
   ...UNFINISHED_WORK.map(parsePlan),
   ...['workflow incompatible@approval redis-lost@approved', 'http incompatible@approval'].map(parsePlan),
   ...['kill@refund', 'cancel@approval', 'replay@refund'].map((strike) => parsePlan(`single-attempt ${strike}`)),

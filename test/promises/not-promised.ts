@@ -1,5 +1,4 @@
-// The one list of the promises that Muster is known to break in this suite. Any other violation fails the suite, and so
-// does a witness that no longer shows its fault. When you fix a fault, delete its entry or narrow it.
+// What the guarantees do not promise. Any other violation fails the suite.
 import type { DisturbanceName } from './disturbances.js';
 import type { Symptom } from './judges/verdict.js';
 import { WAY_NAMES, type WayName } from './ways/index.js';
@@ -9,21 +8,10 @@ export interface Cells {
   readonly ways: readonly WayName[];
   readonly under?: readonly DisturbanceName[];
   readonly symptoms: readonly Symptom[];
-  readonly detail?: RegExp;
 }
 
 export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly DisturbanceName[]): boolean =>
   ways.includes(way) && (under?.some((name) => struck.includes(name)) ?? true);
-
-export interface KnownFault extends Cells {
-  readonly description: string;
-  /** A plan that shows the first of the symptoms. */
-  readonly witness: string;
-  /** The witness has shown the fault, but does so only sometimes, so it may pass. */
-  readonly isRace?: true;
-}
-
-export const KNOWN_FAULTS: Record<string, KnownFault> = {};
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */
 export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
