@@ -178,6 +178,31 @@ def test_compensation_does_not_repeat_the_writes_of_its_workflow(world: World) -
     assert inputs(world) == ["booking"]
 
 
+def test_a_renamed_and_moved_step_is_held(muster_world: World) -> None:
+    def release(is_changed: bool) -> Agent:
+        shop = Agent("shop")
+
+        @shop.workflow
+        async def order(flow: Flow) -> None:
+            if not is_changed:
+                await flow.step("charge", seen.append, "charged")
+            await flow.wait_for("packed")
+            if is_changed:
+                await flow.step("pay", seen.append, "charged")
+
+        return shop
+
+    seen.clear()
+    client = muster_world.client
+    with release(False):
+        task = client.submit("order")
+        muster_world.until(lambda: client.task(task)["status"] == "suspended")
+    with release(True):
+        client.send_event(task, "packed")
+        muster_world.until(lambda: "WORKFLOW_HELD" in str(client.task(task)))
+    assert seen == ["charged"]
+
+
 def test_the_api_applies_the_same_rules_to_any_http_agent(muster_world: World) -> None:
     with httpx.Client(base_url=muster_world.url, headers={"muster-agent": "curl"}, trust_env=False) as api:
         card = {"agent_id": "curl", "agent_name": "curl", "capabilities": [{"name": "greet"}]}

@@ -235,8 +235,14 @@ export class HttpAgents {
   async extend(attempt: AttemptRef, ms: number): Promise<void> {
     if (!(ms > 0 && ms <= MAX_EXTENSION_MS))
       throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
-    const { task, token, holder } = await this.#held(attempt);
     const { ports } = this.#instance;
+    const { task, token, holder } = await this.#held(attempt).catch(async (error) => {
+      // The handler of a cancelled task is still running, and keeps its locks.
+      const ended = await ports.tasks.find(attempt.task);
+      if (ended?.finished_at !== undefined && isOwn(ended.agent, attempt))
+        await ports.tasks.extend(ended.id, attempt.token, Math.min(ms, GRACE_MS));
+      throw error;
+    });
     if (!(await ports.tasks.extend(task.id, token, ms))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
   }

@@ -25,6 +25,8 @@ _WAIT = 30
 _REPORT_GRACE = 5
 _STUCK_AFTER = 1
 _CANCEL_GRACE = 30
+_RENEW_GRACE: float = 10
+_WARN_AFTER_RENEWALS = 3
 
 _End = dict[str, Any]
 Invoke = Callable[[Attempt], Awaitable[Any]]
@@ -351,19 +353,42 @@ async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None
     """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
     if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if attempt.open_locks > 0 else None)) is None:
         return
-    try:
-        await attempt.call("extend", {"seconds": grace}, even_if_ended=True)
-    except MusterError as error:
-        log.warning("Task '%s' timed out, and may lose its limits before its handler stops: %s", attempt.id, error)
-    await asyncio.wait([handler], timeout=grace)
+    await _extend_grace(attempt, grace)
+    await _outlast(attempt, handler, grace)
 
 
 async def _end_grace(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
     """A cancelled task keeps its limits, locks and order key until the API learns that its handler has returned."""
-    await asyncio.wait([handler], timeout=_CANCEL_GRACE)
+    await _outlast(attempt, handler, _CANCEL_GRACE)
     # The response is LEASE_LOST. If the request fails, the grace period ends anyway.
     with suppress(MusterError):
         await attempt.call("release", {}, even_if_ended=True)
+
+
+async def _outlast(attempt: Attempt, handler: "asyncio.Task[_End | None]", grace: float) -> None:
+    """Waits for the handler. No other task may get its locks while it runs, so with locks the grace has no end."""
+    if not (attempt.task.get("locks") or attempt.open_locks > 0):
+        await asyncio.wait([handler], timeout=grace)
+        return
+    renewals = 0
+    while not (await asyncio.wait([handler], timeout=_RENEW_GRACE))[0]:
+        await _extend_grace(attempt, grace)
+        if (renewals := renewals + 1) == _WARN_AFTER_RENEWALS:
+            log.warning(
+                "The handler of task '%s' has outlived its attempt, and keeps its locks until it returns. Next: let it "
+                "check context.cancelled. To start the next task beside it, run 'muster lock free --task %s'.",
+                attempt.id,
+                attempt.id,
+            )
+
+
+async def _extend_grace(attempt: Attempt, seconds: float) -> None:
+    try:
+        await attempt.call("extend", {"seconds": seconds}, even_if_ended=True)
+    except LeaseLost:
+        pass  # The API extends the grace period of a cancelled task before it refuses the call.
+    except MusterError as error:
+        log.warning("Task '%s' may lose its limits and locks before its handler stops: %s", attempt.id, error)
 
 
 def _end_after(reason: BaseException) -> _End | None:

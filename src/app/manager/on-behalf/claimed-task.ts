@@ -50,6 +50,7 @@ export interface HttpTask {
   readonly labels?: Readonly<Record<string, string>>;
   /** Set if its root has a budget. */
   readonly budgeted?: boolean | undefined;
+  readonly locks?: readonly string[] | undefined;
   /** Its own limits and those that its capability declares. */
   readonly limits?: readonly string[] | undefined;
   readonly untrusted?: Untrusted | undefined;
@@ -152,6 +153,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     tenant: message.tenant,
     labels,
     ...(message.budgeted && { budgeted: true }),
+    locks: message.locks,
     limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),
     ...levelOfTask(grant, message),

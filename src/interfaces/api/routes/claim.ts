@@ -73,6 +73,10 @@ const claimed = gives(
           defaults: true,
         }).shape,
         budgeted: z.boolean().optional().meta({ description: 'Set if the root of the task has a budget.' }),
+        locks: z
+          .array(z.string())
+          .optional()
+          .meta({ description: 'The locks that the task holds. Extend the attempt for as long as its handler runs.' }),
         limits: z
           .array(z.string())
           .optional()
