@@ -68,7 +68,8 @@ class _Conversion:
             return [self.convert(part, f"{path}[{index}]", is_declared) for index, part in enumerate(simple)]
         if not isinstance(simple, dict):
             return simple
-        hints = field_hints(type(value)) if dataclasses.is_dataclass(value) else {}
+        kind: type = type(value)
+        hints = field_hints(kind) if dataclasses.is_dataclass(value) else {}
         return {
             name: self.convert(part, f"{path}.{name}", _is_restored(hints[name]) if name in hints else is_declared)
             for name, part in simple.items()
