@@ -5,6 +5,7 @@ With arguments, it describes these subpackages instead.
 
 import ast
 import dataclasses
+import functools
 import importlib
 import inspect
 import json
@@ -79,6 +80,8 @@ def describe_members(name, cls):
             describe_function(path, value)
             continue
         api[path] = {"value": value} if isinstance(value, str | int) else {}
+        if isinstance(value, functools.cached_property):
+            value = property(value.func)
         if isinstance(value, property):
             describe_result(path, value.fget)
 

@@ -23,7 +23,9 @@ def test_the_next_holder_waits(muster_world: World, monkeypatch: pytest.MonkeyPa
     client = muster_world.client
     muster_world.patience = 0.3
     muster_world.start(agent)
-    first = client.submit("migrate", {"name": "first"}, locks=["db:orders"], timeout=0.1 if ending == "timeout" else 3600)
+    first = client.submit(
+        "migrate", {"name": "first"}, locks=["db:orders"], timeout=0.1 if ending == "timeout" else 3600
+    )
     muster_world.until(lambda: started)
     second = client.submit("migrate", {"name": "second"}, locks=["db:orders"])
     if ending == "cancellation":
