@@ -72,7 +72,7 @@ function application(plan: Plan, { ai, model, pause, now }: Runtime) {
     const broken = toolOf(({ id }) => work(id).then(() => Promise.reject(new Error('broken'))));
     const smooth = smoothStream({ _internal: { delay: () => pause(10) } });
     return streamText({
-      model: ai.model(model, { retry: { max_attempts: 9, base_ms: 10 }, breaker: false }),
+      model: ai.model(model, { key: 'card', retry: { max_attempts: 9, base_ms: 10 }, breaker: false }),
       tools: ai.tools({ plain, writing, yielding, guarded: writing, broken }, { approve: ['guarded'] }),
       prompt: 'Check my card.',
       stopWhen: stepCountIs(9),
