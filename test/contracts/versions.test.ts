@@ -134,6 +134,7 @@ const card = {
   request_delivery: 'none',
   strict_events: true,
   asks_to_start: true,
+  validates_input: true,
   process_id: 'p1',
   queues_on_demand: true,
   release: 'r1',

@@ -2,8 +2,9 @@
 
 import type { Client } from '../../app/client/client.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import { flowOf, type Offer } from '../../core/runtime/adapter/index.js';
-import { type RecordQuery, WORKFLOW_TAG } from '../../core/runtime/adapter/trials.js';
+import type { RecordQuery } from '../../core/runtime/adapter/trials.js';
 import type { Code, Sandbox } from './sandbox.js';
 
 /** Starts an agent in a sandbox. The caller supplies it, because agents themselves check code. */

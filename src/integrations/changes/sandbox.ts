@@ -133,7 +133,7 @@ export class Sandbox {
     const died = client
       .outcome(record.id, { signal: over.signal, timeoutMs: MAX_MS })
       .then(({ status, error, reason }) => {
-        if (status !== 'completed') failed(error ?? new Error(`the task has ended as ${status}: ${reason}`));
+        if (status !== 'completed') failed(error ?? `the task has ended as ${status}: ${reason}`);
       }, failed);
     // AbortSignal.any() would keep the sandbox in memory, through the stack of its reason.
     const off = onAbort(signal, (reason) => over.abort(reason));

@@ -19,8 +19,8 @@ import {
   type TaskToClaim,
 } from '../../core/queue/tasks/attempts/claim.js';
 import { isLeftToOtherRelease } from '../../core/queue/tasks/attempts/other-release.js';
+import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import { decline } from '../../core/runtime/agent/intake/decline.js';
-import { WORKFLOW_TAG } from '../../core/runtime/workflows/rules.js';
 import type { Fetched, PickTurn } from './batch-fetcher.js';
 
 export interface DeliveryClaimerDeps {

@@ -1,9 +1,9 @@
 // Checks a task's input against the schema that its agent registered, as an SDK agent does before its handler runs.
+
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkAgainst } from '../../../base/json/schema.js';
 import type { CapabilityRecord } from '../../../core/queue/registry/contract.js';
-import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
-import { WORKFLOW_TAG } from '../../../core/runtime/workflows/rules.js';
+import { undoneBy, WORKFLOW_TAG } from '../../../core/queue/tasks/rules/of-workflow.js';
 
 /** Throws INVALID_INPUT. */
 export type InputCheck = (capability: string, input: unknown) => void;

@@ -3,11 +3,12 @@
 //
 // Invariant: the handler of such a task starts only if no earlier run of it was interrupted. Each run first stores its
 // token under BEGUN. Whatever allows another run deletes it: a wait, a rate-limit response, a handoff or a replay.
+
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
-import { WORKFLOW_TAG } from '../../runtime/workflows/rules.js';
 import type { CapabilityRecord } from '../registry/contract.js';
 import type { ClaimedTask } from '../tasks/attempts/claim.js';
 import { Interrupted, LeaseLost } from '../tasks/errors.js';
+import { WORKFLOW_TAG } from '../tasks/rules/of-workflow.js';
 import { BEGUN } from '../tasks/rules/reserved-keys.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
 import type { TaskStore } from '../tasks/store.js';

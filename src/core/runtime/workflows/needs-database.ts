@@ -1,12 +1,12 @@
 // Keeps a process that cannot use the database with the histories from starting workflows and graphs, or sending to them.
+
 import { inBackground } from '../../../base/async/service.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import type { CoreInstance } from '../../instance.js';
 import { DatabaseUnavailable } from '../../ports/recovery/errors.js';
-import { GRAPH_TAG } from '../../queue/tasks/rules/of-workflow.js';
+import { GRAPH_TAG, WORKFLOW_TAG } from '../../queue/tasks/rules/of-workflow.js';
 import type { Grant } from '../../queue/tasks/store-types.js';
-import { WORKFLOW_TAG } from './rules.js';
 
 /** Short, since another agent may have the database. */
 const DEFERRED_MS = 2000;

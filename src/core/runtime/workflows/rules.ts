@@ -1,12 +1,9 @@
 // How a change is applied to a workflow, for the stores that do not use write.lua.
 import type { AgentRecord } from '../../queue/registry/contract.js';
-import { RESUMED } from '../../queue/tasks/rules/of-workflow.js';
+import { RESUMED, WORKFLOW_TAG } from '../../queue/tasks/rules/of-workflow.js';
 import { EVENT } from '../../queue/tasks/rules/reserved-keys.js';
 import type { Status } from './contract.js';
 import { type Change, type Details, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow, type Written } from './store.js';
-
-/** Capabilities that are workflows have this tag. */
-export const WORKFLOW_TAG = 'workflow';
 
 /** The action of a request that has an agent check its code. It is not a valid name, so the HTTP API cannot send it. */
 export const CHECK_ACTION = '#check-workflows';

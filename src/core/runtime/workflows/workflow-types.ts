@@ -5,7 +5,7 @@ import { Memoized } from '../../../base/async/memoized.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { AgentRecord, CapabilityRecord } from '../../queue/registry/contract.js';
 import type { AgentStore } from '../../queue/registry/store.js';
-import { WORKFLOW_TAG } from './rules.js';
+import { WORKFLOW_TAG } from '../../queue/tasks/rules/of-workflow.js';
 
 export class WorkflowTypes {
   readonly #agents: AgentStore;

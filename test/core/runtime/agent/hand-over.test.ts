@@ -18,6 +18,8 @@ const work = (name: string, { agent }: { readonly agent: string }, ms = STEP_MS)
 };
 const step = (flow: Flow, name: string, ms?: number) => flow.step(name, () => work(name, flow.context, ms));
 
+const REPEATABLE = { options: { retry: { max_attempts: 2 } } };
+
 /** Stops the agent `afterMs` into a task that has one attempt. */
 async function stopDuring(job: Offer, { afterMs = 1000, isAlone = false, options = {} } = {}) {
   const old = await agent('old', job).start(world.client);
@@ -78,8 +80,16 @@ it('hands over a plain handler, whose catch block has no effect', async () => {
       return context.once('apologize', () => work('apologize', context));
     }
   });
-  expect(await result((await stopDuring(job)).id)).toBe('c');
+  expect(await result((await stopDuring(job, REPEATABLE)).id)).toBe('c');
   expect(runs).toEqual(['a on old', 'b on old', 'c on new']);
+});
+
+it('lets a plain handler with a single attempt finish on its agent', async () => {
+  const job = capability('job').handle(async (_, context) => {
+    for (const name of ['a', 'b']) await stepsOf(context).effect(name, () => work(name, context), { of: 'tool' });
+  });
+  await result((await stopDuring(job)).id);
+  expect(runs).toEqual(['a on old', 'b on old']);
 });
 
 it('does not break up the section that a plain handler runs under a lock', async () => {
@@ -88,7 +98,7 @@ it('does not break up the section that a plain handler runs under a lock', async
     await context.lock('stock:1', () => effect('read').then(() => effect('write')));
     return effect('report');
   });
-  await result((await stopDuring(job)).id);
+  await result((await stopDuring(job, REPEATABLE)).id);
   expect(runs).toEqual(['read on old', 'write on old', 'report on new']);
 });
 

@@ -117,7 +117,7 @@ it('remembers which agents were right in later sessions', async () => {
 });
 
 it('stores the JSON form of a value, also in memory', async () => {
-  const [at, format] = [new Date(0), () => 'x'];
+  const [at, format] = [new Date(0), undefined];
   expect(await session.update(() => ({ at, format }))).toEqual({ at: '1970-01-01T00:00:00.000Z' });
   await session.post({ ...seen, evidence: [{ source: 'logs', result: { at, format } as never }] });
   const { id } = await session.propose({ type: 'query', target: 'logs', parameters: { at, format } as never });

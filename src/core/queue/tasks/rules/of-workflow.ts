@@ -1,4 +1,7 @@
-// The workflow conventions that task code must recognize: the resume event, and the input of a compensation task.
+// The workflow conventions that task code must recognize: the tag, the resume event, and the input of a compensation task.
+
+/** Capabilities that are workflows have this tag. */
+export const WORKFLOW_TAG = 'workflow';
 
 /** The name prefix of the event that resumes a paused workflow. */
 export const RESUMED = '#resumed';

@@ -3,6 +3,7 @@
 
 import { afterMicrotasks } from '../../../../base/async/event-loop.js';
 import { reportFailure } from '../../../../base/async/service.js';
+import { BEGUN } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { Host } from './host.js';
 import type { Step } from './step.js';
 
@@ -10,12 +11,14 @@ import type { Step } from './step.js';
 const ALONE_SHARE = 1 / 6;
 
 /** Whether the attempt must end before it starts more code. Never rejects. */
-async function mustHandOver({ stop, agent, capability, message, client }: Host): Promise<boolean> {
+async function mustHandOver({ id, stop, agent, capability, message, client }: Host): Promise<boolean> {
   if (stop === undefined) return false;
-  if (stop.elapsedMs >= stop.graceMs * ALONE_SHARE) return true;
-  if (message.assigned_to !== undefined) return false;
   const { ports, emitter } = client.instance;
   try {
+    // No other agent may run a handler with a single attempt, so it continues for as long as it can.
+    if ((await ports.tasks.observe({ id, keys: [BEGUN] }))?.values[0] !== undefined) return false;
+    if (stop.elapsedMs >= stop.graceMs * ALONE_SHARE) return true;
+    if (message.assigned_to !== undefined) return false;
     const agents = await ports.agents.all();
     const release = agents.find(({ agent_id: id }) => id === agent)?.release;
     return agents.some(

@@ -27,9 +27,9 @@ import { isLeftToOtherRelease } from '../../../queue/tasks/attempts/other-releas
 import { dispatchReleased, hasReleased } from '../../../queue/tasks/attempts/settle.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
+import { WORKFLOW_TAG } from '../../../queue/tasks/rules/of-workflow.js';
 import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import { describeAttempt, processSpan } from '../../../spans.js';
-import { WORKFLOW_TAG } from '../../workflows/rules.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { type CheckedOffer, OfferedTask } from '../attempt/offered-task.js';
 import type { Offer } from '../capability.js';

@@ -1,11 +1,13 @@
 // workflow(): a capability whose handler consists of steps that are recorded in a history.
+
 import { z } from 'zod';
 import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
 import { name as nameSchema } from '../../../../base/names.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
 import type { CapabilityContract } from '../../../queue/tasks/capability-contract.js';
-import { FIRST_VERSION, WORKFLOW_TAG } from '../../workflows/rules.js';
+import { WORKFLOW_TAG } from '../../../queue/tasks/rules/of-workflow.js';
+import { FIRST_VERSION } from '../../workflows/rules.js';
 import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
 import { type Capability, capability, type Offer } from '../capability.js';

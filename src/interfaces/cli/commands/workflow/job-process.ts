@@ -1,12 +1,13 @@
 // Entry point of the child process of run-job.ts. It loads the user's files, runs one job, and exits.
+
 import { inspect } from 'node:util';
 import { startTrialAgent } from '../../../../app/agent/agent.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
+import { WORKFLOW_TAG } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import type { Offer } from '../../../../core/runtime/agent/capability.js';
 import type { RecordSource } from '../../../../core/runtime/workflows/record.js';
-import { WORKFLOW_TAG } from '../../../../core/runtime/workflows/rules.js';
 import { checkRecords } from '../../../../integrations/changes/check.js';
 import type { CheckReport, RehearsalReport, Score } from '../../../../integrations/changes/contract.js';
 import { rehearseRecords } from '../../../../integrations/changes/rehearse.js';
