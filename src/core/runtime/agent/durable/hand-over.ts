@@ -16,7 +16,8 @@ async function mustHandOver({ id, stop, agent, capability, message, client }: Ho
   const { ports, emitter } = client.instance;
   try {
     // No other agent may run a handler with a single attempt, so it continues for as long as it can.
-    if ((await ports.tasks.observe({ id, keys: [BEGUN] }))?.values[0] !== undefined) return false;
+    const task = await ports.tasks.observe({ id, keys: [BEGUN] });
+    if (task.outcome === 'seen' && task.values[0] !== undefined) return false;
     if (stop.elapsedMs >= stop.graceMs * ALONE_SHARE) return true;
     if (message.assigned_to !== undefined) return false;
     const agents = await ports.agents.all();
