@@ -5,7 +5,7 @@
 // The compiler requires each method, with its number of parameters, in the tables.
 
 import { types } from 'node:util';
-import { InvalidInput } from '../../base/errors/errors.js';
+import { refuseOptions } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 
@@ -134,11 +134,4 @@ function addChecks(owner: string, target: object, arities: Readonly<Record<strin
     });
     Object.defineProperty(target, name, { value, writable: true, configurable: true });
   }
-}
-
-/** Array methods and event emitters pass further arguments too, so only an object literal counts. */
-export function refuseOptions(of: string, argument: unknown): void {
-  const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];
-  if (names.length > 0)
-    throw InvalidInput(`The call of ${of}`, `it takes no options in this position; remove ${names.join(', ')}`);
 }

@@ -23,3 +23,10 @@ export function checkOptions<T extends object>(
   const known = Object.keys(names);
   throw InvalidInput(`The options of ${of}`, unknown.map((name) => unknownName(name, known, alternatives)).join('; '));
 }
+
+/** For an argument behind the last parameter. Array methods pass further arguments too, so only an object literal counts. */
+export function refuseOptions(of: string, argument: unknown): void {
+  const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];
+  if (names.length > 0)
+    throw InvalidInput(`The call of ${of}`, `it takes no options in this position; remove ${names.join(', ')}`);
+}

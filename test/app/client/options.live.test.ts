@@ -44,6 +44,12 @@ const mistyped: readonly [string, (client: Client) => unknown, string][] = [
   ],
   ['connect', () => connect({ memory: true, database: 'postgres://db' } as never), "unknown 'database'; known are"],
   ['capability', () => capability('a', { title: 'A' } as never), "unknown 'title'"],
+  ['tasks', (c) => c.tasks({ states: ['complete'] }), "did you mean 'completed'?"],
+  [
+    'handle',
+    () => (capability('a').handle as (...args: unknown[]) => unknown)(() => 1, { timeoutMs: 5 }),
+    'remove timeoutMs',
+  ],
   ['limits.set', (c) => c.limits.set('gpu', { concurency: 1 } as never), "did you mean 'concurrency'?"],
 ];
 

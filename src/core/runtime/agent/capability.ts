@@ -7,7 +7,7 @@ import { dateRestorer } from '../../../base/json/dates.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
 import { variationOf } from '../../../base/json/schema-variation.js';
 import { name as nameSchema } from '../../../base/names.js';
-import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { checkOptions, type NamesOf, refuseOptions } from '../../../base/validation/options.js';
 import { requireZod } from '../../../base/validation/require-zod.js';
 import { validate } from '../../../base/validation/validate.js';
 import { exposure, exposureOption } from '../../ports/exposure/contract.js';
@@ -95,7 +95,10 @@ export function capability<
   return {
     name,
     options: options as never,
-    handle: (handler) => offer(name, options, handler as Handler<unknown, unknown>),
+    handle(handler, surplus?: unknown) {
+      refuseOptions('handle', surplus);
+      return offer(name, options, handler as Handler<unknown, unknown>);
+    },
   };
 }
 

@@ -95,3 +95,11 @@ it('refuses an unknown option of a step before the step runs', async () => {
   expect(error!.message).toContain("unknown 'compensate'; known are undo, retry");
   expect(charge).not.toHaveBeenCalled();
 });
+
+it('refuses options of once(), which has none, before the effect runs', async () => {
+  const charge = jest.fn();
+  const options = { retry: { max_attempts: 1 } };
+  await offer(capability('pay').handle((_, { once }) => Reflect.apply(once, undefined, ['charge', charge, options])));
+  expect((await outcome(await start('pay'))).error!.message).toContain('remove retry');
+  expect(charge).not.toHaveBeenCalled();
+});

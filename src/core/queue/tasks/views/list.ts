@@ -1,9 +1,13 @@
 // Lists tasks by filter, for the SDK, the CLI and the HTTP API.
+
 import { z } from 'zod';
+import { InvalidInput } from '../../../../base/errors/errors.js';
 import { agentName, limitKey, splitTaskId, taskId } from '../../../../base/names.js';
+import { unknownName } from '../../../../base/validation/closest.js';
 import { validate } from '../../../../base/validation/validate.js';
-import type { Task } from '../contract.js';
+import { type Task, taskState } from '../contract.js';
 import { rootOfTask } from '../records.js';
+import { statesNamed } from '../rules/state-names.js';
 import type { TaskListing, TaskLookup } from '../store.js';
 import type { PagedTask, PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
 
@@ -39,11 +43,18 @@ export const listOptions = z.looseObject({
   tenant: limitKey.optional(),
   assignedTo: agentName.optional(),
   requires: z.array(z.string()).optional(),
+  states: z.array(z.string()).optional(),
   since: z.date().optional(),
   until: z.date().optional(),
 });
 
 const PAGE = 1000;
+
+function statesMeantBy(word: string): readonly string[] {
+  const states = statesNamed(word);
+  if (states.length === 0) throw InvalidInput('The filter', `states: ${unknownName(word, taskState.options)}`);
+  return states;
+}
 
 /** All tasks that match, or the first `limit`. Rejects with INVALID_INPUT. */
 export async function listTasks(
@@ -51,7 +62,8 @@ export async function listTasks(
   { since, until, limit, ...given }: TaskListOptions,
 ): Promise<readonly Task[]> {
   validate(listOptions, { ...given, since, until }, 'The filter');
-  const filter = { ...given, limit: limit ?? PAGE, since: since?.getTime(), until: until?.getTime() };
+  const states = given.states?.flatMap(statesMeantBy);
+  const filter = { ...given, states, limit: limit ?? PAGE, since: since?.getTime(), until: until?.getTime() };
   // The index of a state is cheaper to read, but has no cursor.
   const first = await findTasks(tasks, filter);
   if (limit !== undefined || first.length < PAGE) return first;

@@ -11,6 +11,7 @@ import { splitTaskId } from '../../../../base/names.js';
 import { type Priority, toPriority } from '../../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../../base/telemetry/handler-log.js';
 import { currentExtras } from '../../../../base/telemetry/tracing.js';
+import { refuseOptions } from '../../../../base/validation/options.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { Client } from '../../../ports/client.js';
 import { markOfClaimed } from '../../../queue/admission/before-handler.js';
@@ -454,8 +455,14 @@ export class Attempt implements Context, Host {
     this.#lifetime.timeLimit.extend(ms);
   }
 
-  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> =>
-    this.watch('context.once', key, this.#once(key, act));
+  readonly once = <T>(
+    key: string,
+    act: (idempotencyKey: string) => T | Promise<T>,
+    surplus?: unknown,
+  ): Promise<Stored<T>> => {
+    refuseOptions('context.once', surplus);
+    return this.watch('context.once', key, this.#once(key, act));
+  };
 
   #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> {
     const run = (key: string, idempotencyKey: string, step?: string) => {
@@ -587,8 +594,10 @@ export class Attempt implements Context, Host {
   readonly result = ((...args: Parameters<OpenSteps['steps']['result']>) =>
     this.#step('context.result', args[0], ({ steps }) => steps.result(...args))) as Context['result'];
   readonly vote: Context['vote'] = (vote) => this.#step('context.vote', vote, ({ steps }) => steps.vote(vote));
-  readonly sleep: Context['sleep'] = (key, time) =>
-    this.#step('context.sleep', key, ({ steps }) => steps.sleep(key, time));
+  readonly sleep: Context['sleep'] = (key, time, surplus?: unknown) => {
+    refuseOptions('context.sleep', surplus);
+    return this.#step('context.sleep', key, ({ steps }) => steps.sleep(key, time));
+  };
   readonly approval: Context['approval'] = (key, options) =>
     this.#step('context.approval', key, ({ steps }) => steps.approval(key, options));
   readonly decision: Context['decision'] = (key, options) =>

@@ -6,7 +6,7 @@ import { retryPolicy } from '../../../../base/async/retry.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { encodeResult } from '../../../../base/json/encode.js';
 import { show } from '../../../../base/names.js';
-import { checkOptions } from '../../../../base/validation/options.js';
+import { checkOptions, refuseOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
 import type { Vote, VoteOptions } from '../../../ports/votes/contract.js';
 import { MAX_EFFECTS } from '../../../queue/tasks/rules/reserved-keys.js';
@@ -184,8 +184,11 @@ export class RunningFlow implements Flow {
   readonly decision: Flow['decision'] = (name, options) =>
     this.#begin('flow.decision', name, () => decisionStep(name, name, options));
 
-  readonly sleep: Flow['sleep'] = (name, time) =>
-    this.#begin('flow.sleep', name, () => sleepStep(name, name, time, this.context.client.instance.ports.clock.now()));
+  readonly sleep: Flow['sleep'] = (name, time, surplus?: unknown) => {
+    refuseOptions('flow.sleep', surplus);
+    const { clock } = this.context.client.instance.ports;
+    return this.#begin('flow.sleep', name, () => sleepStep(name, name, time, clock.now()));
+  };
 
   readonly event = <T>(name: string, options: EventOptions = {}): Promise<T | undefined> => {
     checkOptions('flow.event', options, { expiresMs: true });
@@ -196,7 +199,8 @@ export class RunningFlow implements Flow {
     });
   };
 
-  readonly inbox = <T>(inbox: string): Inbox<T> => {
+  readonly inbox = <T>(inbox: string, surplus?: unknown): Inbox<T> => {
+    refuseOptions('flow.inbox', surplus);
     checkName(inbox, 'an inbox');
     const receive = (options: EventOptions = {}): Promise<T> =>
       beginExposed(this.#engine, () => {
