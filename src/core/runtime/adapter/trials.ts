@@ -1,6 +1,7 @@
 // What the check of changed code needs beyond an adapter, since it runs the engine itself on copies of histories
 // (docs/internals/adr/0024-trials-use-the-real-engine.md). Only src/integrations/changes/ may import this file.
 
+export { WORKFLOW_TAG } from '../../queue/tasks/rules/of-workflow.js';
 export { recordedPauseMs } from '../agent/durable/changes/frontier.js';
 // A trial takes the place of the steps that the engine would start.
 export { isOutcomesStep } from '../agent/durable/context-steps.js';
@@ -21,7 +22,6 @@ export {
   UNFINISHED,
   type WorkflowRecord,
 } from '../workflows/record.js';
-export { WORKFLOW_TAG } from '../workflows/rules.js';
 export { MAX_HISTORY } from '../workflows/store.js';
 export { storedRecords } from '../workflows/stored-records.js';
 export type { Survey, SurveyedWork } from '../workflows/survey.js';
