@@ -22,8 +22,10 @@ export const WorkflowChanged = defineError(
 export const WorkflowHeld = defineError(
   'WORKFLOW_HELD',
   { status: 409, retryable: true },
-  (type: string, step: string, next?: string, isApproval?: boolean) =>
-    `The code of workflow '${type}' has changed: step '${step}' ${isApproval === true ? 'asks another question' : 'is new'}, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${next}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.${isApproval === true ? ' If the question varies between runs, set strict: false, and it is asked again.' : ''}`,
+  (type: string, step: string, next?: string, isApproval?: boolean, within?: string) =>
+    within !== undefined
+      ? `Step '${within}' of workflow '${type}' has begun '${step}' without reaching the recorded '${next}'. Either a once() was renamed, or the keys differ between runs of the step. The workflow is strict, so the new effect has not run. Restore the earlier name, or, if the effects are different, add flow.patched('keys vary') as the first line of the step; the workflow then continues.`
+      : `The code of workflow '${type}' has changed: step '${step}' ${isApproval === true ? 'asks another question' : 'is new'}, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${next}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.${isApproval === true ? ' If the question varies between runs, set strict: false, and it is asked again.' : ''}`,
 );
 export const StepInterrupted = defineError(
   'STEP_INTERRUPTED',

@@ -77,6 +77,8 @@ export interface StepEntry extends EncodedValue {
   readonly message?: number;
   /** The step whose code began it. A replay does not run that code, so it does not reach this step. */
   readonly within?: string;
+  /** With `within`, for code: the instance that ran it. The code of an instance never changes. */
+  readonly instance?: string;
   readonly asked?: Asked;
   readonly decision?: RecordedDecision;
   /** What the step's schema has made of the approver's data, or of the caller's answer. */

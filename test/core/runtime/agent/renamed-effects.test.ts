@@ -97,7 +97,29 @@ describe('once() inside an unfinished step', () => {
   }
 
   it('is held if it is renamed', async () => {
-    await expectHeld(await begin(paying('debit', true)));
+    const id = await begin(paying('debit', true));
+    await expectHeld(id);
+    expect((await world.client.task(id))!.error!.message).toMatch(/renamed, or the keys differ.*flow\.patched\('/);
+  });
+
+  it('continues with other keys on the agent that has recorded it', async () => {
+    const outbox = ['a', 'b', 'c'];
+    const sent: string[] = [];
+    let failures = 1;
+    await deploy((flow) =>
+      flow.step('drain', async () => {
+        for (const id of [...outbox]) {
+          await flow.context.once(id, () => {
+            if (id === 'b' && failures-- > 0) throw new Error('unreachable');
+            sent.push(id);
+          });
+          outbox.shift();
+        }
+      }),
+    );
+    const id = await start('order');
+    await world.advance(60_000);
+    expect([(await world.client.task(id))!.status, sent]).toEqual(['completed', ['a', 'b', 'c']]);
   });
 
   it('continues if it keeps its name', async () => {

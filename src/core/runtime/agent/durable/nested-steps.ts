@@ -36,10 +36,13 @@ export class NestedSteps {
     });
   }
 
-  /** The entries with their field `within`. */
-  marked(entries: readonly StepEntry[]): readonly StepEntry[] {
+  /** The entries with their fields `within` and `instance`. */
+  marked(entries: readonly StepEntry[], instance: string): readonly StepEntry[] {
     if (this.#within.size === 0) return entries;
-    return entries.map((entry) => ({ ...entry, within: this.#within.get(entry.name) }));
+    return entries.map((entry) => {
+      const within = this.#within.get(entry.name);
+      return { ...entry, within, ...(within !== undefined && entry.kind === 'step' && { instance }) };
+    });
   }
 
   /**

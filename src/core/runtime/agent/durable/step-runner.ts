@@ -423,7 +423,8 @@ export class StepRunner {
     for (const entry of entries) this.activity.ended(entry);
     const slot = this.#deps.isOver() ? undefined : this.#suspender.reclaim();
     if (slot !== undefined) await slot;
-    await this.#history.append(this.#nested.marked(entries.map((entry) => this.#withReading(entry))));
+    const read = entries.map((entry) => this.#withReading(entry));
+    await this.#history.append(this.#nested.marked(read, this.#host.client.instance.id));
     traceWaits(this.#host, entries);
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();

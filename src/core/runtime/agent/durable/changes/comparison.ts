@@ -66,8 +66,9 @@ export class Comparison {
         history.append([encodeNote('patch', patch)]).catch(onError);
       },
     });
+    const { instance } = host.client;
     const seesNested = isStrict && resumed === undefined && trial === undefined;
-    this.nested = seesNested ? new NestedEffects(progress, host.client.instance.ports.clock) : undefined;
+    this.nested = seesNested ? new NestedEffects(progress, instance.ports.clock, instance.id) : undefined;
   }
 
   /** A held attempt must leave `doing` as it found it, or the earlier code would not recognize its interrupted steps. */
@@ -117,7 +118,7 @@ export class Comparison {
     this.nested.admit(name, within, start, (unreached) => {
       abandon();
       if (!this.#deps.host.signal.aborted)
-        this.#deps.fail(this.#mismatches.hold([{ kind: 'behind', step: name }], unreached));
+        this.#deps.fail(this.#mismatches.hold([{ kind: 'behind', step: name }], unreached, within));
     });
   }
 

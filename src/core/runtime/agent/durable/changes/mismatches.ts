@@ -55,13 +55,16 @@ export class Mismatches {
     this.#announce(found, false);
   }
 
-  /** Returns the error that defers a strict workflow. `next`: the recorded step that the code has not reached. */
-  hold(found: readonly Mismatch[], next: string | undefined): Error {
+  /**
+   * Returns the error that defers a strict workflow. `next`: the recorded step that the code has not reached. `within`:
+   * the step around both.
+   */
+  hold(found: readonly Mismatch[], next: string | undefined, within?: string): Error {
     const { host, history, warn, onError } = this.#deps;
     const { step } = found[0]!;
     const isApproval = history.progress.steps.get(step)?.kind === 'approval';
     const { shownStep } = host.client.instance.modules.stepNames;
-    const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next), isApproval);
+    const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next), isApproval, within);
     if (history.progress.code.heldAt !== step) {
       history.append([encodeNote('heldAt', step)]).catch(onError);
       warn(error.message);

@@ -1,8 +1,8 @@
 // The calls of once() inside steps that an earlier attempt left unfinished. Such a step runs again on the current code,
 // in which a renamed once() would repeat its effect.
 //
-// Invariant: a new once() starts only after its step has reached every once() that it had recorded, or has called
-// flow.patched().
+// Invariant: a new once() starts only after its step has reached every once() that another instance has recorded,
+// or has called flow.patched(). An equal checksum of the step would prove nothing about the functions that it calls.
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
 import type { Progress } from '../../../workflows/progress/progress.js';
 
@@ -24,11 +24,11 @@ export class NestedEffects {
   /** By step. */
   readonly #unfinished = new Map<string, Unfinished>();
 
-  constructor(progress: Progress, clock: Clock) {
+  constructor(progress: Progress, clock: Clock, ownInstance: string) {
     this.#clock = clock;
     // A step that follows an undone one may get other values, and so use other keys.
     if (progress.compensation.undoneAt > 0) return;
-    for (const { name, within, error } of progress.steps.values()) {
+    for (const { name, within, error, instance } of progress.steps.values()) {
       const key = keyOf(name);
       if (key === undefined || within === undefined || error !== undefined) continue;
       if (progress.steps.has(within) || !progress.isOfApplication(within)) continue;
@@ -39,7 +39,7 @@ export class NestedEffects {
       };
       this.#unfinished.set(within, step);
       step.recorded.set(key, name);
-      step.unreached.set(key, name);
+      if (instance !== ownInstance) step.unreached.set(key, name);
     }
   }
 
@@ -55,7 +55,8 @@ export class NestedEffects {
   admit(name: string, within: string, start: () => void, hold: (unreached: string) => void): void {
     const step = this.#unfinished.get(within);
     const key = keyOf(name);
-    if (step === undefined || key === undefined || step.recorded.has(key)) return void start();
+    if (step === undefined || key === undefined || step.recorded.has(key) || step.unreached.size === 0)
+      return void start();
     const cancel = this.#clock.after(STALL_MS, () => hold([...step.unreached.values()][0]!));
     step.delayed.push({ start, cancel });
   }
