@@ -100,6 +100,66 @@ it.each<[string, Offer, string]>([
   expect(await run(job)).toMatchObject({ status: 'dead', error: { message: expect.stringContaining(message) } });
 });
 
+describe('an async function that fails beside awaited work', () => {
+  // Jest's own listener fails a test for every unhandled rejection.
+  let listeners: NodeJS.UnhandledRejectionListener[];
+  beforeEach(() => {
+    listeners = process.listeners('unhandledRejection');
+    process.removeAllListeners('unhandledRejection');
+  });
+  afterEach(() => {
+    process.removeAllListeners('unhandledRejection');
+    for (const listener of listeners) process.on('unhandledRejection', listener);
+  });
+
+  const paying = (flow: Flow) => async () => void (await flow.step('pay', declined));
+  const beside = (work: (flow: Flow) => unknown) =>
+    inFlow((flow) => {
+      forget(paying(flow));
+      return work(flow);
+    });
+
+  it.each<[string, Offer]>([
+    ['after the workflow has returned', beside((flow) => flow.step('b', act('b', 1)))],
+    ['before the workflow returns', beside((flow) => flow.step('b', act('b', 500)))],
+    ['before a suspension', beside((flow) => flow.sleep('nap', HOUR))],
+    [
+      'in a handler',
+      inHandler((context) => {
+        forget(async () => void (await context.once('pay', declined)));
+        return context.once('b', act('b', 1));
+      }),
+    ],
+  ])('fails the task if nothing awaits it: %s', async (_, job) => {
+    expect(await run(job)).toMatchObject({ status: 'dead', error: { message: expect.stringContaining('declined') } });
+  });
+
+  it.each<[string, Offer]>([
+    [
+      'has lost a race',
+      inFlow((flow) => Promise.race([paying(flow)(), (async () => await flow.step('b', act('b', 1)))()])),
+    ],
+    [
+      'is caught later',
+      inFlow(async (flow) => {
+        const payment = paying(flow)();
+        await flow.step('b', act('b', 500));
+        await payment.catch(() => undefined);
+      }),
+    ],
+  ])('does not fail the task if it %s', async (_, job) => {
+    expect(await run(job)).toMatchObject({ status: 'completed', done: ['b'] });
+  });
+
+  it("leaves the application's other rejections to Node", async () => {
+    await run(beside((flow) => flow.step('b', act('b', 1))));
+    const error = new Error('elsewhere');
+    const uncaught = new Promise((resolve) => process.setUncaughtExceptionCaptureCallback(resolve));
+    void Promise.reject(error);
+    await expect(uncaught.finally(() => process.setUncaughtExceptionCaptureCallback(null))).resolves.toBe(error);
+  });
+});
+
 it('ignores a failure that the code catches', async () => {
   const job = inFlow((flow) => void flow.step('a', declined).catch(() => done.push('caught')));
   expect(await run(job)).toMatchObject({ status: 'completed', done: ['caught'] });

@@ -58,6 +58,7 @@ import { Operations } from './operations.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
+import { UnhandledRejections } from './unhandled.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 import type { WaitOrder } from './wait-order.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
@@ -562,11 +563,29 @@ export class Attempt implements Context, Host {
     return operations.finish(() => steps?.holdHandler()).then(() => result);
   };
 
+  /** finishWork(), and then the check of unhandled.ts. The engine of a workflow has ended by now, and needs no hold. */
+  readonly concludeWork = <T>(result: T): T | Promise<T> => {
+    if (this.#resources.operations === undefined) return result;
+    return Promise.resolve(this.finishWork(result)).then(async () => {
+      const { unhandled, steps } = this.#resources;
+      if (unhandled === undefined || this.#lifetime.isAborted) return result;
+      const release = steps?.holdHandler();
+      await unhandled.check().finally(release);
+      return result;
+    });
+  };
+
+  #onOperationFailed(): void {
+    const report = (error: unknown) => reportFailure(this.#deps.emitter, 'finish work that was not awaited', error);
+    this.#resources.unhandled ??= new UnhandledRejections(this, report);
+    if (!this.#lifetime.isOpen) this.#resources.unhandled.close();
+  }
+
   /** Returns the promise to give to the code. See operations.ts. */
   readonly watch = <T>(method: string, name: unknown, promise: Promise<T>): Promise<T> => {
     // Compensation stops the replay at any point.
     if (this.#resources.calls?.isReplaying) return markHandled(promise);
-    this.#resources.operations ??= new Operations();
+    this.#resources.operations ??= new Operations(() => this.#onOperationFailed());
     return this.#resources.operations.watch(method, name, promise);
   };
 

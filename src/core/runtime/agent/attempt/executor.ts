@@ -131,7 +131,7 @@ export class Executor {
   #invoke(offer: Offer, input: unknown): Promise<unknown> {
     const { attempt } = this;
     const { middleware } = this.#deps;
-    const invoke = () => this.#lifetime.untilSuspended(offer.invoke(input, attempt).then(attempt.finishWork));
+    const invoke = () => this.#lifetime.untilSuspended(offer.invoke(input, attempt).then(attempt.concludeWork));
     if (middleware === undefined) return invoke();
     const { capability: name, id, tenant } = attempt;
     const kind = this.isWorkflow ? 'workflow' : 'task';
@@ -317,6 +317,7 @@ export class Executor {
     this.#resources.waits?.stop();
     // Their promises would keep the code of a suspended run in memory.
     this.#resources.operations = undefined;
+    this.#resources.unhandled?.close();
     this.#lifetime.close();
     this.#unwatchLocks?.();
     this.#deps.onEnded(this.attempt, this.isCached ? 'abandoned' : end);

@@ -33,7 +33,7 @@ interface Operation {
   readonly isWait: boolean;
   readonly began: Moment;
   readonly promise: OperationPromise<unknown>;
-  /** Another operation has ended meanwhile. A race of async functions looks the same, so its failure is ignored. */
+  /** Another operation has ended meanwhile. A race of async functions looks the same, so unhandled.ts judges its failure. */
   isDoubtful?: boolean;
   failure?: { readonly error: unknown } | undefined;
 }
@@ -56,6 +56,12 @@ export class Operations {
   #isTurnEnding = false;
   #hasReturned = false;
   #finishing: Finishing | undefined;
+  readonly #onFailure: () => void;
+
+  /** `onFailure` is called before the code gets the error of an operation. */
+  constructor(onFailure: () => void) {
+    this.#onFailure = onFailure;
+  }
 
   /** Returns the promise to give to the code. */
   watch<T>(method: string, name: unknown, source: Promise<T>): Promise<T> {
@@ -130,12 +136,14 @@ export class Operations {
     this.#endTurnSoon();
     operation.failure = failure;
     if (!promise.isSubscribed && (isWait || failure !== undefined)) this.#ignored.push(operation);
-    const finishing = this.#finishing;
-    if (finishing === undefined) return true;
-    const isOwed = finishing.owed.delete(operation);
-    if (!isOwed || failure === undefined || promise.isCaught) return true;
-    // The rejection would probably end in a promise that nothing awaits, and so end the process.
-    if (!operation.isDoubtful) finishing.reject(failure.error);
+    const isOwed = this.#finishing?.owed.delete(operation) === true;
+    if (failure === undefined) return true;
+    if (!isOwed || promise.isCaught || operation.isDoubtful) {
+      this.#onFailure();
+      return true;
+    }
+    // No race can explain it. The rejection itself might come too late, after a `finally` that awaits something.
+    this.#finishing!.reject(failure.error);
     return false;
   }
 

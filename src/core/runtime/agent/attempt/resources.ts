@@ -11,6 +11,7 @@ import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
 import type { Operations } from './operations.js';
 import type { RecordedCalls } from './recorded-calls.js';
+import type { UnhandledRejections } from './unhandled.js';
 import { WaitOrder } from './wait-order.js';
 import type { AttemptWaits } from './waits.js';
 
@@ -31,6 +32,8 @@ export class Resources {
   marking: Promise<void> | undefined;
   readonly order = new WaitOrder();
   steps: TaskSteps | undefined;
+  /** Set once an operation has failed. */
+  unhandled: UnhandledRejections | undefined;
   waits: AttemptWaits | undefined;
 
   /** undefined: there is nothing to remove. */
