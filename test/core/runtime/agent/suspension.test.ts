@@ -2,10 +2,10 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { nextTurn } from '../../../../src/base/async/event-loop.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import { agent, type Context, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { eventually } from '../../../support/eventually.js';
 
 const HOUR = 3_600_000;
 
@@ -113,7 +113,10 @@ it('lets the abandoned run be collected', async () => {
   await world.client.submit('work');
   await world.advance(60_000);
   setFlagsFromString('--expose-gc');
-  await nextTurn();
-  runInNewContext('gc')();
-  expect(held.deref()).toBeUndefined();
+  const isCollected = (): boolean => {
+    runInNewContext('gc')();
+    return held.deref() === undefined;
+  };
+  // V8 does not promise to free an object in the first collection.
+  expect(await eventually(isCollected, Boolean)).toBe(true);
 });
