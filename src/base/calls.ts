@@ -26,6 +26,8 @@ export interface Call {
 }
 
 export interface Calls {
+  /** Runs a wait with a time limit for the task, run or vote `id`. A later run of the code gets the same timeout. */
+  limitedResult?<T>(id: string, wait: () => Promise<T>): Promise<T>;
   /** The name of the step or effect whose code is calling. */
   readonly step?: string | undefined;
   /**

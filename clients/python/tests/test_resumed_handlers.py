@@ -231,3 +231,47 @@ def test_the_api_applies_the_same_rules_to_any_http_agent(muster_world: World) -
         assert submit(first, "fallback")["code"] == "LEASE_LOST"
         assert submit(second, "welcome")["id"] == welcome["id"]
     assert inputs(muster_world) == ["welcome"]
+
+
+class Declined(Exception):
+    pass
+
+
+def decline_first(name: str) -> None:
+    if f"tried {name}" not in seen:
+        seen.append(f"tried {name}")
+        raise Declined(name)
+    seen.append(name)
+
+
+@agent.capability
+def fall_back(then: str, context: SyncContext) -> None:
+    try:
+        context.once("card", decline_first, "card")
+    except Declined:
+        context.once("debit", seen.append, "debit")
+    if then == "wait":
+        context.sleep("later", 60)
+    elif context.attempt == 1:
+        raise RuntimeError("down")
+
+
+@pytest.mark.parametrize("then", ["wait", "retry"])
+def test_a_caught_failure_of_once_is_repeated(world: World, then: str) -> None:
+    world.result(world.client.submit("fall_back", {"then": then}))
+    assert seen == ["tried card", "debit"]
+
+
+@agent.capability(retry=Retry(max_attempts=2))
+async def pass_on(context: Context) -> None:
+    try:
+        await asyncio.gather(*(context.once(name, decline_first, name) for name in "ab"))
+    except Declined:
+        await context.once("notice", seen.append, "notice")
+        await context.sleep("later", 60)
+        raise
+
+
+def test_a_caught_failure_of_once_is_tried_again_if_it_is_raised(world: World) -> None:
+    world.result(world.client.submit("pass_on"))
+    assert sorted(seen) == ["a", "b", "notice", "tried a", "tried b"]

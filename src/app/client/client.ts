@@ -393,7 +393,7 @@ export class Client {
         calls: this.#calls,
         callerContext: this.callerContext,
         wait: (id, options, wait, stateOf) =>
-          waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
+          waitWith(this.#instance, this.#calls, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
     }
     return withCheckedArguments('votes', this.#votes);
@@ -575,7 +575,7 @@ export class Client {
     this.#checkOpen();
     const id = String(task);
     const { outcomes, pendingTasks, ports } = this.#instance;
-    const outcome = await waitWith(this.#instance, id, options, (signal) =>
+    const outcome = await waitWith(this.#instance, this.#calls, id, options, (signal) =>
       this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.wait(id, until), until), signal),
     ).catch(async (error) => refusedOutcome(id, await refusalBehind(ports.letters, id, error)));
     if (outcome.untrusted !== undefined) await this.callerContext.read(markOfResult(outcome));
@@ -644,7 +644,7 @@ export class Client {
     this.#checkOpen();
     const id = runIdOf(run);
     const { outcomes, pendingTasks, ports } = this.#instance;
-    return waitWith(this.#instance, id, options, (signal) =>
+    return waitWith(this.#instance, this.#calls, id, options, (signal) =>
       this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.waitForRun(id, until), until), signal),
     ).catch(async (error): Promise<RunOutcome> => {
       await refusalBehind(ports.letters, id, error);

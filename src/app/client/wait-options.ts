@@ -1,5 +1,6 @@
 // Options for result(), outcome() and runOutcome(): wait until the end, for a limited time, or until a signal aborts.
 
+import type { Calls } from '../../base/calls.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -16,6 +17,7 @@ const WAIT_OPTIONS: NamesOf<WaitOptions> = { timeoutMs: true, signal: true };
  */
 export async function waitWith<T>(
   instance: Instance,
+  calls: Calls,
   id: string,
   options: WaitOptions | AbortSignal | undefined,
   wait: (signal?: AbortSignal) => Promise<T>,
@@ -23,6 +25,7 @@ export async function waitWith<T>(
 ): Promise<T> {
   const { timeoutMs, signal } = read(options);
   if (timeoutMs === undefined) return wait(signal);
+  const limited = async (): Promise<T> => {
   const controller = new AbortController();
   const cancel = instance.ports.clock.after(timeoutMs, () => controller.abort(TIMED_OUT));
   const off = onAbort(signal, (reason) => controller.abort(reason));
@@ -35,6 +38,8 @@ export async function waitWith<T>(
     cancel();
     off();
   }
+  };
+  return calls.limitedResult?.(id, limited) ?? limited();
 }
 
 const TIMED_OUT = Symbol('the time limit is over');

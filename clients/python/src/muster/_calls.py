@@ -75,6 +75,8 @@ class RecordedCalls:
         digest = _digest(scope.key, request, _without_times(body), key)
         # The next attempt may succeed with its first try, so a failed try does not count as an occurrence.
         with self._occurrences[scope, digest].kept_on_success() as occurrence, self._steps.working():
+            self._steps.failures.on_effect()
+            await self._steps.failures.save()
             name = f"{digest}:{occurrence}"
             self._tries[name] += 1
             fields = {"name": name, "try": self._tries[name]}

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 
 from . import _waits
 from ._blocking import Jobs, wait_on
+from ._caught import is_at_top
 from ._codec import encode_refusal
 from ._effect_timers import EffectTimers
 from ._json import present
@@ -73,11 +74,14 @@ class Durable:
         if not isinstance(timers, EffectTimers):
             raise not_supported("A workflow cannot call once()", "use flow.step()")
         is_alone = not steps.is_held
+        steps.failures.on_effect(key)
         with steps.working():
             async with steps.effects[key], timers.around(key):
                 with timers.deferred():
                     found = await steps.call("once", {"key": key, "is_alone": is_alone})
                 if "output" not in found:
+                    if is_at_top():
+                        steps.failures.repeat(code, found.get("failures", ()))
                     await steps.admitted(f"#once:{key}")
                     await timers.expire_overdue()
                     try:
@@ -86,6 +90,10 @@ class Durable:
                         if error.partial is None:
                             raise
                         output = encode_refusal(error)
+                    except Exception as error:
+                        if is_at_top() and not steps.attempt.stopped.is_set():
+                            steps.failures.add(code, error)
+                        raise
                     # The effect has happened, so it is recorded even if the caller is cancelled.
                     with timers.deferred():
                         found = await asyncio.shield(self._record(code, output))

@@ -15,6 +15,7 @@ from typing import Any, Protocol, TypeVar
 
 from . import _replays
 from ._attempt import Attempt, Stopping
+from ._caught import CaughtFailures
 from ._changes import Changes
 from ._effect_timers import EffectTimers
 from ._failure import failure_of
@@ -87,6 +88,7 @@ class Steps:
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
+        self.failures = CaughtFailures(attempt)
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""
         self.probation: Probation | None = None
@@ -135,6 +137,7 @@ class Steps:
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()
+        await self.failures.save()
         return await self._turns.call(verb, body)
 
     def declare(self, name: str, role: str) -> None:
@@ -158,6 +161,8 @@ class Steps:
             # A section that an error ends is not a reaction to that error.
             if not command.get("failed"):
                 self._finalize_failures()
+            if not is_timer(name):
+                self.failures.on_effect()
             command = {**command, **present(undo=undo and True), "locks": held_locks.get()}
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
             self.begun[name] = step
@@ -353,6 +358,7 @@ class Steps:
         except Exception as error:
             if not self.attempt.aborted.done():
                 await self.readings.save()
+                await self.failures.on_thrown(error)
             if self._driver is not None and not self.attempt.aborted.done():
                 await self._threw(error)
             raise
@@ -453,6 +459,7 @@ class Steps:
 
     async def _suspend(self) -> Json:
         """Returns if there is news, or when the task has resumed with its code in memory."""
+        self.failures.pass_all()
         cache = self.attempt.cache
         if cache is None or self.versions is None or _replays.forced or "fit" in self.changes.report():
             return await self._take_turn({"mode": "suspend"})
@@ -473,6 +480,7 @@ class Steps:
         """Reports the changes of the open steps. A report with `end` needs `steps` instead."""
         await self.readings.save()
         if "end" not in report:
+            await self.failures.save()
             await self.timers.save()
         self.attempt.output.keep()
         closed = [name for name in self._changed if name not in self._open]

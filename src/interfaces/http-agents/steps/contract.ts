@@ -425,6 +425,13 @@ export const onceFields = {
     description:
       "True: `output` is what a handler's schema has made of its input. No budget or limit of effects applies.",
   }),
+  failure: z
+    .strictObject({
+      number: z.int().min(1).meta({ description: 'Its position among the `failures` of the key, from 1.' }),
+      error: json.optional().meta({ description: 'Omit it to withdraw the failure, when the attempt fails with it.' }),
+    })
+    .optional()
+    .meta({ description: 'Records a failure of the effect, before the handler begins another effect or waits.' }),
   is_alone: z.boolean().default(true).meta({
     description: 'False while other effects are running. A spent budget then does not suspend the task.',
   }),
@@ -435,6 +442,9 @@ export const onceResponse = z.strictObject({
   ended,
   output: json.optional().meta({ description: 'The recorded result.' }),
   idempotency_key: z.string().optional().meta({ description: 'Set if no result is recorded: run the effect.' }),
+  failures: z.array(json).optional().meta({
+    description: 'The recorded failures, or null where withdrawn. Raise each once per run instead of running the effect.',
+  }),
 });
 export type OnceResponse = z.output<typeof onceResponse>;
 

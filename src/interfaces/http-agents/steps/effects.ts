@@ -1,6 +1,8 @@
 // context.once() and context.handOff() for HTTP agents. Both are recorded among the effects of the task.
 import type { Json } from '../../../base/json/value.js';
 import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
+import { LeaseLost } from '../../../core/queue/tasks/errors.js';
+import { failureKey, readFailures, recordOf, withdrawalKey } from '../../../core/runtime/agent/attempt/failure-records.js';
 import { requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
 import type { HandOffOptions } from '../../../core/runtime/agent/durable/step-options.js';
 import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
@@ -19,6 +21,15 @@ export async function once(from: HostRequest, request: OnceRequest): Promise<Onc
   const { key, output, is_alone: isAlone } = request;
   const host = await RemoteHost.open(from);
   if (request.is_reading) return handlerReading(host, request);
+  const { tasks } = host.client.instance.ports;
+  // An SDK agent could not read these errors, so it has other records.
+  const record = recordOf('remote once', key);
+  if (request.failure !== undefined) {
+    const { number, error = null } = request.failure;
+    const name = error === null ? withdrawalKey(record, number) : failureKey(record, number);
+    if ((await tasks.once(host.id, host.token, name, JSON.stringify(error ?? true))).outcome === 'stale') throw LeaseLost(host.id);
+    return {};
+  }
   const act = (idempotencyKey: string): Json => {
     if (output === undefined) throw new NotRecorded(idempotencyKey);
     return output;
@@ -32,7 +43,8 @@ export async function once(from: HostRequest, request: OnceRequest): Promise<Onc
     if (stop instanceof Error) throw stop;
     return host.serve(async () => {
       if (stop !== undefined && stop !== 'ask') throw host.suspend(stop);
-      return { idempotency_key: error.message };
+      const failures = host.attempt === 1 ? [] : await readFailures<Json>(tasks, host.id, record);
+      return { idempotency_key: error.message, ...(failures.length > 0 && { failures }) };
     });
   }
 }

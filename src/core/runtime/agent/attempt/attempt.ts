@@ -52,8 +52,10 @@ import { Effects } from './effects.js';
 import { AttemptGate } from './gate.js';
 import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
+import { limitedLock } from './limited-lock.js';
 import type { AttemptHolder } from './lock-holder.js';
 import type { OfferedTask } from './offered-task.js';
+import type { OperationPromise } from './operation.js';
 import { Operations } from './operations.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
@@ -273,6 +275,7 @@ export class Attempt implements Context, Host {
       clock,
       emitter,
       isOver: () => this.#lifetime.isAborted,
+      isFirst: this.#task.grant.attempt === 1,
       handler: {
         gated: (write) => this.gate.write(write),
         overrun: () => this.#lifetime.overrun,
@@ -462,10 +465,12 @@ export class Attempt implements Context, Host {
     surplus?: unknown,
   ): Promise<Stored<T>> => {
     refuseOptions('context.once', surplus);
-    return this.watch('context.once', key, this.#once(key, act));
+    const group = () => (promise as OperationPromise<Stored<T>>).group;
+    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(key, act, group));
+    return promise;
   };
 
-  #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> {
+  #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>, group: () => object | undefined): Promise<Stored<T>> {
     const run = (key: string, idempotencyKey: string, step?: string) => {
       this.calls.graph?.beforeEffect(`once('${key}')`);
       return this.calls.within(
@@ -483,12 +488,14 @@ export class Attempt implements Context, Host {
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
     const guard = this.workGuard;
+    const repeatable = this.calls.onEffect(key, group);
     const guarded = async (idempotencyKey: string): Promise<T> => {
-      await guard?.beforeWork();
-      return run(key, idempotencyKey);
+      if (guard !== undefined) await guard.beforeWork();
+      return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
     };
+    const start = () => this.effects.once(key, guarded, this.files);
     const work = this.order.begin(this.#deps.clock.monotonic());
-    const effect = guard === undefined ? once(key) : guard.around(() => this.effects.once(key, guarded, this.files));
+    const effect = guard === undefined ? start() : guard.around(start);
     const receive = (): void => this.order.receive(work);
     effect.then(receive, receive);
     return this.gate.result(effect);
@@ -552,6 +559,7 @@ export class Attempt implements Context, Host {
   }
 
   #step<T>(method: string, key: unknown, use: (open: OpenSteps) => Promise<T>): Promise<T> {
+    this.#resources.calls?.onStep();
     const begin = () => this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use));
     return this.watch(method, key, this.haltIfSuspended() ?? begin());
   }
@@ -710,7 +718,7 @@ export class Attempt implements Context, Host {
     this.watch(
       'context.lock',
       lock,
-      this.lockHolder.workflow?.section(lock, work, options) ?? this.client.locks.acquire(lock, work, options),
+      this.lockHolder.workflow?.section(lock, work, options) ?? limitedLock(this, lock, work, options),
     );
 
   /** Aborts when the agent starts to shut down. A handler that can resume on another agent may then call handBack(). */

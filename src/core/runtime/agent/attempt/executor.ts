@@ -290,6 +290,9 @@ export class Executor {
   async #threw(thrown: unknown): Promise<AttemptEnd> {
     const resources = this.#resources;
     resources.order.close();
+    const withdrawn = resources.calls?.failures
+      .onThrown(thrown)
+      .catch((error) => reportFailure(this.#deps.emitter, 'withdraw a failure', error));
     // In a workflow, effects are steps, for which the engine waits.
     const recorded = this.isWorkflow ? undefined : resources.effects?.close();
     const isStoreFailure = this.isWorkflow ? isOutage(thrown) : isCausedByStore(thrown);
@@ -298,6 +301,7 @@ export class Executor {
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
     if (recorded !== undefined) await recorded;
+    if (withdrawn !== undefined) await withdrawn;
     if (resources.calls !== undefined)
       await awaitSiblings(resources.calls.inProgress, this.#deps.clock, this.attempt.signal);
     const blamed = tasksBlamedBy(error);
@@ -344,7 +348,7 @@ export class Executor {
     try {
       if (end === 'abandoned') return end;
       if (end.kind === 'suspended' || end.kind === 'handed_back')
-        await resources.calls?.keepFailures(() => this.#lifetime.isAbandoned);
+        await resources.calls?.failures.keep(() => this.#lifetime.isAbandoned);
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
       const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps);

@@ -49,6 +49,11 @@ export class OperationPromise<T> extends Promise<T> {
     return this.#combination?.needsAll === false;
   }
 
+  /** Stands for the Promise.all() of which it is a member. */
+  get group(): object | undefined {
+    return this.#combination?.needsAll ? this.#combination : undefined;
+  }
+
   // biome-ignore lint/suspicious/noThenProperty: it is a promise.
   override then<A = T, B = never>(
     onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,

@@ -3,14 +3,15 @@
 // A call is identified by its scope, its name, its content, and the number of equal calls before it in this attempt.
 // Two records are stored with the task. The first, before the write, fixes the author and an idempotency key, so that
 // any agent can repeat an interrupted write in a form that the feature's store recognizes. The second holds the result,
-// so that later attempts skip the write, even when the feature's store has forgotten it. A failed call is made
-// again by a retry, but not after a suspension, since the code has continued with that failure.
+// so that later attempts skip the write, even when the feature's store has forgotten it. For a call that fails,
+// see caught-failures.ts.
 
 import { ContextVariable } from '../../../../base/async/context-variable.js';
 import { untilStored } from '../../../../base/async/retry-call.js';
 import type { Call, CallSpec, Calls } from '../../../../base/calls.js';
 import { NotSupported } from '../../../../base/errors/errors.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
+import { propertyOf } from '../../../../base/errors/record.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import type { Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
@@ -21,8 +22,9 @@ import { CALL, MAX_CALLS } from '../../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
 import type { EffectStore, TaskLookup } from '../../../queue/tasks/store.js';
 import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
-import { decodeValue, ErrorClasses, encodeError } from '../durable/values.js';
 import { CallSeries } from './call-series.js';
+import { CaughtFailures, type Fallible, type StoredFailure } from './caught-failures.js';
+import { readFailures, recordOf } from './failure-records.js';
 
 export interface RecordedCallsDeps {
   readonly id: string;
@@ -32,6 +34,8 @@ export interface RecordedCallsDeps {
   readonly emitter: Emitter;
   /** Whether the attempt was aborted. */
   readonly isOver: () => boolean;
+  /** True if no earlier attempt can have stored anything. */
+  readonly isFirst?: boolean;
   /** Unset if the code runs in an HTTP agent. */
   readonly handler?: {
     /** See AttemptGate.write. */
@@ -93,12 +97,21 @@ export class RecordedCalls implements Calls {
   readonly #root: Scope = { owner: this, key: '' };
   readonly #nodes = new WeakMap<StepRun, Scope>();
   readonly #series = new Map<string, CallSeries>();
-  /** By record: the errors that the call has had in this attempt, in order. */
-  readonly #failures = new Map<string, { readonly errors: unknown[]; readonly series: CallSeries | undefined }>();
+  readonly failures: CaughtFailures;
+  /** By wait: how often the code has begun it. */
+  readonly #waits = new Map<string, number>();
   readonly #inProgress = new Set<Promise<unknown>>();
 
   constructor(deps: RecordedCallsDeps) {
     this.#deps = deps;
+    const { id, tasks, clock, emitter, isOver } = deps;
+    this.failures = new CaughtFailures({
+      read: (record, task) => {
+        const read = () => readFailures<StoredFailure>(tasks, task ?? id, record);
+        return untilStored({ what: 'read failures', clock, emitter, isOver }, read);
+      },
+      write: (key, value, isOver) => this.#keep(key, value, isOver),
+    });
   }
 
   /**
@@ -200,14 +213,68 @@ export class RecordedCalls implements Calls {
     // The code of a step is the declaration of one effect, and may run again as a whole.
     const isCompared = scope.key === this.#root.key && scope.of === undefined && !spec.mayVary;
     const series = isCompared ? this.#seriesOf(spec) : undefined;
+    const fallible = { record, onStored: () => series?.add(record) };
+    const perform = () => this.#perform({ record, series, of: scope.of }, spec, write);
     try {
-      return await this.#perform({ record, series, of: scope.of }, spec, write);
+      if (scope.pass !== undefined) return await perform();
+      return await this.#repeatable(fallible, this.failures.onEffect(record), perform, scope.of);
     } catch (error) {
-      if (!this.#deps.isOver() && scope.pass === undefined)
-        this.#failures.set(record, { errors: [...(this.#failures.get(record)?.errors ?? []), error], series });
       // A retry by the handler counts as the same call, since the next attempt may succeed on the first try.
       seen.free.push(number);
       seen.free.sort((a, b) => a - b);
+      throw error;
+    }
+  }
+
+  /** Whether every run reaches the calling code. A step, a once() or a node may be skipped. */
+  get #isAtTop(): boolean {
+    return this.#scope.pass === undefined && this.node === undefined;
+  }
+
+  /** The code begins a step. Its records follow those of the failures on the same connection. */
+  onStep(): void {
+    if (this.#isAtTop) void this.failures.onEffect();
+  }
+
+  /** The code calls once(). Returns the function through which the effect must run. */
+  onEffect(key: string, group: () => object | undefined): <T>(act: () => Promise<T>) => Promise<T> {
+    if (!this.#isAtTop) return (act) => act();
+    const record = recordOf('once', String(key));
+    const storing = this.failures.onEffect(record);
+    return (act) => this.#repeatable({ record, group }, storing, act);
+  }
+
+  /** Runs a wait whose timeout the code may catch. `wait` gets a name that is the same in every run. */
+  limitedWait<T>(
+    what: string,
+    wait: (name?: string) => Promise<T>,
+    isTimeout: (error: unknown) => boolean,
+  ): Promise<T> {
+    if (!this.#isAtTop) return wait();
+    const number = (this.#waits.get(what) ?? 0) + 1;
+    this.#waits.set(what, number);
+    const record = recordOf('wait', what, number);
+    return this.#repeatable({ record }, undefined, () => wait(record), this.#scope.of, isTimeout);
+  }
+
+  limitedResult<T>(id: string, wait: () => Promise<T>): Promise<T> {
+    return this.limitedWait(`result ${id}`, () => wait(), (error) => propertyOf(error, 'code') === 'WAIT_TIMEOUT');
+  }
+
+  async #repeatable<T>(
+    fallible: Fallible,
+    storing: Promise<unknown> | undefined,
+    act: () => Promise<T>,
+    of?: string,
+    counts: (error: unknown) => boolean = () => true,
+  ): Promise<T> {
+    if (storing !== undefined) await storing;
+    if (of !== undefined) await this.failures.repeat(fallible, of);
+    if (!this.#deps.isFirst) await this.failures.repeat(fallible);
+    try {
+      return await act();
+    } catch (error) {
+      if (!this.#deps.isOver() && counts(error)) this.failures.add(fallible, error);
       throw error;
     }
   }
@@ -236,15 +303,6 @@ export class RecordedCalls implements Calls {
     return this.#series.get(prefix);
   }
 
-  /** Call before the task is suspended. */
-  async keepFailures(isOver: () => boolean): Promise<void> {
-    for (const [record, { errors, series }] of this.#failures) {
-      for (const [i, error] of errors.entries())
-        await this.#keep(failureRecord(record, i), encodeError(error, new ErrorClasses()), isOver);
-      await series?.add(record);
-    }
-  }
-
   async reach(point: string): Promise<void> {
     await this.#record(CALL + digestOf(point), this.#deps.token);
   }
@@ -256,13 +314,11 @@ export class RecordedCalls implements Calls {
 
   async #perform<T>({ record, series, of }: Occurrence, spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
     const { id, token, tasks, handler } = this.#deps;
-    const failed = failureRecord(record, this.#failures.get(record)?.errors.length ?? 0);
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();
     const original =
-      of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord, failed] });
-    const [originalIntent, originalResult, originalFailure] = original?.outcome === 'seen' ? original.values : [];
-    if (originalFailure !== undefined) throw errorOf(originalFailure);
+      of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
+    const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
     if (originalResult !== undefined) return resultOf<T>(originalResult);
     if (series !== undefined && !(await series.admits(record))) throw handler!.refuse(CallNotRepeatable(id, spec.name));
     // The key starts with the task id, so that a run created from it is in the same partition. The token distinguishes
@@ -279,8 +335,7 @@ export class RecordedCalls implements Calls {
         'Divide the work among several tasks',
       );
     if (begun.outcome === 'kept') {
-      const [failure, done] = await Promise.all([this.#record(failed), this.#record(resultRecord)]);
-      if (failure.outcome === 'kept') throw errorOf(failure.result);
+      const done = await this.#record(resultRecord);
       if (done.outcome === 'kept') return resultOf<T>(done.result);
       if (done.outcome === 'stale') throw LeaseLost(id);
     }
@@ -318,6 +373,4 @@ export class RecordedCalls implements Calls {
   }
 }
 
-const failureRecord = (record: string, earlier: number): string => `${record}:failure ${earlier + 1}`;
-const errorOf = (failure: string): unknown => decodeValue(JSON.parse(failure), new ErrorClasses());
 const resultOf = <T>(result: string): T => (JSON.parse(result) as { value: T }).value;
