@@ -275,3 +275,18 @@ async def pass_on(context: Context) -> None:
 def test_a_caught_failure_of_once_is_tried_again_if_it_is_raised(world: World) -> None:
     world.result(world.client.submit("pass_on"))
     assert sorted(seen) == ["a", "b", "notice", "tried a", "tried b"]
+
+
+@agent.capability
+def reuse(method: str, context: SyncContext) -> None:
+    for number in range(2):
+        if method == "sleep":
+            context.sleep("same", 60)
+        else:
+            context.subtask("same", "card", {"number": number} if number else None)
+
+
+@pytest.mark.parametrize("method", ["sleep", "subtask"])
+def test_a_key_that_would_drop_work_is_refused(world: World, method: str) -> None:
+    with pytest.raises(TaskFailed, match="give each call its own key"):
+        world.result(world.client.submit("reuse", {"method": method}))

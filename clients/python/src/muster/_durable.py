@@ -23,7 +23,7 @@ from ._options import TaskOptions
 from ._outcomes import refused_result
 from ._recent import RecentOutcome, outcomes_of, read_outcomes
 from ._schema import schema_of
-from ._step_code import Code, idempotency_key, not_supported, reader
+from ._step_code import Code, before_effect, call_scope, idempotency_key, not_supported, reader
 from ._steps import Json, Steps
 from ._time import Duration, seconds
 from ._turns import is_refusal
@@ -48,7 +48,7 @@ class Declined:
 class Durable:
     """A wait of more than about a second suspends the task, and the handler then runs again from its start.
 
-    Each call has a key of up to 100 characters. A call with a key that has finished returns the recorded result.
+    Each call has a key of up to 100 characters. A later run gets the recorded result of that key.
     """
 
     _steps: Steps
@@ -115,6 +115,7 @@ class Durable:
         """Submits a task, and returns its result as the type `returns`. Raises TaskFailed or TaskCancelled."""
         read = reader(returns, key)
         command = task_command(f"#task:{_checked(key)}", key, capability, input, options)
+        self._use("subtask", key, (capability, command["task"].get("parameters")))
         return self._steps.watch(command["name"], read(self._steps.output_of(await self._steps.begin(command))))
 
     async def subtasks(
@@ -123,11 +124,26 @@ class Durable:
         """Like subtask(), for many inputs concurrently. Returns their results in order."""
         name = f"#tasks:{_checked(key)}"
         commands = [task_command(f"{name}/{i}", f"{key} {i + 1}", capability, x, options) for i, x in enumerate(inputs)]
+        self._use("subtasks", key, (capability, [each["task"].get("parameters") for each in commands]))
         return await run_tasks(self._steps, commands, name, returns, MAX_CONCURRENCY)
 
     async def sleep(self, key: str, until: Duration | datetime) -> None:
         """Waits for a duration or until a time, at most 366 days."""
-        await _waits.sleep(self._steps, f"#sleep:{_checked(key)}", until)
+        self._use("sleep", _checked(key), until, adds_up=not isinstance(until, datetime) and seconds(until) > 0)
+        await _waits.sleep(self._steps, f"#sleep:{key}", until)
+
+    def _use(self, method: str, key: str, args: object, *, adds_up: bool = False) -> None:
+        """Raises if the result of an earlier call with this key would replace other work. `adds_up`: even equal work."""
+        # A node of a graph may run again with the same keys.
+        if before_effect.get() is not None:
+            return
+        used, name = self._steps.used_keys, (call_scope.get(), method, key)
+        if name in used and (adds_up or used[name] != args):
+            raise InvalidInput(
+                f"This run has already used the key '{key}' of context.{method}(). "
+                f'Next: give each call its own key, such as context.{method}(f"{key} {{i}}", ...).'
+            )
+        used[name] = args
 
     async def approve(
         self,
@@ -149,6 +165,7 @@ class Durable:
         """Asks the A2A caller that started this task, and returns the answer. Raises WaitTimeout."""
         asked = present(text=question, schema=None if returns is Any else schema_of(returns).json)
         name = f"caller:{_checked(key)}"
+        self._use("ask_caller", key, question)
         command = present(kind="event", name=name, question=asked, expires_seconds=optional_seconds(timeout))
         completion = await self._steps.begin(command)
         if completion.keys().isdisjoint({"output", "error"}):

@@ -88,6 +88,8 @@ class Steps:
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
+        self.used_keys: dict[object, object] = {}
+        """The arguments of the context's waits, by scope, method and key."""
         self.failures = CaughtFailures(attempt)
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""

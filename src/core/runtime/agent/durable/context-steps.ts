@@ -1,10 +1,10 @@
 // The steps of `context`: subtasks, results, votes, sleeps and approvals. Their names in the history begin with '#', so
-// they never collide with those of `flow`. A key may be used again, and then refers to the same step.
+// they never collide with those of `flow`. A key may be used again for an equal task or question, which is then the same step.
 
 import { hash } from 'node:crypto';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { extended } from '../../../../base/extended.js';
-import { canonical } from '../../../../base/json/digest.js';
+import { canonical, digestOf } from '../../../../base/json/digest.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 import { refusePromise } from '../../../../base/validation/promises.js';
 import type { EngineClient } from '../../../ports/client.js';
@@ -49,6 +49,8 @@ export interface ContextStepsDeps {
   readonly message?: Pick<TaskMessage, 'labels' | 'parent'>;
   /** The key under which a step is recorded. Default: the one that the code gives. */
   readonly scopedKey?: (key: string) => string;
+  /** The execution of the step or node whose code is calling. Another execution uses the same keys. */
+  readonly pass?: () => object | undefined;
 }
 
 export class ContextSteps {
@@ -59,6 +61,8 @@ export class ContextSteps {
   readonly #requests = new Map<string, { readonly asked: string[]; isOpen: boolean }>();
   /** By key of once(): how often it has failed. */
   readonly #failedEffects = new Map<string, number>();
+  /** By pass, method and key: the digest of the arguments. */
+  readonly #used = new WeakMap<object, Map<string, string>>();
   #outcomeReads = 0;
 
   constructor(deps: ContextStepsDeps) {
@@ -66,9 +70,11 @@ export class ContextSteps {
   }
 
   subtask(key: string, capability: string | Named, input: unknown, options?: SubtaskOptions): Promise<unknown> {
-    return beginExposed(this.#deps.engine, () =>
-      this.#subtask(`#task:${this.#key(key)}`, capability, input, withStep(options, key)),
-    );
+    return beginExposed(this.#deps.engine, () => {
+      const step = this.#subtask(`#task:${this.#key(key)}`, capability, input, withStep(options, key));
+      this.#use('subtask', key, [namedBy(capability).name, input]);
+      return step;
+    });
   }
 
   async subtasks(
@@ -83,6 +89,7 @@ export class ContextSteps {
     const steps = inputs.map((input, i) =>
       this.#subtask(`#tasks:${this.#key(key)}/${i}`, capability, input, withStep(options, key, i + 1)),
     );
+    this.#use('subtasks', key, [namedBy(capability).name, inputs]);
     const results = Promise.all(steps.map((step) => engine.begin({ ...step, group })));
     return engine.expose(
       results,
@@ -135,9 +142,11 @@ export class ContextSteps {
 
   sleep(key: string, time: number | Date): Promise<void> {
     const { engine, client } = this.#deps;
-    return beginExposed(engine, () =>
-      sleepStep(`#sleep:${this.#key(key)}`, key, time, client.instance.ports.clock.now()),
-    );
+    return beginExposed(engine, () => {
+      const step = sleepStep(`#sleep:${this.#key(key)}`, key, time, client.instance.ports.clock.now());
+      this.#use('sleep', key, time, typeof time === 'number' && time > 0);
+      return step;
+    });
   }
 
   approval(key: string, options?: ApprovalStepOptions): Promise<boolean> {
@@ -150,11 +159,28 @@ export class ContextSteps {
 
   askCaller<Answer>(key: string, question: string, options?: AskCallerOptions<Answer>): Promise<Answer | undefined> {
     const { engine, message = {} } = this.#deps;
-    return beginExposed(engine, () => ({
+    return beginExposed(engine, () => {
+      this.#use('askCaller', this.#key(key), question);
+      return {
       // Without '#', so that an operator can send the event in the caller's place.
       ...askCallerStep(shortKey(`caller:${this.#key(key)}`), question, options),
       refusal: () => withoutCaller(message),
-    }));
+    };});
+  }
+
+  /** Throws if the result of an earlier call with this key would replace other work. `addsUp`: even equal calls are. */
+  #use(method: string, key: string, args: unknown, addsUp = false): void {
+    const pass = this.#deps.pass?.() ?? this;
+    const used = this.#used.get(pass) ?? new Map<string, string>();
+    this.#used.set(pass, used);
+    const digest = digestOfArguments(args);
+    const before = used.get(`${method} ${key}`);
+    if (before !== undefined && (addsUp || before !== digest))
+      throw InvalidInput(
+        `The key '${key}' of context.${method}()`,
+        `this run has used it already. Give each call its own key, such as context.${method}(\`${key} \${i}\`, ...)`,
+      );
+    used.set(`${method} ${key}`, digest);
   }
 
   /** Another question or risk under the same key is another step. */
@@ -207,6 +233,15 @@ export class ContextSteps {
   #key(key: string): string {
     checkedKey(key);
     return this.#deps.scopedKey?.(key) ?? key;
+  }
+}
+
+function digestOfArguments(args: unknown): string {
+  try {
+    return digestOf(JSON.parse(JSON.stringify(args ?? null)));
+  } catch {
+    // The step itself refuses what is not JSON, with a better message.
+    return '';
   }
 }
 

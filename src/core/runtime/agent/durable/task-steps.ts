@@ -85,6 +85,7 @@ export class TaskSteps {
       client,
       message,
       scopedKey: (key) => execution.scopedKey(key),
+      pass: () => this.host.calls.node ?? this.host.calls.pass,
     });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };
     return this.#open;
