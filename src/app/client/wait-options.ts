@@ -1,7 +1,7 @@
 // Options for result(), outcome() and runOutcome(): wait until the end, for a limited time, or until a signal aborts.
 
-import type { Calls } from '../../base/calls.js';
 import { onAbort } from '../../base/async/on-abort.js';
+import type { Calls } from '../../base/calls.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
@@ -26,18 +26,18 @@ export async function waitWith<T>(
   const { timeoutMs, signal } = read(options);
   if (timeoutMs === undefined) return wait(signal);
   const limited = async (): Promise<T> => {
-  const controller = new AbortController();
-  const cancel = instance.ports.clock.after(timeoutMs, () => controller.abort(TIMED_OUT));
-  const off = onAbort(signal, (reason) => controller.abort(reason));
-  try {
-    return await wait(controller.signal);
-  } catch (error) {
-    if (error !== TIMED_OUT) throw error;
-    throw WaitTimeout(id, timeoutMs, await describeState(instance, stateOf), { details: { task: id } });
-  } finally {
-    cancel();
-    off();
-  }
+    const controller = new AbortController();
+    const cancel = instance.ports.clock.after(timeoutMs, () => controller.abort(TIMED_OUT));
+    const off = onAbort(signal, (reason) => controller.abort(reason));
+    try {
+      return await wait(controller.signal);
+    } catch (error) {
+      if (error !== TIMED_OUT) throw error;
+      throw WaitTimeout(id, timeoutMs, await describeState(instance, stateOf), { details: { task: id } });
+    } finally {
+      cancel();
+      off();
+    }
   };
   return calls.limitedResult?.(id, limited) ?? limited();
 }

@@ -84,7 +84,9 @@ class CaughtFailures:
             while self._unsaved:
                 failure = self._unsaved[0]
                 record = recorded_failure(failure.error, failure.code.near)
-                await self._send(failure, error={**record["error"], "retryable": record["retryable"], "data": record["data"]})
+                await self._send(
+                    failure, error={**record["error"], "retryable": record["retryable"], "data": record["data"]}
+                )
                 failure.is_stored = True
                 del self._unsaved[0]
 

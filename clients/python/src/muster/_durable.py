@@ -133,7 +133,7 @@ class Durable:
         await _waits.sleep(self._steps, f"#sleep:{key}", until)
 
     def _use(self, method: str, key: str, args: object, *, adds_up: bool = False) -> None:
-        """Raises if the result of an earlier call with this key would replace other work. `adds_up`: even equal work."""
+        """Raises if the first result of this key would replace other work. `adds_up`: equal calls count too."""
         # A node of a graph may run again with the same keys.
         if before_effect.get() is not None:
             return

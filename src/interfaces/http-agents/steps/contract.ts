@@ -443,7 +443,8 @@ export const onceResponse = z.strictObject({
   output: json.optional().meta({ description: 'The recorded result.' }),
   idempotency_key: z.string().optional().meta({ description: 'Set if no result is recorded: run the effect.' }),
   failures: z.array(json).optional().meta({
-    description: 'The recorded failures, or null where withdrawn. Raise each once per run instead of running the effect.',
+    description:
+      'The recorded failures, or null where withdrawn. Raise each once per run instead of running the effect.',
   }),
 });
 export type OnceResponse = z.output<typeof onceResponse>;

@@ -2,7 +2,12 @@
 import type { Json } from '../../../base/json/value.js';
 import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
 import { LeaseLost } from '../../../core/queue/tasks/errors.js';
-import { failureKey, readFailures, recordOf, withdrawalKey } from '../../../core/runtime/agent/attempt/failure-records.js';
+import {
+  failureKey,
+  readFailures,
+  recordOf,
+  withdrawalKey,
+} from '../../../core/runtime/agent/attempt/failure-records.js';
 import { requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
 import type { HandOffOptions } from '../../../core/runtime/agent/durable/step-options.js';
 import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
@@ -27,7 +32,8 @@ export async function once(from: HostRequest, request: OnceRequest): Promise<Onc
   if (request.failure !== undefined) {
     const { number, error = null } = request.failure;
     const name = error === null ? withdrawalKey(record, number) : failureKey(record, number);
-    if ((await tasks.once(host.id, host.token, name, JSON.stringify(error ?? true))).outcome === 'stale') throw LeaseLost(host.id);
+    if ((await tasks.once(host.id, host.token, name, JSON.stringify(error ?? true))).outcome === 'stale')
+      throw LeaseLost(host.id);
     return {};
   }
   const act = (idempotencyKey: string): Json => {

@@ -470,7 +470,11 @@ export class Attempt implements Context, Host {
     return promise;
   };
 
-  #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>, group: () => object | undefined): Promise<Stored<T>> {
+  #once<T>(
+    key: string,
+    act: (idempotencyKey: string) => T | Promise<T>,
+    group: () => object | undefined,
+  ): Promise<Stored<T>> {
     const run = (key: string, idempotencyKey: string, step?: string) => {
       this.calls.graph?.beforeEffect(`once('${key}')`);
       return this.calls.within(

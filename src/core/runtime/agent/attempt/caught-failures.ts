@@ -24,6 +24,7 @@ export interface Fallible {
   readonly record: string;
   /** Stores what belongs to a stored failure. */
   readonly onStored?: () => Promise<unknown> | undefined;
+  readonly onRepeated?: () => Promise<unknown> | undefined;
   /** The Promise.all() of which it is a member. The code sees only the first failure among the members. */
   readonly group?: () => object | undefined;
 }
@@ -67,6 +68,7 @@ export class CaughtFailures {
     if (index < 0) return;
     const stored = earlier[index]!;
     earlier[index] = null;
+    if (task === undefined) await fallible.onRepeated?.();
     const error = decodeValue(stored, classes);
     const isUnrecognized = stored.caughtAs !== undefined && stored.caughtAs !== classOf(error);
     if (task === undefined) this.#receive({ ...fallible, number: index + 1, error, isStored: true, isUnrecognized });

@@ -25,5 +25,9 @@ export function limitedLock<T>(
     const wasEntered = name !== undefined && (await calls.reachedEarlier(name));
     return client.locks.acquire(lock, section, wasEntered ? { ...options, waitMs: Number.POSITIVE_INFINITY } : options);
   };
-  return calls.limitedWait(`lock ${lock}`, acquire, (error) => !hasEntered && propertyOf(error, 'code') === 'LOCK_HELD');
+  return calls.limitedWait(
+    `lock ${lock}`,
+    acquire,
+    (error) => !hasEntered && propertyOf(error, 'code') === 'LOCK_HELD',
+  );
 }

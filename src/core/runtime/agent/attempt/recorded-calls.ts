@@ -213,7 +213,7 @@ export class RecordedCalls implements Calls {
     // The code of a step is the declaration of one effect, and may run again as a whole.
     const isCompared = scope.key === this.#root.key && scope.of === undefined && !spec.mayVary;
     const series = isCompared ? this.#seriesOf(spec) : undefined;
-    const fallible = { record, onStored: () => series?.add(record) };
+    const fallible = { record, onStored: () => series?.add(record), onRepeated: () => series?.admits(record) };
     const perform = () => this.#perform({ record, series, of: scope.of }, spec, write);
     try {
       if (scope.pass !== undefined) return await perform();
@@ -258,7 +258,11 @@ export class RecordedCalls implements Calls {
   }
 
   limitedResult<T>(id: string, wait: () => Promise<T>): Promise<T> {
-    return this.limitedWait(`result ${id}`, () => wait(), (error) => propertyOf(error, 'code') === 'WAIT_TIMEOUT');
+    return this.limitedWait(
+      `result ${id}`,
+      () => wait(),
+      (error) => propertyOf(error, 'code') === 'WAIT_TIMEOUT',
+    );
   }
 
   async #repeatable<T>(
@@ -316,8 +320,7 @@ export class RecordedCalls implements Calls {
     const { id, token, tasks, handler } = this.#deps;
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();
-    const original =
-      of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
+    const original = of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
     const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
     if (originalResult !== undefined) return resultOf<T>(originalResult);
     if (series !== undefined && !(await series.admits(record))) throw handler!.refuse(CallNotRepeatable(id, spec.name));

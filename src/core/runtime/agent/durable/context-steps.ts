@@ -162,10 +162,11 @@ export class ContextSteps {
     return beginExposed(engine, () => {
       this.#use('askCaller', this.#key(key), question);
       return {
-      // Without '#', so that an operator can send the event in the caller's place.
-      ...askCallerStep(shortKey(`caller:${this.#key(key)}`), question, options),
-      refusal: () => withoutCaller(message),
-    };});
+        // Without '#', so that an operator can send the event in the caller's place.
+        ...askCallerStep(shortKey(`caller:${this.#key(key)}`), question, options),
+        refusal: () => withoutCaller(message),
+      };
+    });
   }
 
   /** Throws if the result of an earlier call with this key would replace other work. `addsUp`: even equal calls are. */

@@ -18,7 +18,11 @@ const performWith =
       publish: () => client.publish('effect', { label }),
       broadcast: () => client.broadcast('effect', { label }),
       request: () => client.request('effect', 'effect', { label, fails }),
-      once: () => once(key, () => effects.push(label)),
+      once: () =>
+        once(key, () => {
+          effects.push(label);
+          if (fails) throw new Error(label);
+        }),
       subtask: () => subtask(key, 'effect', { label, fails, ms }),
       sleep: () => sleep(key, ms),
     })[kind]();

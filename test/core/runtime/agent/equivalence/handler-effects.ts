@@ -7,7 +7,7 @@ export interface Action {
   readonly kind: (typeof ACTIONS)[number];
   /** What its effect records. Few values, so that equal calls are common. */
   readonly label: string;
-  /** For a request or subtask. */
+  /** For a request, once() or subtask. */
   readonly fails: boolean;
   readonly ms: number;
 }
@@ -22,7 +22,7 @@ export function generateHandler(chance: Chance): Block {
   const pick = <T>(items: readonly T[]): T => items[Math.floor(chance.next() * items.length)]!;
   const action = (): Action => {
     const kind = pick([...ACTIONS, 'subtask', 'sleep'] as const);
-    const fails = (kind === 'request' || kind === 'subtask') && chance.next() < 0.4;
+    const fails = (kind === 'request' || kind === 'subtask' || kind === 'once') && chance.next() < 0.4;
     return { kind, label: `${kind} ${pick(['x', 'y'])}`, fails, ms: pick([10, 3000, 60_000]) };
   };
   const block = (depth: number): Block =>
