@@ -21,7 +21,7 @@ const MIN_DISTINCT_ID = 12;
 /** Takes the position of an entry that is not copied. */
 const BLANK: Entry = encodeNote('steps', []);
 /** The records of a call; see agent/attempt/recorded-calls.ts. */
-const CALL_RECORD = new RegExp(`^(${CALL}[^:]+:\\d+)(?::result|:failure \\d+)?$`);
+const CALL_RECORD = new RegExp(`^(${CALL}[^:]+:\\d+)(?::result|:failure \\d+(?::thrown)?)?$`);
 
 export interface ForkSource {
   readonly original: StoredWorkflow;

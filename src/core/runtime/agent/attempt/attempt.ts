@@ -275,7 +275,7 @@ export class Attempt implements Context, Host {
       clock,
       emitter,
       isOver: () => this.#lifetime.isAborted,
-      isFirst: this.#task.grant.attempt === 1,
+      isFirst: this.#task.grant.attempt === 1 && this.message.fork_of === undefined,
       handler: {
         gated: (write) => this.gate.write(write),
         overrun: () => this.#lifetime.overrun,

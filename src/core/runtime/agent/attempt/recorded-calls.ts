@@ -34,7 +34,7 @@ export interface RecordedCallsDeps {
   readonly emitter: Emitter;
   /** Whether the attempt was aborted. */
   readonly isOver: () => boolean;
-  /** True if no earlier attempt can have stored anything. */
+  /** True if the task has no records from an earlier attempt, or from the original of a fork. */
   readonly isFirst?: boolean;
   /** Unset if the code runs in an HTTP agent. */
   readonly handler?: {
