@@ -3,14 +3,14 @@
 
 import { digestOf } from '../../../../base/json/digest.js';
 import { CALL } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { TaskLookup } from '../../../queue/tasks/store.js';
+import type { EffectStore } from '../../../queue/tasks/store.js';
 
 export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
 export const failureKey = (record: string, number: number): string => `${record}:failure ${number}`;
 export const withdrawalKey = (record: string, number: number): string => `${failureKey(record, number)}:thrown`;
 
 /** In order. A failure that was withdrawn is null. */
-export async function readFailures<T>(tasks: TaskLookup, id: string, record: string): Promise<(T | null)[]> {
+export async function readFailures<T>(tasks: EffectStore, id: string, record: string): Promise<(T | null)[]> {
   const failures: (T | null)[] = [];
   for (let number = 1; ; number++) {
     const found = await tasks.observe({ id, keys: [failureKey(record, number), withdrawalKey(record, number)] });
