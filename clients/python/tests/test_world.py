@@ -251,7 +251,7 @@ def test_a_crash_within_a_step_repeats_that_step(muster_world: World) -> None:
     @worker.workflow
     async def mail(flow: Flow) -> None:
         await flow.step("draft", ran.append, "draft")
-        await flow.step("send", send, retry=Retry(max_attempts=1))
+        await flow.step("send", send, retry=Retry(max_attempts=2))
 
     muster_world.start(worker)
     task = client.submit("mail")

@@ -360,12 +360,22 @@ describe.each(KINDS)('an agent %s', (kind) => {
   });
 
   it('meets an open breaker: the task is deferred without using an attempt', async () => {
-    const { id } = await submit({ retry: { max_attempts: 1 } });
+    const { id } = await submit({ retry: { max_attempts: 2 } });
     await fleet.until((await next()).fail({ code: 'CIRCUIT_OPEN', message: 'The mill stands.' }));
     expect(told()).toEqual(['task.started', 'task.put_off']);
     const again = await next();
     await fleet.until(again.complete('done'));
     expect(await stored(id)).toMatchObject({ status: 'completed', failed_attempts: 0 });
+  });
+
+  it('does not get a task with a single attempt again after its handler was interrupted', async () => {
+    const { id } = await submit({ retry: { max_attempts: 1 } });
+    await fleet.until((await next()).fail({ code: 'CIRCUIT_OPEN', message: 'The mill stands.' }));
+    // An agent must ask for the task, although it does not receive it.
+    const other = await submit({ delayMs: 30_000 });
+    await fleet.until((await next()).complete('done'));
+    expect(await outcome(other.id)).toMatchObject({ status: 'completed' });
+    expect(await stored(id)).toMatchObject({ status: 'dead', error: { code: 'INTERRUPTED' } });
   });
 });
 
