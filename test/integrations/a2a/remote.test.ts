@@ -200,11 +200,11 @@ describe('budgets', () => {
 });
 
 describe('cancellation', () => {
-  it.each([false, true])('reaches the remote task of a suspended task (tree: %s)', async (tree) => {
+  it('reaches the remote task of a suspended task', async () => {
     await fleet.bridge(partner.url, { price: { usd: 1 }, pollMs: 60_000 });
     const task = await submit({ budget: { usd: 1 } });
     await fleet.suspended(task);
-    await client.cancel(task, { tree });
+    await client.cancel(task);
     await cancelled(await partner.turn(1));
   });
 

@@ -65,6 +65,7 @@ end
 local verdicts = {}
 
 function verdicts.die(settlement, task, changes)
+  allow_rerun(settlement)
   count_failure(settlement, task)
   if settlement.reason == 'deadline' then cancel_descendants(settlement.id, task, BY_DEADLINE) end
   end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
