@@ -177,7 +177,7 @@ it('sends once if a step is retried after it has drafted and sent a reply', asyn
       const answer = async () => {
         const { text } = await generateText({ model: ai.model(model, { name: 'writer' }), prompt: 'draft' });
         const tools = ai.tools({ send: toolOf(({ question }) => sent.push(question)) });
-        await generateText({ model: ai.model(model), tools, stopWhen, prompt: text });
+        await generateText({ model: ai.model(model, KEYED), tools, stopWhen, prompt: text });
         if (++tries === 1) throw new Error('unavailable');
       };
       return flow.step('answer', answer, { retry: { base_ms: 1 } });

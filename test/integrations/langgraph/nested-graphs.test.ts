@@ -25,15 +25,10 @@ describe.each(Object.entries(CALLERS))('a graph that is invoked by %s', (_, arou
     const graph = around(() => inner.invoke({}).finally(() => ++seen.ends));
     stage = await Stage.open();
     await stage.start(graphCapability('desk', graph));
-    const submitted = await stage.client.submit('desk', {});
-    await eventually(
-      () => seen.ends,
-      (ends) => ends > 0,
-    );
-    return { seen, submitted };
+    return { seen, submitted: await stage.client.submit('desk', {}) };
   }
 
-  it('does not continue with a suspension that it has caught', async () => {
+  it('does not continue with a suspension that it tries to catch', async () => {
     const { seen, submitted } = await submit(async () => {
       const [{ status }] = await Promise.allSettled([contextOf(getConfig())!.approval('pay')]);
       return { log: [status] };
@@ -51,6 +46,10 @@ describe.each(Object.entries(CALLERS))('a graph that is invoked by %s', (_, arou
       await Promise.all([stage.client.cancel(id), aborted]);
       return { log: [] };
     });
+    await eventually(
+      () => seen.ends,
+      (ends) => ends > 0,
+    );
     expect(seen.payments).toBe(0);
   });
 });
