@@ -147,7 +147,7 @@ it('discards dead letters page by page, and journals the count if interrupted', 
   const { letters, journal } = client.instance.ports as MemoryPorts;
   await letters.keep(Array.from({ length: 1000 }, (_, n) => aLetter(`aside-${n}`)));
   const off = client.instance.emitter.on(({ event }) => {
-    if (event === 'letter.discarded') jest.spyOn(letters, 'settle').mockRejectedValue(StoreUnavailable('it is away'));
+    if (event === 'letter.discarded') jest.spyOn(letters, 'settle').mockRejectedValue(StoreUnavailable('it is down'));
   });
   await expect(desk.discard({}, 'nonsense')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
   off();

@@ -70,7 +70,7 @@ it('repeats the canary if its manager stopped before the first canary ended', as
   const id = await beginReplay(fleet.client.instance, { filter: {}, canary: 1 }, 'ann@desk');
   const { task } = await fleet.until('task.redriven');
   await fleet.until('task.started', ({ task: started, attempt }) => started === task && attempt > 1);
-  const { runner } = (await replays().find(id))!;
+  const { runner } = await until(id, ({ progress }) => progress?.redriven === 1);
   await managers.find(({ instance }) => instance.id === runner)!.stop();
   fail();
   const { progress } = await until(id, ({ endedAt }) => endedAt !== undefined);

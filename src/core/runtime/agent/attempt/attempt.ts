@@ -582,7 +582,7 @@ export class Attempt implements Context, Host {
       const { unhandled, steps } = this.#resources;
       if (unhandled === undefined || this.#lifetime.isAborted) return result;
       const release = steps?.holdHandler();
-      await unhandled.check().finally(release);
+      await unhandled.check(this.#deps.clock).finally(release);
       return result;
     });
   };

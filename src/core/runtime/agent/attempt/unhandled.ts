@@ -5,6 +5,7 @@
 // rejection as it would without this module.
 
 import { nextTurn } from '../../../../base/async/event-loop.js';
+import { type Clock, sleep } from '../../../../base/time/clock.js';
 import { currentWork } from '../../../context/running-work.js';
 
 const byAttempt = new WeakMap<object, UnhandledRejections>();
@@ -33,9 +34,9 @@ export class UnhandledRejections {
   }
 
   /** Rejects with the first error that is still unhandled. */
-  async check(): Promise<void> {
-    // Node reports rejections only between macrotasks.
-    await nextTurn();
+  async check(clock: Clock): Promise<void> {
+    // Node reports rejections only between macrotasks. A simulation has almost none, and passes its time instead.
+    await Promise.race([nextTurn(), sleep(clock, 1)]);
     for (const error of this.#errors.values()) throw error;
   }
 
