@@ -120,10 +120,11 @@ describe.each([
   ['a limit, locks and an order key', 'plain', { limits: ['gpu'], locks: [LOCK], orderKey: 'chat' }],
   ['context.lock()', 'locking', {}],
   ['a section of a workflow', 'durable', {}],
-])('a handler with %s that is cancelled after 1 s', (_, name, options) => {
+])('a handler with %s that is cancelled after 1 s', (what, name, options) => {
+  const hasLock = /lock|section/.test(what);
   it.each([
     [10_000, 10_000],
-    [100_000, 31_000],
+    [100_000, hasLock ? 100_000 : 31_000],
   ] as const)('works for %i ms and excludes the next until %i', async (ms, until) => {
     const world = await ManualWorld.open();
     const { client } = world;

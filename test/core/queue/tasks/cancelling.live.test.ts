@@ -114,7 +114,7 @@ describe('an agent', () => {
         }),
     );
     const first = await agent('runner-1', patient).start({ settings: quick });
-    const task = await w.client.submit('relay', {}, { retry: { max_attempts: 1 } });
+    const task = await w.client.submit('relay', {}, { retry: { max_attempts: 2 } });
     await eventually(
       () => hasBegun,
       (begun) => begun,

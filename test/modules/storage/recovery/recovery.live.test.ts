@@ -489,7 +489,7 @@ describeWithPostgres('the recovery', () => {
     proxy.refuse(true);
     proxy.cut();
     resume();
-    const listing = await w.client.submit('list', {}, once);
+    const listing = await w.client.submit('list', {}, { retry: { max_attempts: 2 } });
     await eventually(
       () => w.seen('task.put_off', { task: listing.id }),
       ({ length }) => length >= 2,
@@ -498,6 +498,7 @@ describeWithPostgres('the recovery', () => {
     expect(await checks()).toEqual(['PostgreSQL']);
     proxy.refuse(false);
     await Promise.all([w.client.result(task), w.client.result(listing)]);
+    expect(await w.client.task(listing)).toMatchObject({ failed_attempts: 0 });
     expect(effects).toEqual({ log: ['1'], plain: ['charge'], list: ['list', 'list'] });
     await proxy.stop();
   });
