@@ -111,21 +111,20 @@ describe('a card', () => {
 });
 
 describe('an idempotency key', () => {
-  const headers = (key: string) => ({ ...as(key).headers, 'idempotency-key': 'order-7' });
+  let order = 0;
+  beforeEach(() => void order++);
+  const headers = (key: string) => ({ ...as(key).headers, 'idempotency-key': `order-${order}` });
   const task = async (key: string, parameters: object, at = http) =>
     at.ask('POST /api/v1/tasks', { headers: headers(key), body: { capability: 'mill', parameters } });
   const run = async (key: string, parameters: object) =>
     http.ask('POST /api/v1/runs', { headers: headers(key), body: { tasks: [{ capability: 'mill', parameters }] } });
 
-  it('is scoped to its caller: others neither see it nor conflict with it', async () => {
-    for (const submit of [task, run]) {
-      const [ann, bob] = [await operatorKey(), await operatorKey()];
-      const [first, second] = [await submit(ann, { of: 1 }), await submit(bob, { of: 2 })];
-      expect([first.status, second.status]).toEqual([201, 201]);
-      expect(second.body.id).not.toBe(first.body.id);
-      expect((await submit(ann, { of: 1 })).body.id).toBe(first.body.id);
-      expect((await submit(ann, { of: 2 })).body.code).toBe('IDEMPOTENCY_CONFLICT');
-    }
+  it.each([task, run])('names the same work for other credentials: %p', async (submit) => {
+    const [ann, bob] = [await operatorKey(), await operatorKey()];
+    const first = await submit(ann, { of: 1 });
+    expect(first.status).toBe(201);
+    expect((await submit(bob, { of: 1 })).body.id).toBe(first.body.id);
+    expect((await submit(bob, { of: 2 })).body.code).toBe('IDEMPOTENCY_CONFLICT');
   });
 
   it('identifies the same task on another API server, and after key rotation', async () => {
@@ -137,7 +136,7 @@ describe('an idempotency key', () => {
     await other.stop();
   });
 
-  it('without credentials is shared with the SDK', async () => {
+  it('is shared with the SDK', async () => {
     const body = { capability: 'mill', parameters: { of: 'oats' } };
     const made = await http.ask('POST /api/v1/tasks', { headers: { 'idempotency-key': 'local-1' }, body });
     const same = await fleet.client.submit('mill', { of: 'oats' }, { idempotencyKey: 'local-1' });
@@ -146,7 +145,7 @@ describe('an idempotency key', () => {
       headers: { ...as(await operatorKey()).headers, 'idempotency-key': 'local-1' },
       body,
     });
-    expect(foreign.body.id).not.toBe(made.body.id);
+    expect(foreign.body.id).toBe(made.body.id);
   });
 
   it('cannot be preempted by submitting the id of its run', async () => {

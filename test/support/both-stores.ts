@@ -199,8 +199,10 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   // mark of a bus-only agent, and the entries of spare messages.
   const { keys, redis } = live;
   const expiring = [keys.kept(''), keys.busOnly(''), keys.spare];
+  // A manager's sweep deletes the marks of a cancelled tree, and no manager runs here.
+  const swept = [keys.sweeps, ...(await redis.zrange(keys.sweeps, 0, '-1')).map((root) => keys.cancelled(root))];
   const left = [];
-  for (const key of await live.storedKeys())
+  for (const key of (await live.storedKeys()).filter((each) => !swept.includes(each)))
     if (!expiring.some((start) => key.startsWith(start)) || (await redis.pttl(key)) < 0) left.push(key);
   return about ?? difference('what is left', left, []) ?? (await compareKeys(live, embedded));
 }

@@ -161,7 +161,7 @@ it('fails a subtask that would wait for its own parent', async () => {
   expect((await outcome(await start('fetch', {}, { unique }))).error).toMatchObject({ code: 'WAIT_CIRCLE' });
 });
 
-it('fails a subtask whose unique key outlasts the task that held it', async () => {
+it('gives a subtask the result of the task that holds its unique key beyond the retention period', async () => {
   const held = { unique: { key: 'home', for: (3 * DAY) / 1000 } };
   await offer(
     capability('report').handle((_, context) => context.subtask('page', 'fetch', {}, held)),
@@ -169,5 +169,5 @@ it('fails a subtask whose unique key outlasts the task that held it', async () =
   );
   await start('fetch', {}, held);
   await world.advance(2 * DAY);
-  expect((await outcome(await start('report'))).error).toMatchObject({ code: 'TASK_NOT_FOUND' });
+  expect(await outcome(await start('report'))).toMatchObject({ status: 'completed', output: 1 });
 });

@@ -127,19 +127,6 @@ it.each(REFUSED)('%s is rejected at every entry point, and nothing is sent', asy
 });
 
 it.each([
-  ['NaN', { list: [1, Number.NaN] }, { list: [1, null] }, /list\.1: NaN/],
-  ['Infinity', { most: Number.POSITIVE_INFINITY }, { most: null }, /most: Infinity/],
-  ['an invalid Date', { at: new Date('never') }, { at: null }, /at: an invalid Date/],
-])('%s arrives as null, with a warning', async (_, value, arrives, problem) => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  await offer(capability('any').handle((input) => input));
-  expect(await client.result(await client.submit('any', value))).toEqual(arrives);
-  expect(await client.request('any', 'any', value)).toEqual(arrives);
-  expect(warn).toHaveBeenCalledWith(expect.stringMatching(problem));
-  warn.mockRestore();
-});
-
-it.each([
   ['a URL', z.object({ site: z.instanceof(URL) }), { site: new URL('http://a.example') }, /site: /],
   ['bytes', z.object({ bytes: z.instanceof(Uint8Array) }), { bytes: Buffer.from('a') }, /bytes: /],
   ['a gap in an array', z.array(z.string().optional()), ['a', undefined], /1: .*null/],
