@@ -2,6 +2,7 @@
 // fit.
 
 import type { Cancel } from '../../../../../base/time/clock.js';
+import { beganAtLevel02 } from '../../../../queue/tasks/rules/level.js';
 import type { Numbered, StepEntry } from '../../../workflows/history.js';
 import type { Mismatch } from '../../../workflows/mismatch.js';
 import { encodeNote } from '../../../workflows/notes.js';
@@ -48,11 +49,13 @@ export class Comparison {
     const landmarks = resumed?.landmarks ?? landmarksOf(progress, capability, workflow.type);
     const known = { progress, landmarks, doing: workflow.doing };
     this.#mismatches = new Mismatches({ host, history, onError, warn });
+    // At level 0.2, the code could pass a recorded effect, and the history does not show whether it has.
+    const owesEffects = isStrict && !beganAtLevel02(host);
     this.fit = new Fit({
       ...known,
       clock: host.client.instance.ports.clock,
       hold: isStrict || trial !== undefined ? hold : undefined,
-      isStrict,
+      owesEffects,
       resumed,
       roles,
       stallMs: trial?.stallMs,
@@ -67,7 +70,7 @@ export class Comparison {
       },
     });
     const { instance } = host.client;
-    const seesNested = isStrict && resumed === undefined && trial === undefined;
+    const seesNested = owesEffects && resumed === undefined && trial === undefined;
     this.nested = seesNested ? new NestedEffects(progress, instance.ports.clock, instance.id) : undefined;
   }
 

@@ -33,7 +33,8 @@ export interface FitDeps {
   readonly doing: StoredWorkflow['doing'];
   /** Set if a suspect must not start before its verdict. The returned function ends the hold on the attempt. */
   readonly hold: (() => Cancel) | undefined;
-  readonly isStrict: boolean;
+  /** Whether a recorded effect that the code has passed holds new steps. */
+  readonly owesEffects: boolean;
   readonly stallMs?: number | undefined;
   /** `isHeld`: steps among them have not started. They start afterwards, unless the call stops this object. */
   readonly onFound: (found: readonly Mismatch[], isHeld: boolean) => void;
@@ -148,7 +149,7 @@ export class Fit {
 
   /** The first recorded effect that the code has passed without reaching it, if that holds new steps. */
   missed(place = this.#place): Landmark | undefined {
-    if (!this.#deps.isStrict) return undefined;
+    if (!this.#deps.owesEffects) return undefined;
     for (const landmark of this.#frontier.unreached) {
       if (landmark.place > place) break;
       if (isEffect(landmark, this.#deps.progress)) return landmark;
@@ -262,9 +263,9 @@ export class Fit {
 
   /** Reports steps as unreached. An effect stays owed, unless a patch explains its absence. */
   #pass(landmarks: readonly Landmark[]): void {
-    const { isStrict, progress } = this.#deps;
+    const { owesEffects, progress } = this.#deps;
     for (const landmark of landmarks)
-      if (!isStrict || this.#isPatched || !isEffect(landmark, progress)) this.#frontier.reach(landmark.name);
+      if (!owesEffects || this.#isPatched || !isEffect(landmark, progress)) this.#frontier.reach(landmark.name);
     const passed = landmarks.filter(({ name }) => !this.#reported.has(name) && !progress.code.missed.has(name));
     for (const { name } of passed) this.#reported.add(name);
     if (passed.length > 0)
