@@ -92,7 +92,7 @@ it('acks a duplicate of a task running elsewhere before the broker closes the ch
   await open();
   const spawn = (id: string) => w.spawnAgent(id, { options: { concurrency: 1, ackAfterMs: 400 } });
   const holder = await spawn('holder');
-  const { id: task } = await w.client.submit('work', { firstMs: 240_000 }, { retry: { max_attempts: 1 } });
+  const { id: task } = await w.client.submit('work', { firstMs: 240_000 }, { retry: { max_attempts: 2 } });
   await w.until('task.started', { task, agent: 'holder' });
   await spawn('other');
   // As a relay does after a missing confirm.
