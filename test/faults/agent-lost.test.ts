@@ -20,7 +20,7 @@ async function agentRecord(id: string) {
 /** Two agents; the one that got the task, and the other. */
 async function pair(task: TaskStep) {
   const agents = await Promise.all(['first', 'second'].map((id) => w.spawnAgent(id, { options: { concurrency: 1 } })));
-  const { id } = await w.client.submit('work', task, { retry: { max_attempts: 1 } });
+  const { id } = await w.client.submit('work', task, { retry: { max_attempts: 2 } });
   const { agent } = await w.until('task.started', { task: id });
   const [holder, other] = agent === 'first' ? agents : agents.reverse();
   return { task: id, holder: holder!, other: other! };

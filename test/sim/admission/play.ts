@@ -132,6 +132,12 @@ export class Play {
     endAll(of(this.trace.waits, job), timing.now());
     enter(job.does === 'sleeps' && !isFirst ? 'resumes' : 'starts');
     let dueInMs = RETRY.cap_ms;
+    // A suspension runs neither `catch` nor `finally`.
+    context?.signal.addEventListener('abort', () => {
+      if (context.signal.reason.code !== 'SUSPENDED') return;
+      this.#due(job, timing.now() + dueInMs);
+      endAll([run!], timing.now());
+    });
     try {
       await work(job.ms, timing, context?.signal);
       this.#interrupted.add(job);
