@@ -30,6 +30,8 @@ interface Notes {
   readonly patch: Patch;
   /** Differences between code and history that were already reported. */
   readonly mismatches: readonly Mismatch[];
+  /** A person has accepted the loss of steps. The end of a later step may have been stored after that loss. */
+  readonly gap: true;
   /** A strict workflow is held before this step. */
   readonly heldAt: string;
   /** The step whose end has this position was undone. Recorded only in PostgreSQL, which outlasts the compensation task. */

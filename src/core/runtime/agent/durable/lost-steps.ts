@@ -9,6 +9,7 @@ import type { HistoryMark } from '../../../ports/recovery/store.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
 import { APPROVAL, HISTORY_APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
 import { recoveryStoreOf } from '../../workflows/conclusions.js';
+import { encodeNote } from '../../workflows/notes.js';
 import { type History, lose } from './history.js';
 import type { Host } from './host.js';
 import { TaskView } from './task-view.js';
@@ -23,6 +24,7 @@ export async function requireWholeHistory(host: Host, history: History): Promise
   const mark = await view.call(() => store.historyMark(id));
   if (mark !== undefined && !(await history.has(mark))) {
     await askToContinue(host, view, history, mark);
+    if (id === host.id) await history.append([encodeNote('gap', true)]);
     await view.call(() => store.unmarkHistory(id));
   }
   // No step waits for its mark: a late one only leaves that step unprotected.

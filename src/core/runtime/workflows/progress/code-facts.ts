@@ -18,6 +18,8 @@ export class CodeFacts {
   readonly missed = new Set<string>();
   /** The step before which the workflow is held, until any step ends. */
   heldAt: string | undefined;
+  /** The position of the last Notes.gap. Unchanged code need not fit the entries before it. */
+  gapAt = 0;
   /** See Notes.readings. */
   readonly readings = new Map<string, unknown>();
 
@@ -28,6 +30,7 @@ export class CodeFacts {
     if (kind === 'mismatches') for (const mismatch of value) this.mismatches.set(mismatch.step, mismatch.kind);
     if (kind === 'mismatches') for (const { kind, step } of value) if (kind === 'unreached') this.missed.add(step);
     if (kind === 'patch') this.missed.clear();
+    if (kind === 'gap') this.gapAt = number;
     if (kind === 'heldAt') this.heldAt = value;
     if (kind === 'readings') for (const [key, reading] of Object.entries(value)) this.readings.set(key, reading);
   }

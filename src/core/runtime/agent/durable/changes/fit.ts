@@ -366,6 +366,7 @@ export const owed = (landmarks: readonly Landmark[], progress: Progress): Landma
   landmarks.filter(
     ({ name, kind, number, hasResult }) =>
       number !== Infinity &&
+      number > progress.code.gapAt &&
       progress.roleOf(name) !== 'bookkeeping' &&
       !(!hasResult && kind === 'step' && progress.roleOf(name) !== 'application'),
   );
