@@ -200,9 +200,10 @@ export class Play {
       return outside(() =>
         this.#submit({ ...child, name: child.name.replace('-', '_') }, this.#outsider!, timing, STRANGER_DELAY_MS),
       );
-    if (parent.does !== 'spends its budget') return this.#submit(child, context.client, timing);
+    const submit = () => context.once(child.name, () => this.#submit(child, context.client, timing));
+    if (parent.does !== 'spends its budget') return submit();
     await context.spend({ calls: 1 });
-    const id = await this.#submit(child, context.client, timing);
+    const id = await submit();
     this.#forbid(child, timing.now() - 1);
     return id;
   }

@@ -98,15 +98,17 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
         (error) => (process.isInterrupted ? undefined : Promise.reject(error)),
       );
     }
+    // A step that lost a race may still end after the code has returned.
+    let hasReturned = false;
     return execute(program, perform, (name, text) => {
       // The waiting steps of a handler reject when its attempt ends.
       const hasEnded = program.runsAs === 'handler' && context.signal.aborted;
-      if (process.isDead || hasEnded) return;
+      if (process.isDead || hasEnded || hasReturned) return;
       recording.stamps.add(stamp?.id);
       if (!attempts.has(context)) return;
       seen.push(`${name} ${text}`);
       recording.seen.add(name);
-    });
+    }).finally(() => (hasReturned = true));
   };
   const asWorkflow = workflow(
     capability('workflow', { input }),
