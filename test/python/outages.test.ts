@@ -22,7 +22,7 @@ describeWithPostgres('an outage of PostgreSQL', () => {
       await archiveAll(w);
       proxy.refuse(true);
       proxy.cut();
-      const retry = { max_attempts: 1 };
+      const retry = { max_attempts: 2 };
       const readers = [
         await w.client.submit('read', { task, how: 'failing' }, { retry }),
         await w.client.submit('read', { task, how: 'waiting' }, { retry, timeoutMs: 3000 }),
