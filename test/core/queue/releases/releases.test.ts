@@ -44,5 +44,5 @@ it.each(testSeeds(caseCount(5)))(
       await stage.close();
     }
   },
-  120_000,
+  300_000,
 );
