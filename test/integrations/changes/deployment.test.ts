@@ -148,13 +148,14 @@ describe('a renamed step', () => {
       };
     const [same, other] = [await begin(code('debit')), await start('order')];
     await world.advance(60_000);
-    expect(await check(code('debit'), {}, [other])).toEqual([]);
-    expect(await check(code('charge'), {}, [other])).toEqual(['behind: charge', 'unreached: debit']);
-    await deploy(code('debit', 'B-7'), { strict: true });
+    const options = { renewKeys: false };
+    expect(await check(code('debit'), options, [other])).toEqual([]);
+    expect(await check(code('charge'), options, [other])).toEqual(['behind: charge', 'unreached: debit']);
+    await deploy(code('debit', 'B-7'), options);
     await replay(other);
     await result(other);
     expect([ran, await logOf(other)]).toEqual([['voucher'], []]);
-    await deploy(code('charge'), { strict: true });
+    await deploy(code('charge'), options);
     await replay(same);
     await world.advance(120_000);
     expect([ran, await logOf(same)]).toEqual([[], [expect.stringContaining("'charge' is new")]]);
