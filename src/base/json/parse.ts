@@ -55,24 +55,37 @@ export function changesNumber(written: string): boolean {
   return !Number.isFinite(read) || digitsOf(String(read)) !== digitsOf(written);
 }
 
-/** The JSON with quotes around each integer that parsing would round. It does not check the syntax. */
-export function quoteLongNumbers(text: string): string {
-  let [quoted, done] = ['', 0];
+/** The numbers in JSON, with their positions. It does not check the syntax. */
+function* numbersIn(text: string): Generator<[written: string, from: number]> {
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) {
       at = endOfString(text, at);
-      if (at < 0) break;
+      if (at < 0) return;
     } else if (code === 0x2d || isDigit(code)) {
       const from = at;
       while (isOfNumber(text.charCodeAt(at + 1))) at++;
-      const written = text.slice(from, at + 1);
-      if (!/^-?\d{16,}$/.test(written) || !changesNumber(written)) continue;
-      quoted += `${text.slice(done, from)}"${written}"`;
-      done = at + 1;
+      yield [text.slice(from, at + 1), from];
     }
   }
+}
+
+/** The JSON with quotes around each integer that parsing would round. It does not check the syntax. */
+export function quoteLongNumbers(text: string): string {
+  let [quoted, done] = ['', 0];
+  for (const [written, from] of numbersIn(text)) {
+    if (!/^-?\d{16,}$/.test(written) || !changesNumber(written)) continue;
+    quoted += `${text.slice(done, from)}"${written}"`;
+    done = from + written.length;
+  }
   return done === 0 ? text : quoted + text.slice(done);
+}
+
+/** Describes the first number that parsing rounds, even after its point. For sources with exact decimals, such as SQL. */
+export function roundedNumberIn(text: string): string | undefined {
+  for (const [written] of numbersIn(text))
+    if (digitsOf(String(Number(written))) !== digitsOf(written)) return changedNumber(written);
+  return undefined;
 }
 
 /** The short strings, integers and booleans among the fields of an object, even if the rest is not valid JSON. */

@@ -239,6 +239,52 @@ describeWithPostgres('the outbox', () => {
     expect(ran.slice(2)).toEqual([1, 2]);
   });
 
+  describe.each([
+    ['capability:idle', `'idle', NULL`],
+    ['tenant:acme', `'idle', '{"tenant": "acme"}'`],
+  ])('at the cap %s', (cap, columns) => {
+    const setCap = (max?: number) => app.w.client.instance.ports.tasks.setCap(cap, max);
+    const insert = (rows: number, key: string) =>
+      app.sql(`INSERT INTO muster.outbox (capability, options, order_key)
+        SELECT ${columns}, ${key} FROM generate_series(1, ${rows}) AS n`);
+    beforeAll(async () => {
+      await submit('idle', null, { tenant: 'acme' });
+    });
+    beforeEach(() => setCap(1));
+    afterEach(async () => {
+      await app.sql('DELETE FROM muster.outbox');
+      await setCap(undefined);
+    });
+
+    test('any number of rows hold up no other row', async () => {
+      await insert(20_000, `'key ' || n`);
+      await app.sql(`INSERT INTO muster.outbox (capability, parameters, origin)
+        VALUES ('note', '"beside"', '{"baggage": "\\u0000 \\ud800 \\\\u0000"}')`);
+      await eventually(() => ran.length, Boolean);
+      expect(await app.sql("SELECT FROM muster.outbox WHERE capability = 'idle'")).toHaveLength(20_000);
+    });
+
+    test('a row holds back later rows of its order key, until the cap is lifted', async () => {
+      await insert(300, `'key ' || n`);
+      await app.sql(`INSERT INTO muster.outbox (capability, parameters, order_key)
+        VALUES ('note', '1', 'key 1'), ('note', '2', 'key 2'), ('note', '300', 'key 300'), ('note', '"free"', 'free')`);
+      await eventually(() => ran.length, Boolean);
+      expect(await app.sql("SELECT FROM muster.outbox WHERE order_key <> 'free'")).toHaveLength(303);
+      await setCap(undefined);
+      await app.drained();
+    });
+  });
+
+  test('a row with a number that would be rounded becomes a dead letter', async () => {
+    await app.sql(`INSERT INTO muster.outbox (capability, parameters) VALUES
+      ('note', to_json(1234567890123456.78)), ('note', to_json(1 / 3.0)),
+      ('note', json_build_array(19.900, 1e21, 0, 1 / 3::float8, '1234567890123456.78'::text))`);
+    for (const { error } of await untilLetters(2))
+      expect(error.message).toMatch(/more digits than a JSON number keeps/);
+    await eventually(() => ran.length, Boolean);
+    expect(ran).toEqual([[19.9, 1e21, 0, 1 / 3, '1234567890123456.78']]);
+  });
+
   test('a call that would not be atomic, or could only fail later, is refused', async () => {
     const invalid = { code: 'INVALID_INPUT' };
     await expect(submit('note', 1, { transaction: app.pool })).rejects.toMatchObject(invalid);

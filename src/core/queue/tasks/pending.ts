@@ -35,7 +35,8 @@ const TaskNotCommitted = defineError(
     `Task '${id}' has not arrived from the outbox within ${COMMIT_WAIT_MS / 1000} s. Check that its transaction has committed.`,
 );
 
-export const RELAY_ADVICE = "check that a manager runs with MUSTER_OUTBOX_URL; 'muster status' shows its lag";
+export const RELAY_ADVICE =
+  "check that a manager runs with MUSTER_OUTBOX_URL; 'muster status' shows its lag, and any cap that is reached";
 
 /** undecided: the task is not stored, and an outbox cannot be read because its relay is down. */
 export type Whereabouts = 'stored' | 'outbox' | 'undecided' | 'nowhere';

@@ -37,6 +37,8 @@ export class Batch {
   readonly #turns = new Turns();
   /** The subjects of the rows that stay in the outbox. */
   readonly #held = new Set<string>();
+  /** The caps that have a probe. */
+  readonly #probed = new Set<string>();
 
   /** `mayContinue`: whether the claim leaves time to begin another row. */
   constructor(instance: CoreInstance, store: OutboxStore, mayContinue: () => boolean) {
@@ -65,8 +67,7 @@ export class Batch {
     return this.#turns.run(subjects, async () => {
       const mayStart = this.#mayContinue() && !subjects.some((subject) => this.#held.has(subject));
       const verdict = mayStart ? await this.#attempt(claimed, row) : RELEASE;
-      if (verdict.kind === 'release' || verdict.kind === 'defer')
-        for (const subject of subjects) this.#held.add(subject);
+      if (verdict.kind !== 'delete' && verdict.kind !== 'park') for (const subject of subjects) this.#held.add(subject);
       return verdict;
     });
   }
@@ -81,9 +82,17 @@ export class Batch {
     } catch (error) {
       const code = propertyOf(error, 'code');
       if (!isWorthRetrying(error) && !REFUSALS.includes(code) && code !== 'CLOSED') return this.#reject(claimed, error);
+      const cap = claimed.caps.find((name) => name === propertyOf(propertyOf(error, 'details'), 'cap'));
+      if (cap !== undefined) return this.#waitAt(cap, row);
       this.failure ??= errorMessage(error);
       return { kind: 'defer', blocks: lanesOf(row, code), isUnsure: !REFUSALS.includes(code) && !isStoreFull(error) };
     }
+  }
+
+  #waitAt(cap: string, { order_key: key }: Row): Verdict {
+    if (this.#probed.has(cap)) return RELEASE;
+    this.#probed.add(cap);
+    return { kind: 'probe', blocks: typeof key === 'string' ? [cap, LANES.ofKey(key)] : [cap] };
   }
 
   /** A row waits for the task that it names, if that is still in the outbox. */

@@ -4,7 +4,7 @@ import { Malformed } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import { digestOf } from '../../../base/json/digest.js';
-import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
+import { readJson, roundedNumberIn, unsafeKeyIn } from '../../../base/json/parse.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -22,7 +22,7 @@ export function readRow(body: string): Row {
   const read = readJson(body);
   if ('problem' in read) throw Malformed(what, read.problem);
   // The input may have any field, as in a direct submission.
-  const danger = unsafeKeyIn({ ...Object(read.value), parameters: null });
+  const danger = unsafeKeyIn({ ...Object(read.value), parameters: null }) ?? roundedNumberIn(body);
   if (danger !== undefined) throw Malformed(what, danger);
   return isMessage(read.value) ? validate(messageRow, read.value, what) : validate(outboxRow, read.value, what);
 }

@@ -3,6 +3,9 @@
 // Invariant: one batch is claimed at a time, and it has the first committed rows that nothing blocks. There is no
 // cursor, so a row that commits after later ones is in the next batch. A claim is a lease in the rows: no transaction
 // stays open during a submission, and nothing depends on a session.
+//
+// Of the rows that a cap refuses, one is deferred as a probe. Until the probe is delivered, no other row under that cap
+// is claimed, so however many there are, they never fill a batch.
 
 import { digestOf } from '../../../base/json/digest.js';
 import type { Tables } from '../../../base/postgres/tables.js';
@@ -15,6 +18,14 @@ const MAX_BATCH_BYTES = 16 * 1024 * 1024;
 const MAX_COUNTED = 100_000;
 const NOW = 'statement_timestamp()';
 
+/** PostgreSQL reads no field of JSON that contains certain escapes, such as \u0000, so all are masked. */
+const field = (column: string, name: string): string =>
+  String.raw`regexp_replace(${column}::text, '\\u[0-9a-fA-F]{4}', '\\u003f', 'g')::json ->> '${name}'`;
+/** The names of the caps over a row, as in capsOver(). Caps refuse only root tasks. */
+const CAPS = `CASE WHEN capability IS NOT NULL AND ${field('origin', 'parent')} IS NULL THEN array_remove(ARRAY[
+  'capability:' || capability, 'tenant:' || coalesce(${field('options', 'tenant')}, ${field('origin', 'tenant')})
+], NULL) ELSE '{}' END`;
+
 export interface ClaimedRow {
   readonly seq: string;
   /** The columns that its writer sets, as JSON. null if they exceed the claim's `maxBytes`. */
@@ -26,6 +37,8 @@ export interface ClaimedRow {
     readonly options: unknown;
     readonly origin: unknown;
   };
+  /** The names of the caps whose probes would block it. */
+  readonly caps: readonly string[];
   readonly bytes: number;
   readonly createdAt: Date;
   /** The time since an earlier claim that may have delivered the row. null if there was none. */
@@ -36,14 +49,16 @@ export interface ClaimedRow {
 export type Verdict =
   /** It was delivered, or has become a dead letter. */
   | { readonly kind: 'delete' }
-  /** It was not tried. */
+  /** It was not tried, or waits for a probe. */
   | { readonly kind: 'release' }
   /** It is tried again later, and until then the rows of these lanes wait. `isUnsure`: it may have been delivered. */
   | { readonly kind: 'defer'; readonly blocks: readonly string[]; readonly isUnsure: boolean }
+  /** A cap has refused it. Like 'defer', but it is tried again sooner, and its cap's lane waits until it is delivered. */
+  | { readonly kind: 'probe'; readonly blocks: readonly string[] }
   /** It is invalid and too large for a dead letter, so it stays until an operator acts. */
   | { readonly kind: 'park' };
 
-/** The lanes of rows, as the statement that selects them spells them. */
+/** The lanes of rows, as the statement that selects them spells them. The name of a cap is a lane too. */
 export const LANES = {
   events: 'events',
   ofKey: (orderKey: string): string => `key ${orderKey}`,
@@ -61,11 +76,19 @@ export class OutboxStore {
     const table = `${tables.schema}.outbox`;
     this.#table = table;
     const blocked = `SELECT lane FROM ${table}, unnest(blocks) AS lane WHERE retry_at > ${NOW} AND lane IS NOT NULL`;
+    const caps = `SELECT lane FROM ${table}, unnest(blocks) AS lane
+      WHERE retry_at < 'infinity' AND lane ~ '^(capability|tenant):'`;
+    const isCapped = `CASE WHEN retry_at IS NULL AND EXISTS (${caps}) THEN ${CAPS} && ARRAY(${caps}) ELSE false END`;
+    // For each order key, the first of its rows that waits for a probe.
+    const firstCapped = `SELECT jsonb_object_agg(order_key, seq) FROM (SELECT order_key, min(seq) AS seq FROM ${table}
+      WHERE EXISTS (${caps}) AND order_key IS NOT NULL AND ${isCapped} GROUP BY order_key) AS firsts`;
     this.#claimable = `FROM ${table}
       WHERE NOT EXISTS (SELECT FROM ${table} WHERE claimed_until > ${NOW})
         AND (retry_at IS NULL OR retry_at <= ${NOW})
         AND coalesce('key ' || order_key, '') NOT IN (${blocked})
         AND coalesce('capability ' || capability, 'events') NOT IN (${blocked})
+        AND NOT ${isCapped}
+        AND (retry_at IS NOT NULL OR coalesce(seq < ((${firstCapped}) ->> order_key)::bigint, true))
       ORDER BY seq`;
   }
 
@@ -118,7 +141,7 @@ export class OutboxStore {
            SET claimed_by = $1, claimed_until = ${NOW} + $2 * interval '1 ms', retry_at = NULL, blocks = NULL,
              unsure_since = coalesce(own.unsure_since, ${NOW})
            FROM batch WHERE own.seq = batch.seq AND bytes_before < ${MAX_BATCH_BYTES}
-           RETURNING own.seq, bytes::float8 AS bytes, created_at AS "createdAt",
+           RETURNING own.seq, bytes::float8 AS bytes, created_at AS "createdAt", ${CAPS} AS caps,
              (extract(epoch FROM ${NOW} - batch.unsure_since) * 1000)::float8 AS "unsureMs",
              CASE WHEN bytes <= $3 THEN json_build_object('id', id, 'capability', capability, 'topic', topic,
                'parameters', parameters, 'order_key', order_key, 'options', options, 'origin', origin)::text END AS body,
@@ -134,7 +157,7 @@ export class OutboxStore {
 
   /**
    * Ends a claim. If it has expired and another has begun, only the deletions apply. A deferred row waits for as long as
-   * it has existed, from 1 to 10 seconds.
+   * it has existed, from 1 to 10 seconds. A probe waits longer if there are many, so that probes leave time for other rows.
    */
   async settle(claim: string, verdicts: ReadonlyMap<ClaimedRow, Verdict>): Promise<void> {
     const deleted: string[] = [];
@@ -150,7 +173,9 @@ export class OutboxStore {
        SET claimed_by = NULL, claimed_until = NULL, blocks = kept.blocks,
          unsure_since = CASE WHEN kept.is_unsure THEN own.unsure_since END,
          retry_at = CASE kept.kind WHEN 'park' THEN 'infinity'::timestamptz
-           WHEN 'defer' THEN ${NOW} + least(greatest(${NOW} - created_at, interval '1 s'), interval '10 s') END
+           WHEN 'defer' THEN ${NOW} + least(greatest(${NOW} - created_at, interval '1 s'), interval '10 s')
+           WHEN 'probe' THEN ${NOW} + interval '2 ms'
+             * greatest(250, (SELECT count(*) FROM ${this.#table} WHERE retry_at < 'infinity' AND blocks <> '{}')) END
        FROM json_to_recordset($3::json) AS kept (seq bigint, kind text, blocks text[], is_unsure boolean)
        WHERE own.seq = kept.seq AND own.claimed_by = $1`,
       [claim, deleted, JSON.stringify(kept)],

@@ -14,6 +14,10 @@ export function outboxProblems({ state, failure }: OutboxReading): ServerProblem
   if (state === undefined || state.lag_ms <= TOLERATED_MS) return [];
   const cause = `Rows have waited in the outbox for over ${TOLERATED_MS / 1000} s`;
   return [
-    { ...about, cause, next: "check that a manager runs with MUSTER_OUTBOX_URL, and search its log for 'outbox'" },
+    {
+      ...about,
+      cause,
+      next: "unless they wait at a cap, check that a manager runs with MUSTER_OUTBOX_URL, and search its log for 'outbox'",
+    },
   ];
 }
