@@ -47,6 +47,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   trigger_unread: 'alert',
   trigger_waiting: 'hold',
   notification_failing: 'alert',
+  reply_failing: 'alert',
   no_subscriber: 'alert',
   subscription_failing: 'alert',
   tool_errors: 'alert',

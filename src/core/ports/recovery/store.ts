@@ -18,6 +18,8 @@ export interface TaskFacts {
   readonly orderPosition: number;
   /** JSON of its mark. */
   readonly untrusted: string | undefined;
+  /** The request for a reply that it keeps. */
+  readonly reply: string | undefined;
 }
 
 /** The position of an entry in a history, and a digest of that entry. */

@@ -247,7 +247,7 @@ export const taskEvents = {
     message: (e) =>
       `a task for ${e.capability} has unknown fields, which this version ignores: ${e.fields}; upgrade this process`,
   }),
-  /** The reply to a published task was dropped: its queue is another login's, or was missing or full for a day. */
+  /** The reply to a published task was dropped, because its queue is another login's. */
   'reply.dropped': event<{ readonly task?: string; readonly queue: string; readonly problem: string }>({
     level: 'warn',
     message: (e) => `reply to ${e.queue} dropped: ${e.problem}`,

@@ -96,7 +96,11 @@ export const taskKeys = {
   ),
   replies: key(
     'waiters:#replies',
-    'zset; "<task id> <JSON of a request for a reply>" -> ms when to send or check it, plus tries/1024; until RabbitMQ confirms the reply, or it has failed for a day',
+    'zset; "<task id> <JSON of a request for a reply>" -> ms when to send or check it, plus tries/1024; until RabbitMQ confirms the reply',
+  ),
+  failedReplies: key(
+    'waiters:#failed-replies',
+    'hash; a member of waiters:#replies -> why its latest delivery failed; until RabbitMQ confirms the reply',
   ),
   kept: key(
     (run: string) => `kept:${run}`,

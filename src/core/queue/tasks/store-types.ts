@@ -147,6 +147,8 @@ export interface ReadyTask {
   readonly deaths?: number;
   /** RabbitMQ has an unclaimed message for this attempt, from the task's publisher or from before a pause. */
   readonly hasMessage?: boolean;
+  /** The request for a reply that the task keeps. */
+  readonly reply?: string;
   /** Set if the task is already assigned. Its message must go directly to that agent, not to a queue. */
   readonly assigned?: Assignment;
 }

@@ -60,11 +60,20 @@ export class WorkflowBackup implements TaskBackup {
   save(task: NewTask, how: SubmittedWith, isRepeat: boolean): Promise<void> {
     return this.#ifWorkflow(task.capability, async () => {
       if (undoneByTask(task) !== undefined) return;
-      const { id, body, dependencies, unique } = task;
+      const { id, body, dependencies, unique, reply } = task;
       try {
         if (isRepeat && (await this.#instance.ports.workflows.find(id))?.isSaved === true) return;
-        const facts = task.orderKey === undefined ? undefined : await recoveryStoreOf(this.#instance, id).facts(id);
-        await this.#save(id, { ...how, body, dependencies, position: facts?.orderPosition }, unique?.digest);
+        const needsFacts = isRepeat || task.orderKey !== undefined;
+        const facts = needsFacts ? await recoveryStoreOf(this.#instance, id).facts(id) : undefined;
+        const submission = {
+          ...how,
+          body,
+          dependencies,
+          position: facts?.orderPosition,
+          // A repeated message may come from another login, which has no right to the outcome.
+          reply: isRepeat ? facts?.reply : reply,
+        };
+        await this.#save(id, submission, unique?.digest);
         // A submitter that replaced the input in the meantime found nothing to update.
         if (unique?.debounce !== undefined) await this.inputReplaced(id, task.capability);
       } catch (error) {
@@ -76,6 +85,17 @@ export class WorkflowBackup implements TaskBackup {
 
   inputReplaced(id: string, capability: string): Promise<void> {
     return this.#ifWorkflow(capability, () => this.#updateBody(id));
+  }
+
+  replyOwed(id: string, capability: string, request: string): Promise<void> {
+    return this.#ifWorkflow(capability, async () => {
+      const saved = await submissionOf(this.#instance, id);
+      if (saved === undefined || requestsOf(saved).includes(request)) return;
+      const text = JSON.stringify({ ...saved, otherReplies: [...(saved.otherReplies ?? []), request] });
+      await this.#instance.ports.workflows.write(id, { submission: { text } });
+      // The write may have undone the replacement of a debounced input.
+      await this.#updateBody(id);
+    });
   }
 
   /** Call after a task has moved to `task.capability`. Idempotent. */
@@ -90,7 +110,10 @@ export class WorkflowBackup implements TaskBackup {
     for (let written: string | undefined; ; ) {
       const [body, saved] = await Promise.all([tasks.body(id), submissionOf(this.#instance, id)]);
       if (body === undefined || saved === undefined || body === saved.body || body === written) return;
-      await workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
+      // The task has given up its request if the new input is another login's.
+      const reply = (await recoveryStoreOf(this.#instance, id).facts(id))?.reply;
+      const otherReplies = requestsOf(saved).filter((request) => request !== reply);
+      await workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body, reply, otherReplies }) } });
       written = body;
     }
   }
@@ -111,6 +134,7 @@ export class WorkflowBackup implements TaskBackup {
       digest: FROM_MESSAGE,
       dependencies,
       labels: found?.labels,
+      reply: (await recoveryStoreOf(this.#instance, id).facts(id))?.reply,
     });
   }
 
@@ -224,6 +248,9 @@ export class WorkflowBackup implements TaskBackup {
     });
   }
 }
+
+const requestsOf = ({ reply, otherReplies = [] }: Submission): readonly string[] =>
+  reply === undefined ? otherReplies : [reply, ...otherReplies];
 
 const undoneByTask = ({ body }: NewTask): string | undefined =>
   body.includes('"$undo"') ? undoneBy((JSON.parse(body) as TaskMessage).parameters) : undefined;

@@ -20,7 +20,9 @@ import { readProgress } from './read-progress.js';
 import { isCancelledByCaller, isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
-export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {
+export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies' | 'reply'> {
+  /** The requests for replies that it is owed besides `reply`, such as those of repeated messages. */
+  readonly otherReplies?: readonly string[];
   /** Its position in its order key, which orders the submissions of one millisecond. */
   readonly position?: number | undefined;
   /** Set if a replay has changed the input: whether that needs a new approval, although the workflow has started. */
@@ -80,7 +82,11 @@ export async function recover(
   await recoverBudget(instance, submission.root || run);
   if (budget !== undefined && (await ports.tasks.findRun(run)) === undefined)
     await openBudget(ports.budgets, run, submission);
-  const task = { ...taskOf(history, submission, ports.clock.now()), ...(isConcluded && { notBefore: NEVER }) };
+  const task = {
+    ...taskOf(history, submission, ports.clock.now()),
+    ...(isConcluded && { notBefore: NEVER }),
+    reply: submission.reply,
+  };
   let isHeld = found.includes(false);
   let stored = isHeld ? 'unknown_dependency' : await store(instance, task, submission);
   if (stored === 'unknown_dependency') {
@@ -91,6 +97,7 @@ export async function recover(
   const current = await ports.tasks.find(id);
   if (current === undefined) throw WorkflowNotRecovered(id, typeof stored === 'string' ? stored : 'lost again');
   await completeRecovery(instance, history, current);
+  for (const request of submission.otherReplies ?? []) await ports.tasks.oweReply(id, request);
   if (typeof stored === 'string') return true;
   taskCommands.release(stored);
   const as = history.ended?.as ?? (isHeld ? 'held' : 'running');

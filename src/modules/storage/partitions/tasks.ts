@@ -31,6 +31,7 @@ const BY_ID = [
   'addToolError',
   'approve',
   'body',
+  'failedReply',
   'findWithBody',
   'cancel',
   'expectChildren',
@@ -223,6 +224,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     markDeadLettersPublished: (deaths) =>
       router.send(deaths, idOf, (store, some) => store.markDeadLettersPublished(some)),
     reserveReplies: (limit) => router.upTo(limit, (store, some) => store.reserveReplies(some)),
+    failedReplies: async () => (await router.all((store) => store.failedReplies())).flat(),
     settleReplies: (replies) => router.send(replies, idOf, (store, some) => store.settleReplies(some)),
     popFinishedRuns: (limit) => router.upTo(limit, (store, some) => store.popFinishedRuns(some)),
     async expire(limit) {

@@ -37,6 +37,7 @@ const FACTS = [
   TASK.state,
   TASK.untrusted,
   TASK.moved_from,
+  TASK.reply,
   TASK.token,
   TASK.deaths,
   TASK.submitted_at,
@@ -182,7 +183,7 @@ export class RedisRecoveryStore implements RecoveryStore {
 
   async facts(id: string): Promise<TaskFacts | undefined> {
     const { redis, keys } = this.#connection;
-    const [state, mark, movedFrom, ...numbers] = await withStoreErrors(
+    const [state, mark, movedFrom, reply, ...numbers] = await withStoreErrors(
       () => redis.hmget(keys.task(id), ...FACTS),
       'recovery',
     );
@@ -190,7 +191,15 @@ export class RedisRecoveryStore implements RecoveryStore {
     const deaths = latestDeath({ deaths: counted, moved_from: movedFrom ?? undefined }) ?? 0;
     return state === null
       ? undefined
-      : { state: state as TaskState, token, deaths, submittedAt, orderPosition, untrusted: mark ?? undefined };
+      : {
+          state: state as TaskState,
+          token,
+          deaths,
+          submittedAt,
+          orderPosition,
+          untrusted: mark ?? undefined,
+          reply: reply ?? undefined,
+        };
   }
 
   async conclude(id: string, conclusion: Conclusion): Promise<void> {

@@ -17,6 +17,7 @@ import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
 import type { DataTerms } from '../../../core/queue/tasks/approvals/contract.js';
 import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
+import type { FailedReply } from '../../../core/queue/tasks/replies/store.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
 import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
 import { problemOf, type StoredRule } from '../../automation/notifications/contract.js';
@@ -35,6 +36,7 @@ import { NEED_KINDS } from './contract.js';
 import { fullBacklogNeeds } from './full-backlogs.js';
 import { lockWaitNeeds } from './lock-waits.js';
 import { releaseNeeds } from './releases.js';
+import { replyNeeds } from './replies.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
 import { spentTenantNeed } from './spent-tenants.js';
@@ -107,6 +109,7 @@ export interface Fleet extends Work {
   readonly votes: readonly WaitingVote[];
   readonly stopped: readonly WatchedTrigger[];
   readonly notificationRules: readonly StoredRule[];
+  readonly failedReplies?: readonly FailedReply[];
   readonly subscriptions?: readonly SubscriptionState[];
   readonly waitingTriggers?: readonly WaitingTrigger[];
   readonly outbox?: Overview['outbox'];
@@ -180,6 +183,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   trigger_unread: 2,
   trigger_waiting: 3,
   notification_failing: 2,
+  reply_failing: 2,
   no_subscriber: 2,
   subscription_failing: 2,
   tool_errors: 3,
@@ -219,6 +223,7 @@ function needsOf(fleet: Fleet): Need[] {
     ...fleet.stopped.map(stoppedNeed),
     ...(fleet.waitingTriggers ?? []).flatMap(triggerNeeds),
     ...fleet.notificationRules.flatMap(notificationNeeds),
+    ...replyNeeds(fleet.failedReplies ?? []),
     ...(fleet.subscriptions ?? []).flatMap(subscriptionNeeds),
     ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),
     ...stranded,

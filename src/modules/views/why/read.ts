@@ -141,6 +141,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     threshold: rule?.threshold,
     mark,
     outage: task.status === 'running' ? await stores.outageWaits.find(task.id) : undefined,
+    failedReply: isFinal(task.status) ? await stores.tasks.failedReply(task.id) : undefined,
     ...(await supersededOf(stores, task)),
     openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
     ...question,

@@ -3,10 +3,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { storeReader } from '../../../../src/app/stores.js';
 import { delayQueues } from '../../../../src/base/bus/names.js';
 import { taskReply } from '../../../../src/core/queue/tasks/replies/contract.js';
 import { type Client, capability } from '../../../../src/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
+import { FleetReader } from '../../../../src/modules/views/overview/read.js';
+import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
+import { explain } from '../../../../src/modules/views/why/read.js';
 import { DeployedWorld } from '../../../support/deployed-world.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';
@@ -295,13 +299,19 @@ describe('the reply queue', () => {
     await expect(channel.get(rival.queue)).rejects.toThrow(/ACCESS.REFUSED/);
   });
 
-  it('receives its reply once it exists', async () => {
+  it('is named by the status until it exists, and then receives its reply', async () => {
     const queue = `${shop.queue}:late`;
     await shop.publish('early', TASK, { replyTo: queue });
     await world.admin.until('loop.failed', ({ loop, error }) => loop === 'replies' && error.includes(queue));
+    const reader = storeReader(operator.instance);
+    const needs = async () =>
+      overviewOf(await new FleetReader().read(reader)).needs.filter(({ kind }) => kind === 'reply_failing');
+    expect(await needs()).toMatchObject([{ title: expect.stringContaining(queue), count: 1 }]);
+    expect((await explain(reader, 'early')).sentence).toContain(`Its reply to ${queue} has not been delivered`);
     await shop.declare(queue);
     await shop.listen(queue);
     expect((await shop.reply('early')).body.status).toBe('completed');
+    await eventually(needs, (found) => found.length === 0);
   });
 
   it('receives every reply once it has room, and does not delay other queues while it is full', async () => {

@@ -54,6 +54,20 @@ export function testReplies(stage: () => Stage): void {
       expect(await reserve()).toMatchObject([{ id: NO_TASK, request: REQUEST, tries: 2 }]);
     });
 
+    it('lists a failed reply until it is confirmed', async () => {
+      const { store, world } = stage();
+      await submit();
+      await stage().run('s');
+      await store.settleReplies((await reserve()).map((reply) => ({ ...reply, retryInMs: 1000, problem: 'full' })));
+      expect(await store.failedReplies()).toEqual([{ request: REQUEST, problem: 'full' }]);
+      expect(await store.failedReply('s')).toEqual({ request: REQUEST, problem: 'full' });
+      expect(await store.failedReply('other')).toBeUndefined();
+      world.pass(1001);
+      await confirmDue();
+      expect(await store.failedReplies()).toEqual([]);
+      expect(await store.failedReply('s')).toBeUndefined();
+    });
+
     it('keeps the reply of a replay that ends before the earlier reply is confirmed', async () => {
       const { store } = stage();
       await submit();

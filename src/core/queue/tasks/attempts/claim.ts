@@ -28,7 +28,7 @@ import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import type { Stated } from '../prepare.js';
-import { checkedReplyRequest, type ReplyRequest } from '../replies/request.js';
+import { checkedReplyRequest, type ReplyRequest, replyRequestOf } from '../replies/request.js';
 import type { ReplyStore } from '../replies/store.js';
 import { levelField } from '../rules/level.js';
 import type { AttemptStore, TaskLookup } from '../store.js';
@@ -412,7 +412,7 @@ export function toClaim(
     isUntraced: traceparent === undefined,
     fingerprint: foreign ? messageFingerprint(incoming, task) : undefined,
     expiresAt: foreign ? expiryOf(incoming, ports.clock.now()) : undefined,
-    reply: foreign ? checkedReplyRequest(config.MUSTER_PREFIX, incoming) : undefined,
+    reply: (foreign ? checkedReplyRequest : replyRequestOf)(config.MUSTER_PREFIX, incoming),
     root: text(headers['x-muster-root']) ?? place.root,
     hops: countOf(headers, 'x-muster-hops') || place.hops,
   };

@@ -29,6 +29,7 @@ import type { PendingWork } from '../../pending-work/indexes.js';
 import type { AgentStore, Reservation } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
+import { withRequest } from '../replies/request.js';
 import { reservationMs, SECOND_CHECK_MS } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
@@ -383,7 +384,7 @@ function taskMessageOf(
     headers.cloudEvents_type = 'muster.task.ready';
     headers.cloudEvents_source = '/muster';
   }
-  return {
+  const message = {
     exchange,
     routingKey,
     body: Buffer.from(task.body),
@@ -394,4 +395,5 @@ function taskMessageOf(
     contentType: 'application/json',
     headers,
   };
+  return task.reply === undefined ? message : withRequest(message, task.reply);
 }

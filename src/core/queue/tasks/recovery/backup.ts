@@ -25,6 +25,8 @@ export interface TaskBackup {
   save(task: NewTask, how: SubmittedWith, isRepeat: boolean): Promise<void>;
   /** Call after a debounced submission has replaced the input of a task, and before acknowledging it. */
   inputReplaced(id: string, capability: string): Promise<void>;
+  /** Call after a repeated message has requested a reply, and before acknowledging it. */
+  replyOwed(id: string, capability: string, request: string): Promise<void>;
   /** Restores a workflow's task if Redis has lost it. Resolves to whether the task is now stored. */
   recover(id: string): Promise<boolean>;
   /** Recovers the workflows of a run that are unfinished or have steps to undo. */

@@ -40,6 +40,7 @@ type ReadyReply = [
     deaths: number,
   ],
   hasMessage: number,
+  request: string,
 ];
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
@@ -73,6 +74,7 @@ export function readyTask(reply: Reply): ReadyTask {
     path,
     deaths,
     hasMessage,
+    request,
     holder,
     granted,
   ] = reply as ReadyReply | AssignedReply;
@@ -91,6 +93,7 @@ export function readyTask(reply: Reply): ReadyTask {
   if (path === 'diverted') task.isDiverted = true;
   if (deaths !== 0) task.deaths = deaths;
   if (hasMessage === 1) task.hasMessage = true;
+  if (request !== '') task.reply = request;
   if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };
   return task;
 }
@@ -286,6 +289,7 @@ function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
     assignedTo: task.assignedTo,
   };
   if (task.leastConnections === true) ready.leastConnections = true;
+  if (task.reply !== undefined) ready.reply = task.reply;
   return ready;
 }
 

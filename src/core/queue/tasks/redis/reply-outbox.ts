@@ -1,8 +1,10 @@
 // The Redis implementation of ReplyStore.
 
 import {
+  type FailedReply,
   FIRST_CHECK_MS,
   MAX_BATCH_BYTES,
+  MAX_FAILED,
   MAX_TRIES,
   RESERVED_MS,
   type ReplyStore,
@@ -14,7 +16,16 @@ import { scripts } from './scripts.js';
 type Reserved = [id: string, request: string, until: string, tries: number, ofTask: string, outcome: string];
 
 export function replyOutbox({ execute }: TaskConnection): ReplyStore {
+  async function readFailed(...id: string[]): Promise<FailedReply[]> {
+    const found = (await execute(scripts.failedReplies, [MAX_FAILED, ...id])) as [request: string, problem: string][];
+    return found.map(([request, problem]) => ({ request, problem }));
+  }
+
   return {
+    failedReplies: () => readFailed(),
+
+    failedReply: async (id) => (await readFailed(id))[0],
+
     async oweReply(id, request) {
       const isOwed = (await execute(scripts.oweReply, [id, request, FIRST_CHECK_MS])) === 1;
       return { outcome: isOwed ? 'owed' : 'unknown' };
@@ -35,12 +46,13 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
     },
 
     async settleReplies(replies) {
-      const args = replies.flatMap(({ id, request, until, tries, retryInMs }) => [
+      const args = replies.flatMap(({ id, request, until, tries, retryInMs, problem }) => [
         id,
         request,
         until,
         tries,
         retryInMs ?? '',
+        problem ?? '',
       ]);
       await execute(scripts.settleReplies, args);
     },

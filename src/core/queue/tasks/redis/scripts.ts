@@ -66,5 +66,6 @@ export const scripts = {
   oweReply: taskScript('owe-reply'),
   reserveReplies: taskScript('reserve-replies'),
   settleReplies: taskScript('settle-replies'),
+  failedReplies: taskReader('failed-replies'),
   popFinishedRuns: taskScript('pop-finished-runs'),
 };

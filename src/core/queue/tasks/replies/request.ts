@@ -6,7 +6,7 @@
 
 import { isGarbled } from '../../../../base/bus/codec.js';
 import { loginOfReplyQueue, REPLY_HEADER, replyQueue, SENDERS_HEADER } from '../../../../base/bus/names.js';
-import type { HeaderValue, IncomingMessage } from '../../../../base/bus/port.js';
+import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { Refusal } from './contract.js';
 
@@ -40,6 +40,16 @@ function sendersOf({ headers, userId = '' }: Envelope): string[] {
 /** The headers that keep the request of a message valid in a copy that another login publishes. */
 export function forwardedRequest(message: Envelope): Record<string, HeaderValue> | undefined {
   return asksForReply(message) ? { [REPLY_HEADER]: true, [SENDERS_HEADER]: sendersOf(message).join('\n') } : undefined;
+}
+
+/** The queue of a stored request. */
+export const queueOfRequest = (request: string): string => (JSON.parse(request) as ReplyRequest).queue;
+
+/** Adds a stored request to a message of its task, from which the task is stored again if Redis loses it. */
+export function withRequest(message: OutgoingMessage, request: string): OutgoingMessage {
+  const { queue, correlationId = message.messageId, senders } = JSON.parse(request) as ReplyRequest;
+  const headers = { ...message.headers, [REPLY_HEADER]: true, [SENDERS_HEADER]: senders.join('\n') };
+  return { ...message, replyTo: queue, correlationId, headers };
 }
 
 /** Returns undefined unless the message asks for a reply at a queue of one of its senders. */

@@ -1,5 +1,5 @@
 // Publishes the replies in the outbox (store.ts), and removes each after the broker's confirm. If a manager is killed
-// in between, another publishes the reply again.
+// in between, another publishes the reply again. A reply that the broker refuses is retried until it is accepted.
 //
 // A reply goes only to a queue of the login that asked for it. It contains an outcome only if the task was stored from
 // a message of that same login.
@@ -20,8 +20,6 @@ import type { ReplyStore, ReservedReply, SettledReply } from './store.js';
 const LOOP = 'replies';
 const BATCH = 200;
 const MAX_DELAY_MS = 300_000;
-/** With MAX_DELAY_MS, about a day. */
-const TRIES_BEFORE_DROP = 300;
 
 interface ReplySenderDeps {
   readonly bus: Bus;
@@ -51,10 +49,10 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   if (deps.bus.state !== 'ready') return false;
   const due = await deps.tasks.reserveReplies(BATCH);
   if (due.length === 0) return false;
-  const failures = new Map<string, unknown>();
-  const settled = await Promise.all(due.map((reply) => send(deps, reply, failures)));
-  for (const [queue, error] of failures) reportFailure(deps.emitter, LOOP, problemOf(queue, error));
+  const settled = await Promise.all(due.map((reply) => send(deps, reply)));
   await deps.tasks.settleReplies(settled);
+  for (const problem of new Set(settled.flatMap(({ problem }) => problem ?? [])))
+    reportFailure(deps.emitter, LOOP, problem);
   return true;
 }
 
@@ -63,31 +61,24 @@ function problemOf(queue: string, error: unknown): string {
   return `the reply queue '${queue}' does not exist. Its publisher must declare it, and needs 'replies: true' in the roster`;
 }
 
-/** `failures` collects one error per queue. */
-async function send(
-  deps: ReplySenderDeps,
-  reserved: ReservedReply,
-  failures: Map<string, unknown>,
-): Promise<SettledReply> {
+async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<SettledReply> {
   const request = JSON.parse(reserved.request) as ReplyRequest;
   const { queue } = request;
   const id = request.refusal === undefined ? reserved.id : request.refusal.id;
   const later = { ...reserved, retryInMs: exponentialMs(500, MAX_DELAY_MS, reserved.tries) };
-  const drop = (problem: string): SettledReply => {
+  const requester = requesterOf(deps.prefix, request, deps.isForwarder);
+  if (requester === undefined) {
+    const problem = 'the queue does not belong to the login that sent the message';
     deps.emitter.emit('reply.dropped', { task: id, queue, problem });
     return reserved;
-  };
-  const requester = requesterOf(deps.prefix, request, deps.isForwarder);
-  if (requester === undefined) return drop('the queue does not belong to the login that sent the message');
+  }
   const body = bodyFor(deps, requester, request, reserved);
   if (body === undefined) return later;
   try {
     await publish(deps.bus, request, id, body);
     return reserved;
   } catch (error) {
-    if (reserved.tries >= TRIES_BEFORE_DROP) return drop(errorMessage(error));
-    failures.set(queue, error);
-    return later;
+    return { ...later, problem: problemOf(queue, error) };
   }
 }
 

@@ -12,6 +12,7 @@ export const FIRST_CHECK_MS = 10_000;
 export const MAX_TRIES = 1000;
 /** A batch ends with the outcome that reaches this size. */
 export const MAX_BATCH_BYTES = 8 * 1024 * 1024;
+export const MAX_FAILED = 1000;
 /** Stands for the task id of a request that contains its own reply. */
 export const NO_TASK = '';
 
@@ -31,6 +32,13 @@ export interface ReservedReply {
 export interface SettledReply extends Pick<ReservedReply, 'id' | 'request' | 'until' | 'tries'> {
   /** The request is due again after this time. Default: it is removed. */
   readonly retryInMs?: number | undefined;
+  /** Why the reply was not delivered. Only with `retryInMs`. */
+  readonly problem?: string | undefined;
+}
+
+export interface FailedReply {
+  readonly request: string;
+  readonly problem: string;
 }
 
 export interface ReplyStore {
@@ -40,4 +48,8 @@ export interface ReplyStore {
   reserveReplies(limit: number): Promise<readonly ReservedReply[]>;
   /** Ends reservations. A request that has become due or been reserved again in the meantime is unchanged. */
   settleReplies(replies: readonly SettledReply[]): Promise<void>;
+  /** The replies whose latest delivery failed. If it returns MAX_FAILED or more, there may be others. */
+  failedReplies(): Promise<readonly FailedReply[]>;
+  /** The reply to the request that this task keeps, if its latest delivery failed. */
+  failedReply(id: string): Promise<FailedReply | undefined>;
 }

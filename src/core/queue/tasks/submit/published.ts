@@ -127,10 +127,15 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
         await writer.requireOwnHolder(answer.id, record);
         return { outcome: 'deduplicated' };
       case 'duplicate':
-        if (answer.traceparent !== undefined) return { outcome: 'known', traceparent: answer.traceparent };
+        if (answer.traceparent !== undefined) return this.#known(record, answer.traceparent);
     }
     const earlier = await findSame(writer.deps.tasks, record, this.#published.stated);
-    return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'known', traceparent: earlier.traceparent };
+    return earlier === undefined ? { outcome: 'conflict' } : this.#known(record, earlier.traceparent);
+  }
+
+  async #known({ id, capability, reply }: NewTask, traceparent: string | undefined): Promise<Adoption> {
+    if (reply !== undefined) await this.#writer.deps.backup?.replyOwed(id, capability, reply);
+    return { outcome: 'known', traceparent };
   }
 }
 

@@ -2,10 +2,11 @@
 
 import { describeError } from '../../../../base/errors/describe.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { count, list } from '../../../../base/wording.js';
+import { count, endSentence, list } from '../../../../base/wording.js';
 import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
 import { TASK_REASONS, type TaskReason } from '../../../../core/queue/tasks/contract.js';
 import { isFaultOfCode, supersededAdvice } from '../../../../core/queue/tasks/replay/advice.js';
+import { queueOfRequest } from '../../../../core/queue/tasks/replies/request.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/queue/tasks/rules/error-line.js';
 import { retiredText } from '../../../../core/queue/tasks/rules/of-workflow.js';
@@ -22,6 +23,18 @@ import {
 } from './snapshot.js';
 
 export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
+  const end = explainEnd(snapshot);
+  if (snapshot.failedReply === undefined) return end;
+  const { request, problem } = snapshot.failedReply;
+  const queue = queueOfRequest(request);
+  return {
+    reason: end.reason,
+    sentence: `${endSentence(end.sentence)} Its reply to ${queue} has not been delivered, and is retried: ${problem}`,
+    facts: { ...end.facts, failed_reply: { queue, problem } },
+  };
+}
+
+function explainEnd(snapshot: StoredTaskSnapshot): Explained {
   const { task, nowMs } = snapshot;
   const facts = {
     ended_ms_ago: msSince(task.finished_at, nowMs),

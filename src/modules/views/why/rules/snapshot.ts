@@ -15,6 +15,7 @@ import type { DataTerms } from '../../../../core/queue/tasks/approvals/contract.
 import type { CancelMark } from '../../../../core/queue/tasks/cancellation/store.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
 import type { Whereabouts } from '../../../../core/queue/tasks/pending.js';
+import type { FailedReply } from '../../../../core/queue/tasks/replies/store.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import type { OutageWait } from '../../../../core/runtime/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
@@ -90,6 +91,8 @@ export interface WhySnapshot {
   readonly threshold?: number;
   /** The mark of the cancelled tree that the task is in. */
   readonly mark?: CancelMark | undefined;
+  /** Set for a finished task whose publisher has not received its reply. */
+  readonly failedReply?: FailedReply | undefined;
   /** Set for a dead task whose work is no longer wanted. */
   readonly superseded?: Superseded | undefined;
   /** Set for a dead task that would wait for a superseded task again. */

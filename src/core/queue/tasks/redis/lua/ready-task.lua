@@ -24,6 +24,7 @@ local function describe(id, task, agent, is_diverted)
     (is_routed or task.least_connections) and 'routed' or is_diverted and 'diverted' or '',
     tonumber(task.deaths) or 0,
     has_message and 1 or 0,
+    task.reply or '',
     id = id,
     body = body,
     address = address,
