@@ -32,7 +32,7 @@ RUN apt-get update \
     && apt-get install -y --no-install-recommends tini \
     && rm -rf /var/lib/apt/lists/*
 # Without TINI_SUBREAPER, tini prints a warning if the container engine adds its own init process.
-ENV NODE_ENV=production MUSTER_REQUIRE_SERVERS=true TINI_SUBREAPER=1
+ENV NODE_ENV=production TINI_SUBREAPER=1
 WORKDIR /opt/muster
 COPY --from=dependencies /app/node_modules ./node_modules
 COPY package.json LICENSE ./

@@ -25,18 +25,17 @@ const SIDES = {
       (await Promise.all(workers.map((worker) => worker.ask(command, count / workers.length, tokenMs)))).flat();
     return { client: { ask }, servers: [] };
   },
-  async dbos({ start, postgres, isFlushed }) {
-    // Redis flushes once a second, and PostgreSQL then flushes within 600 ms.
-    const url = isFlushed ? postgres.dbos.url : `${postgres.dbos.url}?options=-c%20synchronous_commit%3Doff`;
+  async dbos({ start, postgres }) {
+    const { url } = postgres.dbos;
     for (const id of WORKERS) await start(id, 'peers/dbos-request.cjs', url, id);
     return { client: await start('client', 'peers/dbos-request.cjs', url), servers: ['dbos postgres'] };
   },
-  async muster({ start, postgres, isFlushed, isLive, settings: common }) {
-    const settings = { ...common, ...(isFlushed && { MUSTER_POSTGRES_URL: postgres.muster.url }) };
+  async muster({ start, postgres, usesPostgres, isLive, settings: common }) {
+    const settings = { ...common, ...(usesPostgres && { MUSTER_POSTGRES_URL: postgres.muster.url }) };
     await start('manager', 'muster/manager.cjs', settings);
     await start('api', 'muster/api.cjs', settings);
     for (const id of WORKERS) await start(id, 'muster/request.cjs', settings, { agentId: id });
-    const servers = ['rabbitmq', 'redis', ...(isFlushed ? ['muster postgres'] : [])];
+    const servers = ['rabbitmq', 'redis', ...(usesPostgres ? ['muster postgres'] : [])];
     return { client: await start('client', 'muster/request.cjs', settings, { isLive }), servers };
   },
 };
@@ -118,6 +117,6 @@ const concurrency = (figure) => (world) =>
 module.exports = {
   'agent-request-redis': overhead('agent-request-redis', {}),
   'agent-request-live': overhead('agent-request-live', { isLive: true }),
-  'agent-request-postgres': overhead('agent-request-postgres', { isFlushed: true }),
+  'agent-request-postgres': overhead('agent-request-postgres', { usesPostgres: true }),
   'agent-request-concurrent': concurrency('agent-request-concurrent'),
 };

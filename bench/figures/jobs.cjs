@@ -68,6 +68,33 @@ async function jobs(world, figure, window, agents = 1, settings = {}) {
   return [compared({ figure, unit: 'tasks/s', ...rates, target, better: 'higher', of: 'BullMQ jobs', others, extra })];
 }
 
+/** What `appendfsync always`, which all other figures use, costs each side on this disk. */
+async function flushCost(world, figure, window) {
+  const { stage, client, peer } = await openBoth(world, `bench-${figure}`, 1, {});
+  const redis = new Redis(world.redisUrl);
+  const rate = (side, command, appendfsync) => async () => {
+    await redis.config('SET', 'appendfsync', appendfsync);
+    return side.ask(command, { ...world.span, window });
+  };
+  try {
+    const warm = { window: SLOTS, warmMs: 0, ms: world.span.warmMs + world.span.ms };
+    await client.ask('tasks', warm);
+    await peer.ask('jobs', warm);
+    const { others, ...rounds } = await inTurn(world.rounds, stage, {
+      tasks: rate(client, 'tasks', 'always'),
+      'tasks everysec': rate(client, 'tasks', 'everysec'),
+      jobs: rate(peer, 'jobs', 'always'),
+      'jobs everysec': rate(peer, 'jobs', 'everysec'),
+    });
+    return ['tasks', 'jobs'].map((kind) => {
+      const rates = { muster: of(rounds[kind], 'rate'), raw: of(rounds[`${kind} everysec`], 'rate') };
+      return compared({ figure, unit: `${kind}/s`, ...rates, better: 'higher', of: 'appendfsync everysec', others });
+    });
+  } finally {
+    await redis.config('SET', 'appendfsync', 'always').finally(() => redis.disconnect());
+  }
+}
+
 const TARGETS = {
   'tasks-bullmq-1': 1,
   'tasks-bullmq-10': 2,
@@ -78,6 +105,8 @@ const TARGETS = {
 };
 
 module.exports = {
+  'flush-1': (world) => flushCost(world, 'flush-1', 1),
+  'flush-100': (world) => flushCost(world, 'flush-100', 100),
   'tasks-bullmq-1': (world) => jobs(world, 'tasks-bullmq-1', 1),
   'tasks-bullmq-10': (world) => jobs(world, 'tasks-bullmq-10', 10),
   'tasks-bullmq-100': (world) => jobs(world, 'tasks-bullmq-100', 100),

@@ -1,10 +1,5 @@
 // Tasks that another program publishes to the exchange, beside BullMQ, raw amqplib and release 0.4.0. Muster and BullMQ
 // both keep their finished work.
-const { mkdtempSync } = require('node:fs');
-const { tmpdir } = require('node:os');
-const { join } = require('node:path');
-const { Redis } = require('ioredis');
-const { startServices } = require('../../dist/interfaces/local/services.js');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
 const { now } = require('../measure.cjs');
@@ -103,27 +98,6 @@ async function published(world, figure, measure, releaseTarget) {
   ];
 }
 
-/** BullMQ's Redis writes each change to disk before it replies, as RabbitMQ does before it confirms a message. */
-async function besideFlushing(world) {
-  const figure = 'published-flushed';
-  const flushing = await startServices({ directory: mkdtempSync(join(tmpdir(), 'muster-flushing-')), rabbitmq: false });
-  const { redisUrl } = flushing;
-  const stage = world.stage({ 'flushing-redis': flushing.pids.redis });
-  try {
-    const admin = new Redis(redisUrl);
-    await admin.config('SET', 'appendfsync', 'always').finally(() => admin.disconnect());
-    const sides = [
-      await openPublished(world, stage, figure, 'muster'),
-      await openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true }),
-    ];
-    const compare = await race(world, stage, figure, sides, live);
-    return [compare('muster', 'bullmq', 'BullMQ, appendfsync always', 1)];
-  } finally {
-    await stage.stop();
-    await flushing.stop();
-  }
-}
-
 async function queueTrigger(world) {
   const figure = 'queue-trigger';
   const stage = world.stage();
@@ -135,6 +109,5 @@ async function queueTrigger(world) {
 module.exports = {
   'published-live': (world) => published(world, 'published-live', live, 1),
   'published-backlog': (world) => published(world, 'published-backlog', backlog, 2),
-  'published-flushed': besideFlushing,
   'queue-trigger': queueTrigger,
 };

@@ -11,6 +11,7 @@ const ALL_PACKAGES = [
   'python3-celery',
   'chromium-headless-shell',
   'lua-check',
+  'strace',
 ];
 
 /** `projects`: those of the run that need servers. Resolves to the names of the steps that failed. */

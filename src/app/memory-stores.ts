@@ -2,14 +2,19 @@
 // with the same prefix share tasks, queues and agents. All data is lost when the process exits.
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
+import { subscriptionQueue } from '../base/bus/names.js';
 import { EmbeddedConnection, type Transport } from '../base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../base/redis/embedded/server.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import { count } from '../base/wording.js';
 import type { Emitter } from '../core/emitter.js';
 import type { RetentionPolicy } from '../core/ports/retention/store.js';
 import { MemoryBlobStore } from '../core/queue/blobs/memory-store.js';
 import { RedisFeedStore } from '../core/queue/events/redis-store.js';
 import type { FeedStore } from '../core/queue/events/store.js';
+import type { TaskState } from '../core/queue/tasks/contract.js';
+import { TASK, taskKeys } from '../core/queue/tasks/keys.js';
+import { isFinalState } from '../core/queue/tasks/rules/states.js';
 import { DEFAULT_POLICY } from '../modules/storage/retention/rules.js';
 import { keysFor } from './catalog.js';
 import type { Ports } from './instance.js';
@@ -67,6 +72,17 @@ export class MemoryWorld {
     this.server = new EmbeddedServer(this.clock, this.random);
     this.#policy = { ...DEFAULT_POLICY, tasksMs: options.retentionMs ?? DEFAULT_POLICY.tasksMs };
     this.#threadIdleMs = options.threadIdleMs;
+  }
+
+  /** @internal Describes the work that has not ended, if there is any. Synchronous, so that it works during an exit. */
+  unfinishedWork(): string | undefined {
+    const { server, keys, broker } = this;
+    const stateOf = (key: string) => server.execute(['HGET', key, TASK.state.stored]) as TaskState;
+    const isTask = (key: string): boolean => key.startsWith(`${keys.prefix}:${taskKeys.task.ofTag!('')}`);
+    const tasks = server.keyspace.keys().filter((key) => isTask(key) && !isFinalState(stateOf(key))).length;
+    const events = broker.keptIn((queue) => queue.includes(subscriptionQueue('', '')));
+    const parts = [tasks > 0 && count(tasks, 'task'), events > 0 && count(events, 'event')];
+    return parts.filter(Boolean).join(' and ') || undefined;
   }
 
   /** @internal The stores of one process. */

@@ -37,6 +37,7 @@ import type { ReplayStore } from '../modules/dead-letters/replays/store.js';
 import type { Archive } from '../modules/storage/archive/store.js';
 import { refusingArchived } from '../modules/storage/archive/without-postgres.js';
 import type { ConfigurationStore } from '../modules/storage/configuration/store.js';
+import { RedisCommitMarks } from '../modules/storage/recovery/commit-marks.js';
 import { InstallationDatabase } from '../modules/storage/recovery/database.js';
 import { RedisRetentionStore } from '../modules/storage/retention/redis-store.js';
 import { DEFAULT_POLICY, following } from '../modules/storage/retention/rules.js';
@@ -257,7 +258,10 @@ export function commonStores(connections: StoreConnections): Stores {
       const { joinGraphStores } =
         require('../integrations/langgraph/graphs/joined-store.js') as typeof import('../integrations/langgraph/graphs/joined-store.js');
       const remainder = remainderIn(redis, keys.graphs, keys.graph, 'graphs');
-      return joinGraphStores(new PostgresGraphStore(postgres, options), inRedis, remainder);
+      const { withCommitMarks } =
+        require('../integrations/langgraph/graphs/marked-store.js') as typeof import('../integrations/langgraph/graphs/marked-store.js');
+      const inPostgres = withCommitMarks(new PostgresGraphStore(postgres, options), new RedisCommitMarks(redis, keys));
+      return joinGraphStores(inPostgres, inRedis, remainder);
     }),
     conversations: atFirstUse(() => {
       const { RedisConversationStore } =
@@ -269,7 +273,10 @@ export function commonStores(connections: StoreConnections): Stores {
       const { joinConversationStores } =
         require('../integrations/chat/conversations/joined-store.js') as typeof import('../integrations/chat/conversations/joined-store.js');
       const remainder = remainderIn(redis, keys.conversations('all'), keys.conversation, 'conversations');
-      return joinConversationStores(new PostgresConversationStore(postgres, inRedis.notify), inRedis, remainder);
+      const inPostgres = new PostgresConversationStore(postgres, inRedis.notify);
+      const { withTurnMarks } =
+        require('../integrations/chat/conversations/marked-store.js') as typeof import('../integrations/chat/conversations/marked-store.js');
+      return withTurnMarks(joinConversationStores(inPostgres, inRedis, remainder), new RedisCommitMarks(redis, keys));
     }),
     turns: atFirstUse(() => {
       const { storedTurns } =

@@ -13,7 +13,7 @@ RUN npm run build && npm prune --omit=dev && rm -rf .next/cache
 FROM node:24-bookworm-slim
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
-ENV NODE_ENV=production MUSTER_REQUIRE_SERVERS=true MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \
+ENV NODE_ENV=production MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \
     PATH=/app/node_modules/.bin:$PATH TINI_SUBREAPER=1 NEXT_TELEMETRY_DISABLED=1
 WORKDIR /app
 COPY --from=build /app ./

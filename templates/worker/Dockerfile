@@ -2,7 +2,7 @@
 FROM node:24-bookworm-slim
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
-ENV NODE_ENV=production MUSTER_REQUIRE_SERVERS=true MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \
+ENV NODE_ENV=production MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \
     PATH=/app/node_modules/.bin:$PATH TINI_SUBREAPER=1
 WORKDIR /app
 # The packages come first, so that a change of the code does not install them again.

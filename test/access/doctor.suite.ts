@@ -91,8 +91,8 @@ it.each([
   ['permissions', /may bind to .*\.broadcast/, APPLY],
   ['permissions', /may declare and delete shared exchanges/, APPLY],
   ['permissions', /may publish with any routing key/, APPLY],
-  ['store eviction', /maxmemory-policy is allkeys-lru/, /^redis-cli .* config set maxmemory-policy noeviction$/],
-  ['store durability', /append-only file is off/, /^redis-cli .* config set appendonly yes$/],
+  ['store eviction', /maxmemory-policy is allkeys-lru/, /config set maxmemory-policy noeviction.* \| redis-cli /],
+  ['store durability', /append-only file is off/, /config set appendonly yes.* \| redis-cli /],
   ['identity', /MUSTER_IDENTITY is off/, 'set it to required once each agent has its own user'],
 ])('reports the fault, its consequence and the fix: %s %s', (check, cause, next) => {
   const found = findings.filter((finding) => finding.check === check && cause.test(finding.cause));

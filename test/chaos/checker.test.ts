@@ -170,7 +170,7 @@ it('allows only the anomalies that a Redis rewind explains', () => {
   const rewind: HistoryLine = { what: 'rewind', from: 2, at: 95 };
   const again = [...good, event('task.completed', 'a', 99), rewind];
   expect(judge(again)).toMatchObject({ violations: [], again: 1 });
-  expect(judge([...without(isStored('b')), rewind])).toMatchObject({ lost: 0, forgotten: 1 });
+  expect(judge([...without(isStored('b')), rewind])).toMatchObject({ lost: 1, forgotten: 1 });
   const later: HistoryLine[] = [
     client('invoke', 20_000, planned('late')),
     client('ok', 20_001, planned('late')),

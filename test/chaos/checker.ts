@@ -18,11 +18,9 @@ export interface Verdict {
   readonly completed: number;
   readonly dead: number;
   readonly cancelled: number;
+  /** Accepted, and neither finished nor stored at the end. */
   readonly lost: number;
-  /**
-   * Accepted, then lost in a Redis rewind with no record or message left. Durability class `process` does not cover
-   * this.
-   */
+  /** Those of `lost` whose acknowledged write a rewind has removed, as a failover to a lagging replica does. */
   readonly forgotten: number;
   /** Announced as completed more than once. Allowed only after a rewind. */
   readonly again: number;
@@ -232,11 +230,9 @@ class Checker {
       const isForgotten = this.#rewinds.some(({ from, at }) =>
         seen.accepted.every((ok) => ok >= from - SAMPLE_MS && ok <= at + REPLY_MS),
       );
+      count.lost += 1;
       if (isForgotten) count.forgotten += 1;
-      else {
-        count.lost += 1;
-        this.#fail('I1', id, 'it was accepted, and the store does not know it');
-      }
+      else this.#fail('I1', id, 'it was accepted, and the store does not know it');
       return;
     }
     if (stored.status === 'completed' || stored.status === 'dead' || stored.status === 'cancelled') {

@@ -92,7 +92,7 @@ function summaryOf({ seed, verdict, faults, violations }: ChaosReport): string {
   const effective = faults.filter((fault) => fault.effective).length;
   return [
     `seed ${seed}: ${effective} faults took effect; tasks: ${attempted} attempted, ${accepted} accepted, ${completed} completed, ${dead} dead, ` +
-      `${cancelled} cancelled, ${lost} lost, ${forgotten} forgotten, ${again} done again; ${duplicates} copies dropped, ${stale} stale refused, ${redriven} letters redriven, ` +
+      `${cancelled} cancelled, ${lost} lost (${forgotten} in a rewind), ${again} done again; ${duplicates} copies dropped, ${stale} stale refused, ${redriven} letters redriven, ` +
       `${executionsPerTask.toFixed(3)} executions per task; ${locks.held} held locks, ${locks.refused} late writes refused, ` +
       `locks of killed agents free after ${locks.freedMs.join(', ') || '-'} ms; ${violations.length} violations`,
     ...violations.slice(0, 20).map(({ rule, task, text }) => `  ${rule} ${task}: ${text}`),

@@ -113,6 +113,7 @@ shared with other workloads.
 
 ${runs.length} runs (seeds ${runs.map(({ seed }) => seed).join(', ')}), ${minutes.toFixed(1)} minutes of load and faults: two managers and four agents in separate processes, one
 client, and private RabbitMQ and Redis servers behind proxies. Each run ends by clearing all faults and processing the backlog.
+A rollback (\`redis-rewind\`) removes writes that Redis had acknowledged, as a failover to a lagging replica does. A power failure of the shipped Redis causes none.
 
 ${table(
   ['Tasks', 'Number'],
@@ -124,7 +125,7 @@ ${table(
     ['dead letters replayed by two concurrent operators', total('redriven')],
     ['cancelled', total('cancelled')],
     ['**lost**', `**${total('lost')}**`],
-    ['record and message both lost in a Redis rollback', total('forgotten')],
+    ['of those, lost in a Redis rollback', total('forgotten')],
     ['repeated after a Redis rollback', total('again')],
     ['duplicate messages dropped at the claim', total('duplicates')],
     ['stale results rejected', total('stale')],

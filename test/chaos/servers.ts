@@ -46,7 +46,7 @@ export class Servers {
   }
 
   /**
-   * Restarts Redis without the writes of its last `ms`, as after a host crash. Resolves to the time to which it was
+   * Restarts Redis without the writes of its last `ms`, as after a failover to a lagging replica. Resolves to the time to which it was
    * rewound.
    */
   async rewind(ms: number): Promise<{ from: number; at: number; bytes: number } | undefined> {

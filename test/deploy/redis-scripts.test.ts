@@ -109,9 +109,10 @@ it('a single server persists everything, evicts nothing, and keeps its password 
   expect(await setting('maxmemory')).toBe(String(2 ** 30));
   expect([
     await setting('appendonly'),
+    await setting('appendfsync'),
     await setting('maxmemory-policy'),
     await setting('min-replicas-to-write'),
-  ]).toEqual(['yes', 'noeviction', '0']);
+  ]).toEqual(['yes', 'always', 'noeviction', '0']);
   expect(statSync(join(folder, 'start.sh-127.0.0.1/redis.conf')).mode & 0o077).toBe(0);
   expect(readFileSync(`/proc/${child.pid}/cmdline`, 'utf8')).not.toContain('s3cret');
 

@@ -93,7 +93,7 @@ describe.each(['worker', 'python'])('the %s project', (template) => {
   });
 
   it('refuses to start in production without servers', async () => {
-    await expect(run(project, 'npm start')).rejects.toThrow(/MUSTER_REQUIRE_SERVERS|MUSTER_API_URL/);
+    await expect(run(project, 'npm start')).rejects.toThrow(/forbids running in memory|MUSTER_API_URL/);
   });
 });
 

@@ -1,4 +1,4 @@
-// A program without servers: the error that it logs in production, and MUSTER_REQUIRE_SERVERS.
+// A program without servers: where it is refused, and how it ends with unfinished work.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,20 +25,46 @@ function node(args: string[], env: Record<string, string>): Promise<{ code: unkn
 const program = (body: string, env: Record<string, string>) =>
   node(['-e', `${PREAMBLE} (async () => { ${body} })()`], env);
 
-it('logs one error in production, and still runs the task', async () => {
-  const { code, out, err } = await program(
+it.each([
+  ['NODE_ENV', 'production'],
+  ['KUBERNETES_SERVICE_HOST', '127.0.0.1'],
+  ['MUSTER_POSTGRES_URL', 'postgres://127.0.0.1:1/muster'],
+  ['MUSTER_OUTBOX_URL', 'postgres://127.0.0.1:1/shop'],
+])('refuses the fallback with %s', async (name, value) => {
+  const { code, err } = await program('await connect();', { [name]: value });
+  expect([code, err]).toEqual([1, expect.stringMatching(`${name}.* forbids running in memory.*memory: true`)]);
+});
+
+const SUBMIT = "const client = await connect(); await client.submit('greet', {});";
+
+it.each([
+  ['closes its client', `${SUBMIT} await client.close();`, '1 task'],
+  ['calls process.exit(0)', `${SUBMIT} process.exit(0);`, '1 task'],
+  ['does both', `${SUBMIT} await client.close(); process.exit(0);`, '1 task'],
+  [
+    'leaves an event to a durable subscription',
+    `const client = await connect();
+     await (await client.subscribe('order.paid', () => {}, { durable: 'billing' })).cancel();
+     await client.publish('order.paid', {});
+     await client.close();`,
+    '1 event',
+  ],
+])('fails with unfinished work if the program %s', async (_, body, lost) => {
+  const { code, err } = await program(body, { MUSTER_LOG_LEVEL: 'silent' });
+  expect([code, err]).toEqual([1, expect.stringMatching(`^muster: unfinished work is lost.*: ${lost}\\. Next: .*\n$`)]);
+});
+
+it('succeeds if all work has ended', async () => {
+  const { code, out } = await program(
     `const running = await greeter.start();
      const client = await connect();
      console.log(await client.result(await client.submit('greet', {})));
+     await client.cancel(await client.submit('nobody', {}));
      await running.stop();
      await client.close();`,
-    { ...PRODUCTION, MUSTER_LOG_LEVEL: 'error' },
+    {},
   );
   expect([code, out]).toEqual([0, 'hi\n']);
-  expect(JSON.parse(err)).toMatchObject({
-    level: 'error',
-    msg: expect.stringMatching(/AMQP_URL and REDIS_URL are not set.*lost on exit.*Next: .*MUSTER_REQUIRE_SERVERS=true/),
-  });
 });
 
 it('refuses the fallback in every function that connects', async () => {
@@ -63,10 +89,12 @@ it('refuses the fallback in `muster agent run`', async () => {
 it('allows memory that the program asks for, without a message', async () => {
   const ended = await program(
     `const { ManualWorld } = require(${JSON.stringify(path.join(root, 'dist/interfaces/testing/index.js'))});
-     await (await connect({ memory: true })).close();
+     const client = await connect({ memory: true });
+     await client.submit('greet', {});
+     await client.close();
      await (await ManualWorld.open()).close();
      console.log('done');`,
-    { ...PRODUCTION, ...REQUIRED },
+    { ...PRODUCTION, ...REQUIRED, MUSTER_LOG_LEVEL: 'error' },
   );
   expect(ended).toEqual({ code: 0, out: 'done\n', err: '' });
 });

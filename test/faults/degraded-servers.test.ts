@@ -61,13 +61,17 @@ it('a Redis that evicts is reported, by managers too', async () => {
   const { redisUrl } = await start({ rabbitmq: false });
   const w = await open({ redisUrl });
   await expectDegraded(w, []);
-  await w.redis.config('SET', 'maxmemory-policy', 'allkeys-lru');
-  await expectDegraded(w, ['maxmemory-policy is allkeys-lru']);
   const manager = startCommand(['manager'], { ...environmentOf(w), MUSTER_LOG_LEVEL: 'warn' });
   cleanups.push(() => {
     manager.child.kill('SIGKILL');
     return manager.ended;
   });
+  await eventually(
+    () => w.client.instance.ports.agents.managers(),
+    (managers) => managers.length > 0,
+  );
+  await w.redis.config('SET', 'maxmemory-policy', 'allkeys-lru');
+  await expectDegraded(w, ['maxmemory-policy is allkeys-lru']);
   await eventually(manager.err, (log) => /server\.degraded.*allkeys-lru/.test(log));
 });
 

@@ -81,7 +81,7 @@ it('adding a replica changes nothing; after failover no lock is granted and hold
 
 it('detects a restart when scripts may not call INFO, without false positives', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'muster-no-info-'));
-  const redisLines = ['appendfsync always', 'user app on >secret ~* &* +@all -info'];
+  const redisLines = ['user app on >secret ~* &* +@all -info'];
   const server = await startServices({ directory, rabbitmq: false, redisLines });
   servers.push(server);
   const redis = await openRedis({ url: `redis://app:secret@${new URL(server.redisUrl!).host}`, name: 'app' });

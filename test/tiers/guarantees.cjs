@@ -7,7 +7,9 @@ const GUARANTEES = {
   G1: [
     'faults/brokers-restarted.test.ts',
     'faults/crash-points.test.ts',
+    'faults/lossy-servers.test.ts',
     'faults/lost-answers.test.ts',
+    'faults/power-failure.test.ts',
     'faults/store-rewound.test.ts',
     ...TASK_STORE,
   ],

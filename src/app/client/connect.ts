@@ -23,6 +23,7 @@ import type { Emitter } from '../../core/emitter.js';
 import { RedisFeedStore } from '../../core/queue/events/redis-store.js';
 import { OfferWatch } from '../../core/queue/tasks/dispatch/unoffered-warnings.js';
 import { policyOf } from '../../modules/storage/retention/rules.js';
+import { refuseLossyServers } from '../../modules/views/overview/lossy-servers.js';
 import { keysFor } from '../catalog.js';
 import { Instance, type Ports } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
@@ -35,7 +36,7 @@ import { countUnscraped, RedisUnscrapedStore } from '../telemetry/unscraped.js';
 import { Client } from './client.js';
 import { defaultName } from './default-name.js';
 import { type Hooks, readHooks } from './hooks.js';
-import { checkFallback, reportFallback } from './memory-fallback.js';
+import { checkFallback, endFallback, reportFallback, watchFallback } from './memory-fallback.js';
 import { openPartitions } from './partitions.js';
 import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
@@ -47,7 +48,7 @@ export interface ConnectOptions {
   readonly settings?: Partial<Record<keyof Config | 'MUSTER_AMQP_URL' | 'MUSTER_REDIS_URL', string | number>>;
   /** The application's middleware, logger and metrics registry. */
   readonly hooks?: Hooks;
-  /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
+  /** Run in memory, even in production, or if AMQP_URL and REDIS_URL are set. Unfinished work is lost on exit. */
   readonly memory?: boolean;
   /** Has no effect. */
   readonly defaults?: DefaultsLevel;
@@ -199,12 +200,18 @@ export async function openPorts(
   const closeTelemetry = async (): Promise<void> => {
     await Promise.all([tracing?.shutdown(), logSink?.close()]);
   };
-  if (isFallback) reportFallback(level, component, logSink);
+  if (isFallback) reportFallback(level);
   try {
     const ports =
       memory || config.REDIS_URL === undefined
-        ? await openMemoryPorts(config, observe)
+        ? await openMemoryPorts(config, observe, isFallback)
         : await openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
+    // An operator must still be able to inspect and repair. The stores refuse the new work of a command.
+    if (ports.redis !== undefined && name !== 'cli')
+      await refuseLossyServers(config, ports.overviews).catch(async (error) => {
+        await ports.close();
+        throw error;
+      });
     let closing: Promise<void> | undefined;
     return {
       ...ports,
@@ -260,7 +267,11 @@ async function openSink(config: Config, component: string): Promise<LogSink | un
 }
 
 /** In-memory mode also runs a manager, without which nothing would be retried, scheduled or rescued. */
-async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => void): Promise<Ports> {
+async function openMemoryPorts(
+  config: Config,
+  observe: (emitter: Emitter) => void,
+  isFallback: boolean,
+): Promise<Ports> {
   // Loaded only if used: a process with servers does not need them.
   const loaded = await parts.memory!();
   const { memoryPorts, portsOf } = loaded.stores;
@@ -289,6 +300,7 @@ async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => vo
     await ports.close();
     throw error;
   }
+  if (isFallback) watchFallback(world);
   return {
     ...ports,
     async close() {
@@ -297,6 +309,7 @@ async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => vo
       if (world.users > 1 || world.manager === undefined) return;
       const manager = world.manager;
       world.manager = undefined;
+      endFallback(world);
       await (await manager).stop();
     },
   };

@@ -46,6 +46,7 @@ import { partitionExtender } from '../../modules/storage/partitions/extender.js'
 import { recoveryWatch } from '../../modules/storage/recovery/watch.js';
 import { retentionProposer } from '../../modules/storage/retention/proposer.js';
 import { retentionSweepers } from '../../modules/storage/retention/sweeper.js';
+import { lossyServerWatch } from '../../modules/views/overview/lossy-servers.js';
 import { memoryRecorder } from '../../modules/views/overview/memory-recorder.js';
 import { serverWatch } from '../../modules/views/overview/server-watch.js';
 import type { Instance } from '../instance.js';
@@ -115,7 +116,9 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     registryJournal(instance),
     ...databaseServices(instance),
     ...partitionExtender(instance),
-    ...(instance.ports.redis === undefined ? [] : [serverWatch(instance), memoryRecorder(instance)]),
+    ...(instance.ports.redis === undefined
+      ? []
+      : [serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance)]),
     ...(MUSTER_TOPOLOGY === 'create'
       ? [agentQueues(instance), unusedQueues(instance), expiredAddresses(instance)]
       : []),

@@ -107,6 +107,12 @@ export const StoreFull = defineError(
   (use: string, percent: number, next: string) =>
     `Redis is out of memory (OOM) for new work: it uses ${use}, and keeps the memory above ${percent}% for accepted work. Nothing was submitted; try again later. Next: ${next}.`,
 );
+/** A manager has found a server whose configuration loses work (modules/views/overview/lossy-servers.ts). */
+export const LossyServers = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (why: string) => `New work is refused, because the servers would lose it. Accepted work continues. ${why}`,
+);
 export const StoreRefused = defineError(
   'STORE_REFUSED',
   { status: 401, retryable: false },

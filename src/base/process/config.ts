@@ -98,7 +98,11 @@ export const settings = z.object({
   MUSTER_DEFAULTS: defaultsOption.optional().meta({ description: 'Has no effect.' }),
   MUSTER_REQUIRE_SERVERS: z.enum(['true', 'false']).default('false').meta({
     description:
-      'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',
+      'true: without AMQP_URL and REDIS_URL, fail instead of running in memory, as under `NODE_ENV=production` and in Kubernetes. It does not affect `memory: true` or `muster/testing`.',
+  }),
+  MUSTER_DISPOSABLE_SERVERS: z.enum(['true', 'false']).default('false').meta({
+    description:
+      'true: accept a Redis or RabbitMQ whose configuration loses work. For development and CI. Set it in all processes.',
   }),
   MUSTER_STARTUP: z.enum(['fail', 'wait']).default('fail').meta({
     description:
@@ -411,7 +415,8 @@ export const settings = z.object({
     .url({ protocol: /^https?$/ })
     .optional()
     .meta({
-      description: 'RabbitMQ management API URL, with credentials. Used by `muster access apply` and `doctor`.',
+      description:
+        'RabbitMQ management API URL, with credentials. Used by `muster access apply` and `doctor`, and to refuse policies that drop messages.',
     }),
   MUSTER_AUTH: z.enum(['auto', 'required']).default('auto').meta({
     description:

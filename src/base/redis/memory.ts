@@ -2,7 +2,8 @@
 //
 // Redis never refuses a write of Muster for lack of memory (script.ts), so accepted work can always finish and be
 // deleted. Memory is bounded at the entrance instead: the scripts that store new work refuse it above the watermark.
-import { StoreFull } from '../errors/errors.js';
+// They refuse it in the same way while the configuration of a server would lose it.
+import { LossyServers, StoreFull } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 
 /** New work is refused from this percentage of `maxmemory`. */
@@ -19,6 +20,8 @@ export interface MemoryUse {
   readonly used: number;
   /** `maxmemory`, in bytes. 0: not set. */
   readonly max: number;
+  /** Set while a manager has found servers that would lose work: the cause, and how to repair it. */
+  readonly lossy?: string | undefined;
 }
 
 /** Reads the fields of INFO, as watermark.lua does. */
@@ -40,6 +43,7 @@ export function memoryText(memory: MemoryUse): string {
 
 export function storeFull(memory: MemoryUse): MusterError {
   const details = { used_bytes: memory.used, max_bytes: memory.max, retry_after_seconds: RETRY_AFTER_SECONDS };
+  if (memory.lossy !== undefined) return LossyServers(memory.lossy, { details: { refusal: 'LOSSY', ...details } });
   return StoreFull(memoryText(memory), WATERMARK_PERCENT, FREE_MEMORY, { details: { refusal: 'OOM', ...details } });
 }
 

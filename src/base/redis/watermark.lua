@@ -1,8 +1,12 @@
--- Compares the memory of this Redis with a watermark; see memory.ts.
-local memory
+-- Decides whether this Redis takes new work; see memory.ts.
+
+-- @include clock
+
+local memory, is_lossy
 
 -- `percent`: of maxmemory | '0': always reached | '': never reached
--- -> {"full", used bytes, maxmemory} if the memory has reached it | false
+-- -> {"full", used bytes, maxmemory} if the memory has reached it
+--  | {"full", used bytes, maxmemory, why} if a manager has found servers that would lose work | false
 local function above_watermark(percent)
   if percent == '' then return false end
   if not memory then
@@ -20,7 +24,10 @@ local function above_watermark(percent)
       local used, limit = string.match(recorded or '', '^(%d+) (%d+)$')
       if used then memory = { 'full', tonumber(used), tonumber(limit) } end
     end
+    local lossy_until, why = unpack(redis.call('HMGET', KEY.epoch, EPOCH.lossy_until, EPOCH.lossy_cause))
+    is_lossy = lossy_until and tonumber(lossy_until) * 1000 > redis_time_us()
+    if is_lossy then memory[4] = why end
   end
   local _, used, max = unpack(memory)
-  return (percent == '0' or max > 0 and used * 100 >= max * percent) and memory
+  return (is_lossy or percent == '0' or max > 0 and used * 100 >= max * percent) and memory
 end

@@ -79,7 +79,8 @@ function configuration({
     `requirepass ${password}`,
     'save ""',
     'appendonly yes',
-    'appendfsync everysec',
+    // Redis replies only once the change is on disk, so that a power failure loses no acknowledged work.
+    'appendfsync always',
     // By default Redis rewrites the file each time it grows by 64 MB, which is every few seconds at full load.
     'auto-aof-rewrite-min-size 256mb',
     // When memory is full, Redis must refuse writes. Other policies would delete tasks.

@@ -36,13 +36,14 @@ const openGraph = operation({
     }),
   ),
   answer: 'The attempt owns the thread.',
-  errors: [...ofAttempt.errors, 'GRAPH_CHANGED', 'NOT_SUPPORTED'],
+  errors: [...ofAttempt.errors, 'GRAPH_CHANGED', 'NOT_SUPPORTED', 'COMMITS_LOST'],
   run: (caller, given) => graphs().openGraph(requestOf(caller, given), given),
 });
 
 const saveGraph = operation({
   ...ofAttempt,
   id: 'saveGraph',
+  errors: [...ofAttempt.errors, 'COMMITS_LOST'],
   path: 'POST /agents/{agent_id}/tasks/{task_id}/graph/save',
   summary: "Store a checkpoint, values or pending writes of a task's graph",
   input: takes(
@@ -96,6 +97,7 @@ async function threadOf({ client, origin }: Caller, { thread, tenant, task: id }
 const saveInThread = operation({
   ...ofNamed,
   id: 'saveCheckpoint',
+  errors: [...ofNamed.errors, 'COMMITS_LOST'],
   path: 'POST /api/v1/checkpoints/save',
   summary: 'Store a checkpoint, values or pending writes in a named thread of a graph',
   input: takes('CheckpointChange', named.extend(changeFields)),

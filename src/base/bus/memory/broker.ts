@@ -86,6 +86,12 @@ export class MemoryBroker {
     }));
   }
 
+  /** Counts the ready messages of the matching queues that RabbitMQ would keep on disk. */
+  keptIn(matches: (queue: string) => boolean): number {
+    const kept = [...this.#queues].filter(([name, { spec }]) => spec.kind === 'quorum' && matches(name));
+    return kept.reduce((sum, [, queue]) => sum + queue.size, 0);
+  }
+
   /** The messages of a queue that were delivered, and are not settled yet. */
   unsettledIn(queue: string): readonly Stored['message'][] {
     const held = [...this.#handles].flatMap(({ unsettled }) => [...unsettled]);

@@ -31,6 +31,12 @@ export const ChangeLost = defineError(
   (changes: string) =>
     `Redis may have lost ${changes} of this dead letter, so its work may be done, or its input outdated. Next: see 'muster journal', and discard it, or repeat any edit and replay it by its id with --force.`,
 );
+export const CommitsLost = defineError(
+  'COMMITS_LOST',
+  { status: 410, retryable: false },
+  (subject: string) =>
+    `PostgreSQL has lost the latest records of ${subject}, whose effects may have happened. Nothing was added. Next: check what is missing. To continue without it, repeat the call, or replay the task by its id with --force.`,
+);
 /** Defers a task without using up an attempt. */
 export const DatabaseUnavailable = defineError(
   'DATABASE_UNAVAILABLE',

@@ -28,6 +28,24 @@ export interface HistoryMark {
   readonly digest: string;
 }
 
+/** A graph's thread or a conversation. */
+export interface Marked {
+  /** Names it, in messages too. */
+  readonly subject: string;
+  /** Whether PostgreSQL has the record that a mark names. */
+  has(mark: string): Promise<boolean>;
+}
+
+/** See modules/storage/recovery/commit-marks.ts. */
+export interface CommitMarks {
+  /** Rejects with COMMITS_LOST. `isNewTry`: the caller starts again, and so accepts a loss that has been reported. */
+  verify(marked: Marked, isNewTry: boolean): Promise<void>;
+  /** Call it after the commit. `keptMs`: the record's retention period. */
+  set(subject: string, mark: string, keptMs: number): Promise<void>;
+  /** Call it before deleting the records. */
+  forget(subject: string): Promise<void>;
+}
+
 /** An outcome that PostgreSQL has recorded. `death`: which death of the task it is, from 1. */
 export interface Conclusion extends Pick<TaskOutcome, 'status' | 'reason' | 'untrusted'> {
   readonly output?: unknown;
@@ -66,10 +84,10 @@ export interface RecoveryStore {
   markUnerased(tenant: string): Promise<void>;
   /** Removes it again. `at`: the time of the journal entry that completes its erasure. */
   markErased(tenant: string, at: number): Promise<void>;
-  /** The latest entry that an attempt is known to have added to the history of a task. */
+  /** The latest entry that is known to have been added to the history of a task. */
   historyMark(id: string): Promise<HistoryMark | undefined>;
-  /** Does nothing if the task has a later mark, or is not stored. */
-  markHistory(id: string, mark: HistoryMark): Promise<void>;
+  /** Does nothing if the task has a later mark, or is not stored. Resolves to the mark that it had. */
+  markHistory(id: string, mark: HistoryMark): Promise<HistoryMark | undefined>;
   unmarkHistory(id: string): Promise<void>;
   /** undefined: Redis does not have the task. */
   facts(id: string): Promise<TaskFacts | undefined>;

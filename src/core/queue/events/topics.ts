@@ -111,6 +111,8 @@ export class TopicPublisher {
   ): Promise<void> {
     const { ports, config, id, modules } = this.#instance;
     checkOwnTopic(topic, modules.eventNames);
+    // The events of a task belong to accepted work.
+    if (about.root === undefined) this.#instance.watermark.checkServers();
     const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
     const body = encodeBody(event, 'The event');
     if (body.length > config.MUSTER_MAX_PAYLOAD)

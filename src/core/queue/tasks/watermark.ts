@@ -31,6 +31,7 @@ export class Watermark {
   readonly #read: ((partition: number) => Promise<MemoryUse | undefined>) | undefined;
   readonly #clock: Clock;
   readonly #readings = new Map<number, { until: number; readonly full: Promise<MemoryUse | undefined> }>();
+  #lossy: MemoryUse | undefined;
 
   /** Without `read`, the stores are in memory. */
   constructor(clock: Clock, read?: (partition: number) => Promise<MemoryUse | undefined>) {
@@ -53,19 +54,30 @@ export class Watermark {
     });
   }
 
-  /** The memory of a partition's Redis if it is above the watermark. */
+  /**
+   * Throws if the latest reading has found servers that would lose work. It does not wait for a new reading, so that the
+   * caller keeps its order and works without Redis.
+   */
+  checkServers(): void {
+    void this.full(0);
+    if (this.#lossy !== undefined) throw storeFull(this.#lossy);
+  }
+
+  /** The memory of a partition's Redis if it refuses new work. */
   full(partition: number): Promise<MemoryUse | undefined> | undefined {
     if (this.#read === undefined) return undefined;
     const known = this.#readings.get(partition);
     if (known !== undefined && known.until > this.#clock.monotonic()) return known.full;
     const full = this.#read(partition).then(
       (memory) => {
-        const isFull = memory !== undefined && reaches(memory, WATERMARK_PERCENT);
+        this.#lossy = memory?.lossy === undefined ? undefined : memory;
+        const isFull = memory !== undefined && (memory.lossy !== undefined || reaches(memory, WATERMARK_PERCENT));
         reading.until = isFull ? 0 : this.#clock.monotonic() + READING_MS;
         return isFull ? memory : undefined;
       },
       () => {
         // The calls that need this partition report its outage. Those for other partitions must not wait for it.
+        this.#lossy = undefined;
         reading.until = this.#clock.monotonic() + UNAVAILABLE_MS;
         return undefined;
       },

@@ -6,9 +6,10 @@ import { partitionOf } from '../../../base/partitions.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Task } from '../../queue/tasks/contract.js';
-import { APPROVAL, EVENT, INBOX } from '../../queue/tasks/rules/reserved-keys.js';
+import { APPROVAL, EVENT, HISTORY_APPROVAL, INBOX } from '../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
 import { expiresAt, hasDeadLetter, hasReceiver } from './expiry.js';
+import { hasLostEntries } from './history-marks.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
 import { completeRecovery, isUnfinished, recover } from './recovery.js';
@@ -88,7 +89,14 @@ async function check(instance: CoreInstance, workflow: StoredWorkflow, retention
   // The process that moved it may have died before it updated the copy.
   if (task.moved_from !== undefined) await backup?.moved(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);
+  else if (await missesLoss(instance, task)) instance.taskCommands.release(await ports.tasks.wake(id));
   return keep(Math.min(MAX_CHECK_MS, Math.max(MIN_CHECK_MS, (now - startedAt) / 10)));
+}
+
+/** Whether a task has suspended without noticing that PostgreSQL has lost a message to it. Its next attempt is held. */
+async function missesLoss(instance: CoreInstance, { id, status, waiting_for: targets }: Task): Promise<boolean> {
+  const isHeld = targets.some((target) => target.includes(HISTORY_APPROVAL));
+  return status === 'suspended' && !isHeld && hasLostEntries(instance, id);
 }
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */

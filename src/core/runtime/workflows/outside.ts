@@ -14,6 +14,7 @@ import { isFinalState } from '../../queue/tasks/rules/states.js';
 import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
+import { advanceMark, markOf } from './history-marks.js';
 import { requireStoreOf } from './needs-database.js';
 import { adopt, writeOwn } from './ownership.js';
 import { readProgress } from './read-progress.js';
@@ -82,18 +83,21 @@ export async function sendMessage(
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
   if (isLarge) entry = await values.offloadFields(id, entry);
   const once = onceKey({ to, topic, key });
-  const { outcome } = await writeOwn(instance, id, task, {
+  const entryText = JSON.stringify(entry);
+  const written = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
-    entries: [JSON.stringify(entry)],
+    entries: [entryText],
     set: { isUnread: true },
     checkInMs: WAKE_MS,
     unlessCompleted: true,
     ...(once && { once }),
   });
+  const { outcome } = written;
   // Its code has returned, and its task is about to end.
   if (outcome === 'completed') throw WorkflowEnded(id, 'completed');
   if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
   if (outcome === 'stale') throw WorkflowNotFound(id);
+  if (outcome === 'written') await advanceMark(instance, id, markOf(written.workflow.entries, entryText));
   // Wake the task for a duplicate too, since the first call may have failed before this point.
   taskCommands.release(await ports.tasks.wake(id, target));
   return outcome === 'written';

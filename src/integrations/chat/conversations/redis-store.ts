@@ -1,10 +1,12 @@
 // The ConversationStore on Redis. A conversation is stored in three keys, so that deleting it is one command.
+
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../../app/catalog.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { storeFull, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { fullAnswer } from '../../../core/queue/tasks/redis/replies.js';
 import type { Conversation, Turn, TurnState } from './contract.js';
 import {
   aboutText,
@@ -94,7 +96,7 @@ export class RedisConversationStore implements ConversationStore {
     const about = [aboutText(name, title), listsOf(name).join(' '), Math.round(retentionMs), replaces ?? ''];
     const texts = [turn.task, requestText(turn), outcomeText({ answer: turn.answer })];
     const reply = (await this.#run('append', name.id, WATERMARK_PERCENT, ...about, ...texts)) as Reply[];
-    if (reply[0] === 'full') throw storeFull({ used: Number(reply[1]), max: Number(reply[2]) });
+    if (reply[0] === 'full') throw storeFull(fullAnswer(reply).memory);
     return readTurn(reply);
   }
 

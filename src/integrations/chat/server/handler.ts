@@ -95,6 +95,12 @@ export function chatHandler(
     } catch (error) {
       if (!(error instanceof MusterError)) throw error;
       if (['CONVERSATION_BUSY', 'APPROVAL_CLOSED', 'FORBIDDEN'].includes(error.code)) return refusal(error);
+      if (error.code === 'COMMITS_LOST')
+        return problem(
+          error.status,
+          error.code,
+          'The latest messages were lost. Reload the page, and send them again.',
+        );
       // Anything else is the application's fault or an outage, and its message is for the operator.
       if (client === undefined || !(error.retryable || error.code === 'CLOSED')) throw error;
       reportFailure(chatDepsOf(client).emitter, `serve chat ${name}`, error);

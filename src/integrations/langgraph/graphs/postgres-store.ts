@@ -81,13 +81,13 @@ export class PostgresGraphStore implements GraphStore {
     return timeOf(this.#options.now);
   }
 
-  get #retentionMs(): number {
+  get retentionMs(): number {
     return Math.round(this.#options.retentionMs ?? 86_400_000);
   }
 
   /** The values of `until` and `kept_ms` for a write. */
   get #kept(): string {
-    return `${this.#now} + ${this.#retentionMs}, ${this.#retentionMs}`;
+    return `${this.#now} + ${this.retentionMs}, ${this.retentionMs}`;
   }
 
   /** A CTE that renews the retention of thread $1, and returns no row if an attempt newer than $2 owns it. */
@@ -199,6 +199,14 @@ export class PostgresGraphStore implements GraphStore {
     };
   }
 
+  /** Whether it has this checkpoint, or with `task`, a write of that node's run. */
+  async has({ thread, namespace, id }: CheckpointName, task?: string): Promise<boolean> {
+    const [table, rest] =
+      task === undefined ? ['graph_checkpoints', 'id = $3'] : ['graph_writes', 'checkpoint = $3 AND task = $4'];
+    const text = `SELECT FROM ${this.#tables.schema}.${table} WHERE thread = $1 AND namespace = $2 AND ${rest} LIMIT 1`;
+    return (await this.#tables.query(text, [thread, namespace, id, ...(task === undefined ? [] : [task])])).length > 0;
+  }
+
   list(thread: string, { namespace, before, after, limit }: CheckpointQuery): Promise<CheckpointName[]> {
     return this.#tables.query<CheckpointName & Record<string, unknown>>(
       `SELECT thread, namespace, id FROM ${this.#tables.schema}.graph_checkpoints
@@ -248,7 +256,7 @@ export class PostgresGraphStore implements GraphStore {
   /** Returns the selected threads. Unless `onlyLists`, applies the policy to those that belong to no task. */
   #check(selection: string, values: readonly unknown[], onlyLists: boolean): Promise<Checked[]> {
     const threads = `${this.#tables.schema}.graph_threads`;
-    const ms = this.#retentionMs;
+    const ms = this.retentionMs;
     const isOwn = `one.thread = due.thread AND due.graph IS NULL AND ${!onlyLists}`;
     return this.#tables.query<Checked>(
       `WITH due AS (

@@ -2,7 +2,7 @@
 // replay, because another process may have replayed the dead letter in the meantime.
 
 import { splitTaskId } from '../../../base/names.js';
-import { ChangeLost, HistoryDeleted } from '../../../core/ports/recovery/errors.js';
+import { ChangeLost, CommitsLost, HistoryDeleted } from '../../../core/ports/recovery/errors.js';
 import type { DeadLetter, Superseded } from '../../../core/queue/dead-letters/contract.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
@@ -78,7 +78,8 @@ export function refuse(refusal: NonNullable<Planned['refusal']>, says: string): 
 }
 
 /** A recovery holds the dead letters of which it knows too little. Only an operator can find out what has happened. */
-const isHeld = ({ error }: DeadLetter): boolean => error.code === HistoryDeleted.code || error.code === ChangeLost.code;
+const isHeld = ({ error }: DeadLetter): boolean =>
+  [HistoryDeleted, ChangeLost, CommitsLost].some(({ code }) => code === error.code);
 
 export function planLetter(seen: PlanInput): Planned {
   const { letter, task, hasBody, isEdited, problems, forgotten = [], isForced, offering, revives = 0, now } = seen;

@@ -189,6 +189,10 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
   const router = new PartitionRouter(stores);
   return {
     server: () => router.first.server(),
+    nodes: async () => (await router.available((store) => store.nodes())).flat(),
+    async refuseNewWork(cause, ms) {
+      await router.available((store) => store.refuseNewWork(cause, ms));
+    },
     async memory(partition) {
       if (partition !== undefined) return stores[partition]?.memory();
       const all = await router.available(async (store) => {

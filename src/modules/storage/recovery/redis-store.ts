@@ -167,13 +167,14 @@ export class RedisRecoveryStore implements RecoveryStore {
   async historyMark(id: string): Promise<HistoryMark | undefined> {
     const { redis, keys } = this.#connection;
     const stored = await withStoreErrors(() => redis.hget(keys.task(id), TASK.history_mark.stored), 'recovery');
-    const [length, digest] = stored?.split(' ') ?? [];
-    return digest === undefined ? undefined : { length: Number(length), digest };
+    return readMark(stored);
   }
 
-  async markHistory(id: string, { length, digest }: HistoryMark): Promise<void> {
+  async markHistory(id: string, { length, digest }: HistoryMark): Promise<HistoryMark | undefined> {
     const { redis, keys } = this.#connection;
-    await runScript(redis, markHistory, [keys.prefix, keys.task(id), length, digest]);
+    return readMark(
+      (await runScript(redis, markHistory, [keys.prefix, keys.task(id), length, digest])) as string | null,
+    );
   }
 
   async unmarkHistory(id: string): Promise<void> {
@@ -215,4 +216,9 @@ export class RedisRecoveryStore implements RecoveryStore {
       death || '',
     ]);
   }
+}
+
+function readMark(stored: string | null): HistoryMark | undefined {
+  const [length, digest] = stored?.split(' ') ?? [];
+  return digest === undefined ? undefined : { length: Number(length), digest };
 }

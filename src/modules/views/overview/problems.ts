@@ -122,8 +122,7 @@ async function lossProblems({ recoveries = [], overviews, schedules }: OverviewS
     problems.push({
       check: 'database loss',
       cause: `PostgreSQL returned to an earlier state at ${isoTime(databaseLostAt).slice(11, 16)} UTC`,
-      effect:
-        'workflows that have lost steps wait for an approval; events, checkpoints and archived work may be missing',
+      effect: 'workflows, graphs and conversations that have lost records are held; archived work may be missing',
       next: 'check the workflows that were active then, and use synchronous replication if PostgreSQL can fail over',
       command: 'muster audit',
     });

@@ -13,6 +13,7 @@ import { SUSPECTS } from '../../../core/queue/tasks/rules/suspects.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { OverviewKeys } from './keys.js';
+import type { Fields } from './server-rules.js';
 import type { CrashingTask, LetterAt, OverviewStore, QuietAttempt, Running } from './store.js';
 
 const script = (name: string) => loadScript('modules/views/overview', name);
@@ -66,12 +67,28 @@ export class RedisOverviewStore implements OverviewStore {
 
   async memory(): Promise<MemoryUse | undefined> {
     if (isInProcess(this.#redis)) return undefined;
-    const reported = await this.#reportedMemory();
-    if (reported.max > 0) return reported;
+    const { epoch, memory } = this.#keys;
     return withStoreErrors(async () => {
-      const recorded = await this.#redis.get(this.#keys.memory);
-      return { used: reported.used, max: Number(recorded?.split(' ')[1] ?? 0) };
+      const [{ used, max }, recorded, [until, cause], [seconds]] = await Promise.all([
+        this.#reportedMemory(),
+        this.#redis.get(memory),
+        this.#redis.hmget(epoch, EPOCH.lossy_until.stored, EPOCH.lossy_cause.stored),
+        this.#redis.time(),
+      ]);
+      const isLossy = Number(until) > Number(seconds) * 1000;
+      return { used, max: max || Number(recorded?.split(' ')[1] ?? 0), ...(isLossy && { lossy: cause! }) };
     }, 'memory');
+  }
+
+  async nodes(): Promise<Fields[]> {
+    return [await withStoreErrors(() => readInfo(this.#redis), 'info')];
+  }
+
+  async refuseNewWork(cause: string, ms: number): Promise<void> {
+    const { prefix, epoch } = this.#keys;
+    const [seconds] = await withStoreErrors(() => this.#redis.time(), 'time');
+    const fields = [EPOCH.lossy_until.stored, Number(seconds) * 1000 + ms, EPOCH.lossy_cause.stored, cause];
+    await writeAll(this.#redis, prefix, [['HSET', epoch, ...fields]]);
   }
 
   async recordMemory(limit: number | undefined): Promise<boolean> {

@@ -21,6 +21,8 @@ export interface ServerProblem {
   readonly command?: string;
   /** The server that `check` names cannot be used, and `cause` is its error. */
   readonly isUnavailable?: true;
+  /** The configuration of a server loses work, and `next` is a command. See lossy-servers.ts. */
+  readonly losesWork?: boolean;
 }
 
 export interface NodeMemory extends MemoryUse {
@@ -55,16 +57,34 @@ export const REDIS_CLI = 'redis-cli -u "$(echo "$REDIS_URL" | sed s,//:,//defaul
 const are = (names: readonly string[]): string => `${list(names)} ${names.length === 1 ? 'is' : 'are'}`;
 const unique = (names: readonly string[]): string[] => [...new Set(names)].sort();
 
-export function redisProblems({ info, clusterNodes = '' }: RedisServer): ServerProblem[] {
+/** A restart would undo a change that is not also in the configuration file. */
+const configure = (settings: string): string => `printf 'config set ${settings}\\nconfig rewrite\\n' | ${REDIS_CLI}`;
+
+/** `nodes`: the fields of INFO of each node. A field that Redis hides is no problem. */
+export function redisLosses(nodes: readonly Fields[]): ServerProblem[] {
   const problems: ServerProblem[] = [];
-  const policy = info.maxmemory_policy ?? 'noeviction';
-  if (policy !== 'noeviction')
+  const policy = nodes.map((info) => info.maxmemory_policy ?? 'noeviction').find((name) => name !== 'noeviction');
+  if (policy !== undefined)
     problems.push({
       check: 'store eviction',
       cause: `maxmemory-policy is ${policy}`,
       effect: 'Redis deletes tasks when it runs out of memory',
-      next: `${REDIS_CLI} config set maxmemory-policy noeviction`,
+      next: configure('maxmemory-policy noeviction'),
+      losesWork: true,
     });
+  if (nodes.some((info) => info.aof_enabled === '0' && info.connected_slaves === '0'))
+    problems.push({
+      check: 'store durability',
+      cause: 'the append-only file is off, and Redis has no replica',
+      effect: 'if Redis crashes, everything since its last snapshot is lost',
+      next: configure('appendonly yes appendfsync always'),
+      losesWork: true,
+    });
+  return problems;
+}
+
+export function clusterProblems({ clusterNodes = '' }: RedisServer): ServerProblem[] {
+  const problems: ServerProblem[] = [];
   const failed = clusterNodes.split('\n').flatMap((line) => {
     const [, address = '', flags = ''] = line.split(' ');
     return /\bfail\b/.test(flags) ? [address.split('@')[0]!] : [];
@@ -77,6 +97,29 @@ export function redisProblems({ info, clusterNodes = '' }: RedisServer): ServerP
       next: 'start the node, or remove it with CLUSTER FORGET',
     });
   return problems;
+}
+
+const REPAIR = '. Repair it with:\n  ';
+
+/** Ends with a command, which is alone on its line so that it can be copied. */
+export function describeLosses(losses: readonly ServerProblem[]): string {
+  const causes = losses.map(({ cause, effect }) => `${cause}: ${effect}`).join('; ');
+  return `Cause: ${causes}${REPAIR}${[...new Set(losses.map(({ next }) => next))].join(' && ')}`;
+}
+
+/** Shows what a manager has found to processes that may see less. */
+export function refusalProblems(memory: NodeMemory | undefined): ServerProblem[] {
+  if (memory?.lossy === undefined) return [];
+  const [cause, command = ''] = memory.lossy.split(REPAIR);
+  return [
+    {
+      check: 'lossy servers',
+      cause: 'The servers would lose work',
+      effect: `new work is refused, and accepted work continues. ${cause}`,
+      next: command,
+      command,
+    },
+  ];
 }
 
 /** The figures are not part of the cause, by which a manager recognizes a problem that it has logged. */

@@ -1,5 +1,6 @@
 // Finds servers that respond but may lose data or not survive another failure. Used by the overview, `muster doctor`
 // and the manager's log.
+
 import { z } from 'zod';
 import { dial } from '../../../base/bus/dial.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -9,12 +10,15 @@ import { type HostPort, parseRedisUrl, placeText, type RedisAddress } from '../.
 import { DirectConnector } from '../../../base/redis/connectors.js';
 import { UntracedRedis } from '../../../base/redis/untraced-redis.js';
 import { openManagement } from '../../tenancy/server-users/management.js';
+import { areDisposable } from './lossy-servers.js';
 import {
   type BrokerNode,
   brokerProblems,
+  clusterProblems,
   type Fields,
   memoryProblems,
-  redisProblems,
+  redisLosses,
+  refusalProblems,
   type SentinelView,
   type ServerProblem,
   sentinelProblems,
@@ -31,17 +35,20 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
   const redis = await overviews.server();
   if (redis === undefined) return [];
   const address = parseRedisUrl(config.REDIS_URL!) as RedisAddress;
-  const [memory, sentinels, addresses, members] = await Promise.all([
+  const [memory, nodes, sentinels, addresses, members] = await Promise.all([
     overviews.memory(),
+    areDisposable(config) ? [] : overviews.nodes(),
     address.kind === 'sentinel'
       ? Promise.all(address.sentinels.map((place) => askSentinel(place, address, config)))
       : [],
     tryBrokers(config),
     listBrokers(config),
   ]);
+  const losses = redisLosses(nodes);
   return [
     ...memoryProblems(memory),
-    ...redisProblems(redis),
+    ...(losses.length > 0 ? losses : refusalProblems(memory)),
+    ...clusterProblems(redis),
     ...sentinelProblems(sentinels),
     ...brokerProblems(members ?? addresses),
   ];

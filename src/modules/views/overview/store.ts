@@ -1,6 +1,6 @@
 // The store interface for the counts and ids that the overview needs and that other features' stores do not provide.
 import type { Deferred } from './deferred.js';
-import type { NodeMemory, RedisServer } from './server-rules.js';
+import type { Fields, NodeMemory, RedisServer } from './server-rules.js';
 
 /** By capability. */
 export type TaskCounts = ReadonlyMap<string, number>;
@@ -35,10 +35,14 @@ export interface Running {
   readonly quiet: readonly QuietAttempt[];
 }
 
-/** Read-only, except for recordMemory(). Methods reject with STORE_UNAVAILABLE. */
+/** Read-only, except for recordMemory() and refuseNewWork(). Methods reject with STORE_UNAVAILABLE. */
 export interface OverviewStore {
   /** The status that Redis reports. undefined for an embedded server. */
   server(): Promise<RedisServer | undefined>;
+  /** The fields of INFO, for the Redis of each partition that is available. */
+  nodes(): Promise<Fields[]>;
+  /** Closes the watermark for this time. */
+  refuseNewWork(cause: string, ms: number): Promise<void>;
   /** The memory of the Redis that holds a partition. Default: the fullest one. undefined for an embedded server. */
   memory(partition?: number): Promise<NodeMemory | undefined>;
   /**

@@ -81,6 +81,31 @@ describeWithPostgres('a failover to a lagging PostgreSQL', () => {
     expect(effects[STEPS.length]).toBe(STEPS[kept]);
   });
 
+  it.each(['before', 'during', 'after'])('holds a workflow whose event is lost %s its steps', async (when) => {
+    const { id } = await w.client.submit('order', {}, { requiresApproval: true });
+    const loseEvent = async () => {
+      await replicate();
+      await w.client.workflows.send(id, 'unread', 'lost');
+      await failOver();
+    };
+    if (when === 'before') await loseEvent();
+    if (when === 'during') during = { charge: loseEvent };
+    await w.client.approve(id);
+    if (when !== 'before') await waitsFor(id, '#event:fate');
+    if (when === 'after') await loseEvent();
+    // The manager's next check, which would come after a minute.
+    await w.client.instance.ports.workflows.scheduleCheck(id, 0);
+    await eventually(
+      () => w.client.task(id),
+      (task) => task!.waiting_for[0]?.includes('#history:') === true,
+    );
+    const key = await heldBy(w, id);
+    await w.client.workflows.send(id, 'fate', 'completed');
+    await w.client.approve(id, { key });
+    await w.client.result(id);
+    expect(effects).toEqual(STEPS);
+  });
+
   it('holds a workflow whose submission is lost during its first step', async () => {
     await replicate();
     const submitted = w.client.submit('mail', {});

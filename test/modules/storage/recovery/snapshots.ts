@@ -19,12 +19,15 @@ export async function loadSnapshot(w: World, data: Snapshot, { isFailover = true
   await all.exec();
 }
 
-/** Copies the histories in PostgreSQL, and resolves to a function that returns to them, as a lagging replica would. */
-export async function copyHistories(w: World): Promise<() => Promise<void>> {
+const HISTORIES = ['workflows', 'workflow_log', 'workflow_keys', 'workflow_submissions'];
+
+/**
+ * Copies tables in PostgreSQL, and resolves to a function that returns to them, as a lagging replica would. The others
+ * refer to the first.
+ */
+export async function copyHistories(w: World, names = HISTORIES): Promise<() => Promise<void>> {
   const postgres = w.client.instance.ports.postgres!;
-  const tables = ['workflows', 'workflow_log', 'workflow_keys', 'workflow_submissions'].map(
-    (name) => `${postgres.schema}.${name}`,
-  );
+  const tables = names.map((name) => `${postgres.schema}.${name}`);
   const lock = `LOCK ${tables[0]};`;
   await postgres.query(lock + tables.map((table) => `CREATE TABLE ${table}_copy AS TABLE ${table};`).join(''));
   const restore = tables.map((table) => `INSERT INTO ${table} TABLE ${table}_copy; DROP TABLE ${table}_copy;`);

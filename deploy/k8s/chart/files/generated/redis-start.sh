@@ -62,7 +62,7 @@ if [ -e /data/restore.rdb ]; then (
 {
   echo 'dir /data'
   echo 'appendonly yes'
-  echo 'appendfsync everysec'
+  echo 'appendfsync always'
   echo 'auto-aof-rewrite-min-size 256mb'
   echo 'maxmemory-policy noeviction'
   # REDIS_MEMORY_MB is the container's limit, at which Redis would be killed. A rewrite of the append-only file may need

@@ -228,9 +228,9 @@ export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
 }
 
 /** The reply of watermark.lua. */
-export const fullAnswer = ([, used, max]: readonly Reply[]): AboveWatermark => ({
+export const fullAnswer = ([, used, max, lossy]: readonly Reply[]): AboveWatermark => ({
   outcome: 'full',
-  memory: { used: Number(used), max: Number(max) },
+  memory: { used: Number(used), max: Number(max), lossy: lossy as string | undefined },
 });
 
 /** The reply of caps.lua. */

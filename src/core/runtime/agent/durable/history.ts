@@ -1,7 +1,6 @@
 // Reads and appends to the history of a task for one attempt. `progress` always reflects a prefix of the stored
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 
-import { hash } from 'node:crypto';
 import { nextMicrotask } from '../../../../base/async/event-loop.js';
 import type { HistoryMark } from '../../../ports/recovery/store.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
@@ -13,6 +12,7 @@ import { blobBytes } from '../../../queue/values/values.js';
 import type { StateData } from '../../workflows/contract.js';
 import { WorkflowFull } from '../../workflows/errors.js';
 import type { Entry, Numbered, StepEntry } from '../../workflows/history.js';
+import { hasEntry, markOf } from '../../workflows/history-marks.js';
 import { writeOwn } from '../../workflows/ownership.js';
 import { Progress } from '../../workflows/progress/progress.js';
 import { isCancelledByCaller } from '../../workflows/rules.js';
@@ -168,12 +168,13 @@ export class History {
 
   /** Whether the store had this entry when the history was last read, or has it now. */
   async has(mark: HistoryMark): Promise<boolean> {
-    return mark.length === this.progress.length ? mark.digest === digestOf(this.#lastEntry) : this.#isStored(mark);
+    return mark.length === this.progress.length
+      ? mark.digest === markOf(mark.length, this.#lastEntry).digest
+      : this.#isStored(mark);
   }
 
-  async #isStored({ length, digest }: HistoryMark): Promise<boolean> {
-    const [entry] = await this.#call(() => this.#store.log(this.workflow.id, length - 1, 1));
-    return entry !== undefined && digestOf(entry.text) === digest;
+  #isStored(mark: HistoryMark): Promise<boolean> {
+    return this.#call(() => hasEntry(this.#store, this.workflow.id, mark));
   }
 
   /** Whether the stored history still begins with `progress`. `added`: what this attempt has just appended. */
@@ -370,9 +371,6 @@ export class History {
     return why;
   }
 }
-
-const digestOf = (entry: string): string => hash('sha256', entry).slice(0, 12);
-const markOf = (length: number, entry: string): HistoryMark => ({ length, digest: digestOf(entry) });
 
 /** A request that is delivered twice has one turn number. The random part keeps its writes from passing as repeats. */
 const firstBatch = ({ turn, client }: Host): number =>

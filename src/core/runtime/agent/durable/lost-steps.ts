@@ -1,5 +1,5 @@
-// A failover of PostgreSQL can lose the end of a history, and its steps would run again. Redis therefore has a mark of
-// the latest entry that an attempt has added.
+// A failover of PostgreSQL can lose the end of a history. Its steps would run again, and its events would never arrive.
+// Redis therefore has a mark of the latest entry (workflows/history-marks.ts).
 //
 // Invariant: code continues a history only if that has the marked entry, or a person has accepted its loss. The length
 // alone would not do, because messages can fill the history again.
@@ -9,6 +9,7 @@ import type { HistoryMark } from '../../../ports/recovery/store.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
 import { APPROVAL, HISTORY_APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
 import { recoveryStoreOf } from '../../workflows/conclusions.js';
+import { advanceMark, nameOfLoss } from '../../workflows/history-marks.js';
 import { encodeNote } from '../../workflows/notes.js';
 import { type History, lose } from './history.js';
 import type { Host } from './host.js';
@@ -28,11 +29,15 @@ export async function requireWholeHistory(host: Host, history: History): Promise
     await view.call(() => store.unmarkHistory(id));
   }
   // No step waits for its mark: a late one only leaves that step unprotected.
-  history.onWritten = (latest) => inBackground(instance.emitter, 'mark a history', store.markHistory(id, latest));
+  let known = mark;
+  history.onWritten = (latest) => {
+    inBackground(instance.emitter, 'mark a history', advanceMark(instance, id, latest, known));
+    known = latest;
+  };
 }
 
 async function askToContinue(host: Host, view: TaskView, { workflow }: History, lost: HistoryMark): Promise<void> {
-  const key = `${HISTORY_APPROVAL}${lost.length}-${lost.digest}`;
+  const key = `${HISTORY_APPROVAL}${nameOfLoss(lost)}`;
   const [approval, refusal] = (await view.observe([`${APPROVAL}:${key}`, `${REFUSAL}:${key}`])).values;
   if (approval !== undefined) return;
   if (refusal !== undefined) {
@@ -44,9 +49,9 @@ async function askToContinue(host: Host, view: TaskView, { workflow }: History, 
   }
   const consequence =
     workflow.id === host.id
-      ? 'Continue, and run them again?'
+      ? 'Send lost events and messages again first. Continue, and run lost steps again?'
       : 'Continue its compensation, which may repeat or omit the undo of a step?';
-  const question = `PostgreSQL has lost the latest steps of '${workflow.type}' (${workflow.id}), which may have taken effect. ${consequence}`;
+  const question = `PostgreSQL has lost the latest steps or messages of '${workflow.type}' (${workflow.id}). Its steps may have taken effect. ${consequence}`;
   await view.observe([], { approvals: [{ key, question }] });
   throw host.suspend({ kind: 'suspended', for: [`${APPROVAL}:${key}`], keepsLocks: workflow.isHidden !== true });
 }

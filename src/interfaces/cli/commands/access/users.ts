@@ -17,6 +17,7 @@ import { openManagement, vhostOf } from '../../../../modules/tenancy/server-user
 import { patternWarnings } from '../../../../modules/tenancy/server-users/pattern-limit.js';
 import { type RedisUser, redisUsers } from '../../../../modules/tenancy/server-users/redis-users.js';
 import { type Roster, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
+import { refuseLossyServers } from '../../../../modules/views/overview/lossy-servers.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -147,6 +148,8 @@ async function apply(output: Output, users: Users, options: Options): Promise<un
       all.length === 0 ? 'Nothing to change.' : `${all.length} changes ${dry ? 'would be made' : 'made'}.`,
       ...notes.map((note) => paint.yellow(note)),
     ]);
+    // In a deployment, this may be the only process that sees the policies. It comes last, so that logins can be repaired.
+    await refuseLossyServers({ ...config, MUSTER_MANAGEMENT_URL: url });
     // Exit 0 even if a replica is unreachable: the primary is up to date, so a waiting deployment can continue.
     return undefined;
   } finally {

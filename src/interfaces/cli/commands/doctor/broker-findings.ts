@@ -1,43 +1,21 @@
-// `muster doctor` findings from RabbitMQ's management API: settings that can lose, duplicate or expose tasks. Pure
-// functions; management.ts collects the data.
-import type { Topology } from '../../../../base/bus/port.js';
 import { list } from '../../../../base/wording.js';
 import { isAgentUser } from '../../../../core/queue/access/identity.js';
-import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
+import { patternOf } from '../../../../modules/tenancy/server-users/policies.js';
+import { type PolicySettings, policyProblems, withPolicies } from '../../../../modules/views/overview/policy-rules.js';
 import type { Finding } from './findings.js';
-import { policyFindings, withPolicies } from './policy-findings.js';
 import { queueFindings, quotedNames, shellQuoted } from './queue-findings.js';
+import { notChecked } from './report.js';
 
-export interface QueueInfo {
-  readonly name: string;
-  readonly type: string;
-  readonly arguments: Readonly<Record<string, unknown>>;
-  /** For a quorum queue: the nodes that hold a replica. */
-  readonly members?: readonly string[];
-  /** Absent until RabbitMQ has counted them. */
-  readonly messages?: number;
-  /** The name of the policy that applies. */
-  readonly policy?: string | null | undefined;
-  readonly operator_policy?: string | null | undefined;
-  readonly effective_policy_definition?: Readonly<Record<string, unknown>> | null;
-}
 export interface PermissionInfo {
   readonly user: string;
   readonly configure: string;
   readonly write: string;
   readonly read: string;
 }
-export interface BrokerSettings {
-  readonly prefix: string;
-  readonly vhost: string;
+export interface BrokerSettings extends PolicySettings {
   readonly version: string;
   readonly nodes: readonly { readonly name: string; readonly running: boolean }[];
-  readonly queues: readonly QueueInfo[];
   readonly exchanges: readonly { readonly name: string; readonly arguments: Readonly<Record<string, unknown>> }[];
-  readonly policies: readonly PolicyInfo[];
-  readonly operatorPolicies?: readonly PolicyInfo[];
-  /** The queues that the fleet needs, whether or not they exist. */
-  readonly planned?: Topology['queues'];
   readonly users: readonly string[];
   readonly rights: readonly PermissionInfo[];
   readonly topics: readonly { readonly user: string; readonly exchange: string }[];
@@ -62,6 +40,16 @@ export function brokerSettingsFindings(reported: BrokerSettings): Finding[] {
   return found.length > 0
     ? found
     : [{ check: 'broker settings', level: 'ok', cause: 'no settings that can lose tasks' }];
+}
+
+function policyFindings(settings: BrokerSettings): Finding[] {
+  const { policies, operatorPolicies = [] } = settings;
+  const unread = [...policies, ...operatorPolicies].filter((policy) => patternOf(policy) === undefined);
+  const next = "run 'muster topology apply', and then 'muster doctor' again, which checks the existing queues";
+  return [
+    ...policyProblems(settings).map(({ losesWork, ...problem }): Finding => ({ ...problem, level: 'warning' })),
+    ...unread.map(({ name }) => notChecked('policy', `it is unknown which new queues '${name}' will match`, next)),
+  ];
 }
 
 function exchanges({ prefix, vhost, exchanges: all }: BrokerSettings): Finding[] {

@@ -191,14 +191,6 @@ export function storeFindings({ where, info, skewMs, shards = [] }: StoreInfo): 
   if (info.role === 'slave') {
     warn('store role', 'this Redis is a replica', 'nothing can be stored', 'set REDIS_URL to its primary');
   }
-  if (info.aof_enabled === '0') {
-    warn(
-      'store durability',
-      'the append-only file is off',
-      'if Redis crashes, everything since its last snapshot is lost',
-      `${REDIS_CLI} config set appendonly yes`,
-    );
-  }
   if (info.rdb_last_bgsave_status === 'err' || info.aof_last_write_status === 'err') {
     warn(
       'store disk',

@@ -1,7 +1,8 @@
 // `muster doctor` findings about queues that can lose tasks, with commands that fix them safely. Pure functions.
 import { list } from '../../../../base/wording.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
-import type { BrokerSettings, QueueInfo } from './broker-findings.js';
+import type { QueueInfo } from '../../../../modules/views/overview/policy-rules.js';
+import type { BrokerSettings } from './broker-findings.js';
 import type { Finding } from './findings.js';
 
 /** RabbitMQ's default consumer timeout. */
