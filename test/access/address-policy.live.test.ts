@@ -175,7 +175,7 @@ describe("an operator's policy", () => {
     await setPolicy('theirs', {
       pattern: `${flags}^${prefix}`,
       priority,
-      definition: { 'max-length': 1, 'alternate-exchange': 'theirs' },
+      definition: { 'max-length': 1, overflow: 'reject-publish', 'alternate-exchange': 'theirs' },
     });
     const named = expect.stringContaining("the policy 'theirs'");
     expect(await apply(prefix, '--address-policy', 'always')).toMatchObject({ code: 2, err: named });
