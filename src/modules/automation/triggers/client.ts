@@ -1,5 +1,6 @@
 // client.triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 
+import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
@@ -7,6 +8,7 @@ import { validate } from '../../../base/validation/validate.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
+import { LOOP } from './consumer.js';
 import {
   type CheckedTrigger,
   type Plan,
@@ -19,6 +21,7 @@ import {
 import { TriggerNotFound } from './errors.js';
 import { ownerOf, storedTriggerName } from './owner.js';
 import type { TriggerHost } from './ports.js';
+import { unbindTopic } from './retired-queues.js';
 import { isEventTrigger, isWatched, toTrigger } from './rules.js';
 import { REMOVAL, type StoredTrigger } from './store.js';
 import { allTriggers, findTrigger, tryTrigger, type ViewDeps, viewsOf } from './views.js';
@@ -97,7 +100,7 @@ export class Triggers {
         ...(generation !== undefined && { generation }),
         ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
       };
-      if (!(await ports.triggers.swap(name, before, next))) continue;
+      if (!(await this.#swap(name, before, next))) continue;
       emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });
       if (!isEventTrigger(checked)) return toTrigger(next);
       if ('queue' in checked.when) return this.#reported(next, checked.when.queue);
@@ -163,7 +166,10 @@ export class Triggers {
     return toTrigger(next!, (await this.#instance.ports.triggers.activity()).get(name));
   }
 
-  /** Deletes a trigger, but not the tasks that it submitted. Rejects with TRIGGER_NOT_FOUND. */
+  /**
+   * Deletes a trigger, but not the tasks that it submitted. The events that still wait for it become dead letters. Rejects
+   * with TRIGGER_NOT_FOUND.
+   */
   async remove(name: string, by = this.#identity): Promise<void> {
     name = await this.#storedName(name);
     await this.#change(name, () => undefined);
@@ -180,7 +186,19 @@ export class Triggers {
       const from = await triggers.find(validate(triggerName, name, 'The trigger'));
       if (from === undefined) throw TriggerNotFound(name);
       const next = to(from);
-      if (await triggers.swap(name, from, next)) return next;
+      if (await this.#swap(name, from, next)) return next;
     }
+  }
+
+  /** If the change leaves a topic, a manager drains its queue. */
+  async #swap(name: string, from: StoredTrigger | undefined, to: StoredTrigger | undefined): Promise<boolean> {
+    const { ports, emitter } = this.#instance;
+    if (from?.queue === undefined || from.queue === to?.queue) return ports.triggers.swap(name, from, to);
+    await ports.triggers.retire(from);
+    if (!(await ports.triggers.swap(name, from, to))) return false;
+    // The manager unbinds it too, but the events until then would become dead letters.
+    if (ports.bus.state === 'ready' && from.isSubscribed === true)
+      await unbindTopic(this.#instance, from).catch((error) => reportFailure(emitter, LOOP, error));
+    return true;
   }
 }

@@ -39,6 +39,8 @@ export interface Source {
   readonly queue: string;
   /** It belongs to another application, so its messages are never discarded or rejected. */
   readonly isForeign: boolean;
+  /** Set if its trigger no longer reads it: the last definition that did. */
+  readonly retired?: StoredTrigger;
   /** Messages with the same key are handled one at a time, in order. undefined: it need not wait for any. */
   orderOf(message: IncomingMessage): string | undefined;
   /** `token` is unique to this delivery. undefined: the message is not for triggers. */
@@ -228,15 +230,17 @@ export class Consumer {
   /** Resolves to undefined once the message is handled. */
   async #try({ delivery: { message }, token, admission }: Held): Promise<Wait | undefined> {
     const instance = this.#instance;
-    const trigger = await this.#find();
+    const { retired } = this.#source;
+    const trigger = retired ?? (await this.#find());
     if (
       trigger === undefined ||
       !hasEvents(trigger) ||
       queueOf(instance.config.MUSTER_PREFIX, trigger) !== message.queue
     )
-      return this.#source.isForeign ? { ms: RETRY_DELAY_MS, reason: 'the trigger has changed' } : undefined;
-    const received = await this.#source.read(trigger.spec, message, token);
-    if (received === undefined) return undefined;
+      return { ms: RETRY_DELAY_MS, reason: 'the trigger has changed' };
+    const read = await this.#source.read(trigger.spec, message, token);
+    if (read === undefined) return undefined;
+    const received = retired === undefined ? read : { ...read, retired: true };
     const tried =
       received.problem === undefined
         ? await tryDelivery(instance, trigger, { ...received, admission })

@@ -94,14 +94,16 @@ const template = z.string().min(1).max(1000);
 
 const whenQueue = z.strictObject({
   queue: foreignQueueName.meta({
-    description:
-      "An existing queue of another application, in Muster's virtual host. The trigger consumes it, and acknowledges the messages that do not match too.",
+    description: "An existing queue of another application, in Muster's virtual host. The trigger consumes it.",
   }),
   id: template.optional().meta({
     description:
       "A template that yields the id by which duplicates are recognized. Default: the message's `message_id`.",
   }),
   match,
+  unmatched: z.enum(['dead_letter', 'drop']).optional().meta({
+    description: 'What happens to a message that does not pass `match`. Default: it becomes a dead letter.',
+  }),
 });
 
 /** What templates and filters see of a message in a queue, besides its body. */
@@ -252,7 +254,12 @@ export const storedDelivery = z.object({
     keys: z.tuple([z.string()], z.string()),
     unless: z.array(z.string()).optional(),
     keepMs: z.int().min(1),
+    content: z.string().optional(),
   }),
+  /** Set by an operator: it starts work of its own, although another delivery has its id. */
+  distinct: z.boolean().optional(),
+  /** It waited in a queue that its trigger no longer reads, so only a replay may start its work. */
+  retired: z.boolean().optional(),
   cause: z.object({ root: z.string(), triggers: z.array(z.string()) }).optional(),
 });
 export type StoredDelivery = z.output<typeof storedDelivery>;

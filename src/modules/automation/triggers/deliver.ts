@@ -5,6 +5,7 @@
 //
 // The work is stored first, under a key derived from the delivery, and the receipt afterwards. After a crash between
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
+// Before both, the delivery reserves its id, so that another body under that id fails instead of counting as a duplicate.
 
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
@@ -23,7 +24,7 @@ import { isErased } from '../../tenancy/tenants/erased.js';
 import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
 import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
-import { labelsOf, loopProblem } from './rules.js';
+import { keepsUnmatched, labelsOf, loopProblem, RETIRED } from './rules.js';
 import type { Receipts, StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
 
@@ -36,6 +37,8 @@ export interface Incoming extends Arrival {
   readonly cause?: { readonly root: string; readonly triggers: readonly string[] } | undefined;
   /** The delivery is stored, so a full Redis does not refuse its work. */
   readonly isAccepted?: boolean;
+  /** It comes from a queue that the trigger no longer reads. */
+  readonly retired?: boolean | undefined;
   /** Shared by the tries of one delivery, so that it uses the rate limit once. */
   readonly admission?: { isCounted: boolean };
 }
@@ -52,6 +55,8 @@ export type Blocked = { readonly reason: string } & (
 /** `receipts`: set if the delivery has started work. */
 type Acted = Blocked | (Delivered & { readonly receipts?: Receipts });
 
+const ID_CONFLICT =
+  "another delivery has its id; to run both, set distinct=true with 'muster dlq edit' before the replay";
 const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
 /** How many workflows with the same labels are searched for one without a tenant. */
@@ -125,40 +130,66 @@ export function entryOf(
 async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
   const { spec } = trigger;
   const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
-  if (ignored !== undefined) return { outcome: 'ignored', reason: ignored };
+  if (ignored !== undefined && !keepsUnmatched(spec)) return { outcome: 'ignored', reason: ignored };
   const tenant = tenantOf(spec, incoming);
   if (tenant !== undefined && (await isErased(instance.ports, tenant)))
     return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };
-  const receipts = await unusedReceipts(instance, trigger, incoming.receipts);
-  if ('outcome' in receipts) return receipts;
+  if (ignored !== undefined) return { obstacle: 'invalid', reason: ignored };
+  const { receipts, task } = await findReceipts(instance, trigger, incoming.receipts);
+  if (task !== undefined) {
+    const isSame = await claimId(instance, spec, receipts, workIfValid(spec, incoming));
+    return isSame ? { outcome: 'duplicate', task } : { obstacle: 'invalid', reason: ID_CONFLICT };
+  }
+  if (incoming.retired === true) return { obstacle: 'invalid', reason: RETIRED };
   const work = workOf(spec, incoming);
+  if (!(await claimId(instance, spec, receipts, work))) return { obstacle: 'invalid', reason: ID_CONFLICT };
   return work.action === 'send'
     ? send(instance, spec, work.send, { ...incoming, receipts })
     : start(instance, spec, work.task, { ...incoming, receipts });
 }
 
+/** A duplicate need not be valid under the current definition. */
+function workIfValid(spec: EventTrigger, arrival: Arrival): Work | undefined {
+  try {
+    return workOf(spec, arrival);
+  } catch (error) {
+    if (error instanceof MusterError) return undefined;
+    throw error;
+  }
+}
+
 /**
- * The receipts that this delivery would get, unless it is a duplicate. A receipt does not count if it predates the
+ * Resolves to false if another delivery has the id. A redelivery has the same body, or at least asks for the same work:
+ * a sender may change its envelope, and an operator the trigger.
+ */
+async function claimId({ ports }: TriggerHost, { name }: EventTrigger, receipts: Receipts, work: Work | undefined) {
+  const { keys, content, keepMs } = receipts;
+  if (content === undefined) return true;
+  return ports.triggers.claim(name, keys.at(-1)!, { content, work: digestOf(work ?? content) }, keepMs);
+}
+
+/**
+ * The receipts of this delivery, and the task that they name if they exist. A receipt does not count if it predates the
  * removal of the trigger, or if its task has failed and the trigger has been set again since.
  */
-async function unusedReceipts(
+async function findReceipts(
   { ports }: TriggerHost,
   { spec, generation, setAt }: StoredTrigger<EventTrigger>,
   given: Receipts,
-): Promise<Receipts | Delivered> {
+): Promise<{ readonly receipts: Receipts; readonly task: string | undefined }> {
   for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
     const task = await ports.triggers.receipt(spec.name, [...receipts.keys, ...(receipts.unless ?? [])]);
-    if (task === undefined) return receipts;
+    if (task === undefined) return { receipts, task };
     const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;
     const hasFailed = found?.status === 'dead' || found?.status === 'cancelled';
-    if (!hasFailed || Date.parse(found.submitted_at) >= setAt) return { outcome: 'duplicate', task };
+    if (!hasFailed || Date.parse(found.submitted_at) >= setAt) return { receipts, task };
     receipts = within(receipts, task);
   }
 }
 
-function within({ keys: [first, ...rest], unless, keepMs }: Receipts, scope: string): Receipts {
+export function within({ keys: [first, ...rest], unless, ...others }: Receipts, scope: string): Receipts {
   const scoped = (key: string): string => digestOf([scope, key]);
-  return { keys: [scoped(first), ...rest.map(scoped)], unless: unless?.map(scoped), keepMs };
+  return { ...others, keys: [scoped(first), ...rest.map(scoped)], unless: unless?.map(scoped) };
 }
 
 /** Counts the delivery towards the rate limit. undefined: it is admitted. */

@@ -16,9 +16,13 @@ export const triggerKeys = {
     'trigger-log:#queues:reports',
     "string; JSON of what waits in each trigger's queue and why, from the leading manager; TTL 15 s",
   ),
+  retiredTriggers: key(
+    'trigger-log:#queues:retired',
+    'hash; subscription -> JSON of a topic trigger that was removed or given another topic; until its queue is drained',
+  ),
   triggerReceipt: key(
     (name: string, digest: string) => `trigger-receipt:${name}:${digest}`,
-    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events and messages. `removed` marks a removed trigger for 31 days',
+    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events and messages. `content-<digest>` has the digests of the first body and work with that id. `removed` marks a removed trigger for 31 days',
   ),
   triggerRate: key(
     (name: string, minute: string) => `trigger-rate:${name}:${minute}`,

@@ -9,12 +9,13 @@ import { Consumer, LOOP } from './consumer.js';
 import type { EventTrigger } from './contract.js';
 import type { TriggerHost } from './ports.js';
 import { QueueReader } from './queue-reader.js';
+import { RetiredQueues } from './retired-queues.js';
 import { hasEvents, queueOf, subscriptionOf } from './rules.js';
 import { type QueueReport, type QueueReports, REPORTS_KEEP_MS, type StoredTrigger } from './store.js';
 import { topicSource } from './topic-source.js';
 
 const INTERVAL_MS = 1000;
-/** Deletes the queue of a trigger that was removed while no manager ran. */
+/** Deletes the queue of a trigger that Redis has lost. */
 const QUEUE_EXPIRES_MS = 30 * 86_400_000;
 
 type Listening = StoredTrigger<EventTrigger>;
@@ -36,26 +37,33 @@ export function triggerListener(instance: TriggerHost): Service {
 class Listener {
   readonly #instance: TriggerHost;
   /** Both by the name of the queue. */
-  readonly #topics = new Map<string, Consumer>();
+  readonly #topics = new Map<string, { readonly consumer?: Consumer; readonly trigger: Listening }>();
   readonly #queues = new Map<string, QueueReader>();
+  readonly #retired: RetiredQueues;
   #reported = { text: '{}', atMs: 0 };
 
   constructor(instance: TriggerHost) {
     this.#instance = instance;
+    this.#retired = new RetiredQueues(instance);
   }
 
   async turn(signal: AbortSignal): Promise<void> {
-    const all = (await this.#instance.ports.triggers.list()).filter(hasEvents);
+    const { ports, isLeader } = this.#instance;
+    // In this order, since a trigger is recorded as retired before it changes.
+    const recorded = isLeader ? await ports.triggers.retired() : [];
+    const all = (await ports.triggers.list()).filter(hasEvents);
+    const retired = recorded.filter((old) => !all.some((one) => subscriptionOf(one) === subscriptionOf(old)));
     if (signal.aborted) return;
     try {
-      await waitForAll([...this.#followTopics(all, signal), ...this.#followQueues(all)]);
+      await waitForAll([...this.#followTopics(all, signal), ...this.#followQueues(all), this.#retired.turn(retired)]);
     } finally {
       if (this.#instance.isLeader && !signal.aborted) await this.#report(all);
     }
   }
 
   async stop(): Promise<void> {
-    const stopping = [...this.#topics.values(), ...this.#queues.values()].map((one) => one.stop());
+    const consumers = [...this.#topics.values()].flatMap(({ consumer }) => consumer ?? []);
+    const stopping = [...consumers, ...this.#queues.values(), this.#retired].map((one) => one.stop());
     this.#topics.clear();
     this.#queues.clear();
     await Promise.all(stopping);
@@ -71,29 +79,36 @@ class Listener {
       wanted.add(queue.queue);
       changes.push(this.#followTopic(trigger, when.topic, queue, signal));
     }
-    for (const [queue, consumer] of this.#topics)
-      if (!wanted.has(queue)) changes.push(this.#removeTopic(queue, consumer));
+    for (const queue of this.#topics.keys()) if (!wanted.has(queue)) changes.push(this.#leaveTopic(queue));
     return changes;
   }
 
   async #followTopic(trigger: Listening, topic: string, own: SubscriptionQueue, signal: AbortSignal): Promise<void> {
     const instance = this.#instance;
     const { name } = trigger.spec;
-    let consumer = this.#topics.get(own.queue);
+    let consumer = this.#topics.get(own.queue)?.consumer;
     if (consumer === undefined) {
       await declareSubscription(instance, own.topology([topic], QUEUE_EXPIRES_MS));
       if (signal.aborted) return;
       consumer = new Consumer(instance, name, topicSource(instance, own.queue));
-      this.#topics.set(own.queue, consumer);
     }
+    this.#topics.set(own.queue, { consumer, trigger });
     await consumer.subscribe();
     if (trigger.isSubscribed !== true && !signal.aborted)
       await instance.ports.triggers.swap(name, trigger, { ...trigger, isSubscribed: true });
   }
 
-  async #removeTopic(queue: string, consumer: Consumer): Promise<void> {
-    await consumer.stop();
-    await this.#instance.ports.bus.removeQueue(queue);
+  /** Repeated until the queue has been drained and deleted. */
+  async #leaveTopic(queue: string): Promise<void> {
+    const { triggers, bus } = this.#instance.ports;
+    const { consumer, trigger } = this.#topics.get(queue)!;
+    this.#topics.set(queue, { trigger });
+    await consumer?.stop();
+    if ((await triggers.retired()).some((old) => subscriptionOf(old) === subscriptionOf(trigger))) return;
+    // A trigger can also vanish without a call of the client, such as in the erasure of its tenant.
+    if ((await bus.inspect(queue)) !== undefined) return triggers.retire(trigger);
+    // Otherwise this process would declare it again when it reconnects.
+    await bus.removeQueue(queue);
     this.#topics.delete(queue);
   }
 
@@ -128,7 +143,7 @@ class Listener {
   #reportOf(trigger: Listening): QueueReport | undefined {
     const queue = queueOf(this.#instance.config.MUSTER_PREFIX, trigger);
     if (queue === undefined) return undefined;
-    const state = this.#queues.get(queue)?.stateFor(trigger.spec) ?? this.#topics.get(queue)?.blocked;
+    const state = this.#queues.get(queue)?.stateFor(trigger.spec) ?? this.#topics.get(queue)?.consumer?.blocked;
     return state && { queue, ...state };
   }
 }

@@ -22,6 +22,7 @@ import {
 import { timesOfCeleryTask } from './celery.js';
 import { type EventTrigger, type Plan, type QueueMessage, recipient, timedTask } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
+import { keepsUnmatched } from './rules.js';
 
 /** A verified webhook, an event on a topic, or a message in a queue. */
 export interface Arrival {
@@ -144,7 +145,9 @@ export function tenantOf({ task: { tenant } }: EventTrigger, arrival: Arrival): 
 export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string | undefined {
   // Before the filter, whose reason quotes the event.
   if (isForeign({ tenant: tenantOf(trigger, arrival) }, arrival)) return 'it belongs to another tenant';
-  return mismatch(trigger.when, arrival.type, scopeOf(arrival));
+  const reason = mismatch(trigger.when, arrival.type, scopeOf(arrival));
+  if (reason === undefined || !keepsUnmatched(trigger)) return reason;
+  return `${reason}, so it becomes a dead letter; set when.unmatched to 'drop' to discard such messages`;
 }
 
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */

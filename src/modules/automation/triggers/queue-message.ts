@@ -40,9 +40,13 @@ export function readSendersJson(text: string): ReadJson {
 }
 
 /** undefined: it has no id, so it is never a duplicate. */
-export function receiptsOfMessage({ when }: EventTrigger, { id }: Arrival): Receipts | undefined {
+export function receiptsOfMessage(
+  { when }: EventTrigger,
+  { id }: Arrival,
+  content: string | undefined,
+): Receipts | undefined {
   if (id === undefined || !('queue' in when)) return undefined;
-  return { keys: [digestOf([when.queue, id])], keepMs: RECEIPT_MS };
+  return { keys: [digestOf([when.queue, id])], keepMs: RECEIPT_MS, content };
 }
 
 /** The most readable form that has at most `maxBytes`. Throws PAYLOAD_TOO_LARGE instead of omitting anything. */

@@ -9,11 +9,10 @@ import { markOfSender, traceOf } from './deliver.js';
 import { identified, orderKeyOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { readRawBody, receiptsOfMessage } from './queue-message.js';
-import { maxBodyBytes } from './rules.js';
+import { maxBodyBytes, receiptsWithoutId } from './rules.js';
+import { digest } from './senders.js';
 
 const MAX_PREFETCH = 256;
-/** Only the tries of one delivery share the receipt of a message without an id. */
-const TOKEN_MS = 60_000;
 
 /**
  * A quorum queue puts returned messages behind those that were returned earlier. They keep their order only if the next
@@ -54,7 +53,7 @@ function readMessage(trigger: EventTrigger, given: IncomingMessage, token: strin
   return {
     ...arrival,
     body,
-    receipts: receiptsOfMessage(trigger, arrival) ?? { keys: [token], keepMs: TOKEN_MS },
+    receipts: receiptsOfMessage(trigger, arrival, digest(given.body)) ?? receiptsWithoutId(token),
     untrusted: markOfSender(trigger),
     ...traceOf(given),
     ...('problem' in read && { problem: `its body cannot be read as JSON: ${read.problem}` }),

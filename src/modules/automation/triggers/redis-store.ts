@@ -5,6 +5,7 @@ import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { TriggerDelivery } from './contract.js';
 import type { TriggerKeys } from './keys.js';
+import { subscriptionOf } from './rules.js';
 import {
   type Activity,
   type Admission,
@@ -21,6 +22,7 @@ import {
 
 const swap = loadScript('modules/automation/triggers', 'swap');
 const admit = loadScript('modules/automation/triggers', 'admit');
+const claim = loadScript('modules/automation/triggers', 'claim');
 const record = loadScript('modules/automation/triggers', 'record');
 
 export class RedisTriggerStore implements TriggerStore {
@@ -53,6 +55,25 @@ export class RedisTriggerStore implements TriggerStore {
     const read = (key: string) => this.#redis.get(this.#keys.triggerReceipt(name, key));
     const tasks = await withStoreErrors(() => Promise.all(keys.map(read)), 'triggers');
     return tasks.find((task) => task !== null) ?? undefined;
+  }
+
+  async claim(...[name, key, { content, work }, keepMs]: Parameters<TriggerStore['claim']>): Promise<boolean> {
+    const args = [this.#keys.prefix, name, `content-${key}`, content, work, keepMs];
+    return (await runScript(this.#redis, claim, args)) === 1;
+  }
+
+  async retire(trigger: StoredTrigger): Promise<void> {
+    const { prefix, retiredTriggers } = this.#keys;
+    await writeAll(this.#redis, prefix, [['HSET', retiredTriggers, subscriptionOf(trigger), JSON.stringify(trigger)]]);
+  }
+
+  async retired(): Promise<readonly StoredTrigger[]> {
+    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.retiredTriggers), 'triggers');
+    return Object.values(stored).map((text) => JSON.parse(text) as StoredTrigger);
+  }
+
+  async forgetRetired(trigger: StoredTrigger): Promise<void> {
+    await writeAll(this.#redis, this.#keys.prefix, [['HDEL', this.#keys.retiredTriggers, subscriptionOf(trigger)]]);
   }
 
   async admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission> {

@@ -8,7 +8,7 @@ import { withLimitTexts } from '../../../core/queue/limits/uses.js';
 import type { Labels } from '../../../core/queue/tasks/contract.js';
 import { MINUTE_MS } from '../../views/throughput/store.js';
 import type { CheckedTrigger, EventTrigger, FailureTrigger, Trigger } from './contract.js';
-import type { Activity, StoredTrigger } from './store.js';
+import type { Activity, Receipts, StoredTrigger } from './store.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -29,6 +29,14 @@ export function queueOf(prefix: string, trigger: StoredTrigger): string | undefi
 /** GitHub's limit. The limits of tasks apply to the work, which may need only a few fields. */
 const MAX_BODY_BYTES = 25 * 2 ** 20;
 export const maxBodyBytes = ({ MUSTER_MAX_PAYLOAD }: Config): number => Math.max(MAX_BODY_BYTES, MUSTER_MAX_PAYLOAD);
+
+/** A delivery without an id is never a duplicate. Only its own tries share `token`. */
+export const receiptsWithoutId = (token: string): Receipts => ({ keys: [token], keepMs: 60_000 });
+
+/** The messages of another application's queue exist nowhere else, so a filter drops them only on request. */
+export const keepsUnmatched = ({ when }: EventTrigger): boolean => 'queue' in when && when.unmatched !== 'drop';
+
+export const RETIRED = 'the trigger was removed or given another topic while the event waited';
 
 /** A trigger on `#` would otherwise react to its own deliveries. */
 export const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];

@@ -1,6 +1,7 @@
 // The formats of webhooks: how each is signed, identified and encoded. Pure functions.
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { type ReadText, readText } from '../../../base/files/read-text.js';
+import { digestOf } from '../../../base/json/digest.js';
 import { webhookSignature } from '../../../base/net/webhook-signature.js';
 import { valueAt } from '../patterns/template.js';
 import type { WEBHOOK_FORMATS, WebhookCondition } from './contract.js';
@@ -14,6 +15,8 @@ interface Sender {
   problem(header: Header, body: Buffer, secrets: readonly string[], now: number): string | undefined;
   idOf(header: Header, event: unknown): string | undefined;
   typeOf(header: Header, event: unknown): string | undefined;
+  /** The signed time of a delivery. With the body, it identifies a replay of one that has no id. */
+  signedAt?(header: Header): string | undefined;
 }
 
 const DAY_MS = 86_400_000;
@@ -98,20 +101,24 @@ const gitlab: Sender = {
   typeOf: (_, event) => stringAt(event, 'object_kind') ?? stringAt(event, 'event_name'),
 };
 
+function stripeFields(header: Header, name: string): string[] {
+  const fields = (header('stripe-signature') ?? '').split(',').map((field) => field.trim().split('='));
+  return fields.flatMap(([key, value = '']) => (key === name ? [value] : []));
+}
+
 const stripe: Sender = {
   problem(header, body, secrets, now) {
-    const fields = (header('stripe-signature') ?? '').split(',').map((field) => field.trim().split('='));
-    const valuesOf = (name: string) => fields.flatMap(([key, value = '']) => (key === name ? [value] : []));
-    const [timestamp = ''] = valuesOf('t');
+    const [timestamp = ''] = stripeFields(header, 't');
     return (
       missing(header, ['stripe-signature']) ??
       stale(timestamp, now) ??
       mismatch(
-        valuesOf('v1'),
+        stripeFields(header, 'v1'),
         secrets.map((secret) => hmac(secret, `${timestamp}.`, body)),
       )
     );
   },
+  signedAt: (header) => stripeFields(header, 't')[0],
   idOf: (_, event) => stringAt(event, 'id'),
   typeOf: (_, event) => stringAt(event, 'type'),
 };
@@ -124,6 +131,7 @@ const slack: Sender = {
       [header('x-slack-signature')!],
       secrets.map((secret) => `v0=${hmac(secret, `v0:${header('x-slack-request-timestamp')}:`, body)}`),
     ),
+  signedAt: (header) => header('x-slack-request-timestamp'),
   idOf: (_, event) => stringAt(event, 'event_id') ?? stringAt(event, 'trigger_id'),
   typeOf: (_, event) => stringAt(event, 'event', 'type') ?? stringAt(event, 'type'),
 };
@@ -162,15 +170,20 @@ const isRequest = ({ type, event }: Arrival): boolean =>
   type === 'workflow_dispatch' ||
   ['rerequested', 'requested_action'].includes(stringAt(event, 'action') ?? '');
 
-/** A delivery is identified by its id. GitHub does not sign the id, so there the body protects against replays. */
-export function receiptsOf(when: WebhookCondition, arrival: Arrival, bodyDigest: string): Receipts {
+/**
+ * A delivery is identified by its id. GitHub does not sign the id, so there the body protects against replays. `nonce`
+ * stands for a missing id.
+ */
+export function receiptsOf(when: WebhookCondition, arrival: Arrival, bodyDigest: string, nonce: string): Receipts {
   const ofBody = `body-${bodyDigest}`;
-  const ofId = arrival.id === undefined ? ofBody : `id-${digest(arrival.id)}`;
+  const ofId = `id-${digest(arrival.id ?? nonce)}`;
+  // The envelope of a Stripe event counts its pending webhooks, so it changes between deliveries.
+  const content = when.webhook === 'stripe' ? digestOf([arrival.type, valueAt(arrival.event, ['data'])]) : bodyDigest;
   // Senders retry for several days.
-  if (when.webhook !== 'github') return { keys: [ofId], keepMs: 7 * DAY_MS };
+  if (when.webhook !== 'github') return { keys: [ofId], keepMs: 7 * DAY_MS, content };
   const keepMs = 30 * DAY_MS;
-  if (when.same_body === 'start') return { keys: [ofId], keepMs };
+  if (when.same_body === 'start') return { keys: [ofId], keepMs, content };
   // The type is not signed either, so a body that started work under another type remains a duplicate.
-  if (when.same_body === undefined && isRequest(arrival)) return { keys: [ofId], unless: [ofBody], keepMs };
-  return { keys: [ofBody, ofId], keepMs };
+  if (when.same_body === undefined && isRequest(arrival)) return { keys: [ofId], unless: [ofBody], keepMs, content };
+  return { keys: [ofBody, ofId], keepMs, content };
 }

@@ -33,6 +33,14 @@ export interface Receipts {
   /** Keys that also make it a duplicate, but that it does not store. */
   readonly unless?: readonly string[] | undefined;
   readonly keepMs: number;
+  /** A digest of the body. Set if the last of `keys` is an id that the sender chose, and may have used for another body. */
+  readonly content?: string | undefined;
+}
+
+/** Digests of a delivery's body, and of the work that it asks for. */
+export interface Fingerprint {
+  readonly content: string;
+  readonly work: string;
 }
 
 /** The receipt that the removal of a trigger leaves. It outlasts those of the trigger's deliveries. */
@@ -87,6 +95,16 @@ export interface TriggerStore {
   swap(name: string, from: StoredTrigger | undefined, to: StoredTrigger | undefined): Promise<boolean>;
   /** The task in the first of these receipts that exists. */
   receipt(name: string, keys: readonly string[]): Promise<string | undefined>;
+  /**
+   * Reserves an id for the first delivery that has it. Resolves to false if it is reserved for a delivery with both another
+   * body and other work.
+   */
+  claim(name: string, key: string, fingerprint: Fingerprint, keepMs: number): Promise<boolean>;
+  /** Records the last definition of a topic trigger whose queue is to be drained. */
+  retire(trigger: StoredTrigger): Promise<void>;
+  /** Includes a trigger whose change was begun but not stored. */
+  retired(): Promise<readonly StoredTrigger[]>;
+  forgetRetired(trigger: StoredTrigger): Promise<void>;
   /** Counts a delivery towards the limit of the current clock minute, unless it has a receipt. */
   admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission>;
   /**

@@ -28,6 +28,7 @@ import {
   markOfSender,
   sourceOf,
   tryDelivery,
+  within,
 } from './deliver.js';
 import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
 import { identified, pathsRead, tenantOf } from './plan.js';
@@ -76,7 +77,7 @@ export async function storeDelivery(
     return { ...delivered, reason: entry.reason };
   };
   const outcome = OUTCOMES[blocked.obstacle];
-  let key = `delivery ${receipts.keys[0]} ${setAt}`;
+  let key = `delivery ${receipts.keys[0]} ${receipts.content ?? ''} ${setAt}`;
   const earlier = await ports.tasks.find(idOfKey(name, key));
   if (earlier !== undefined) {
     if (!isFinal(earlier.status) || (earlier.status === 'dead' && outcome === 'failed'))
@@ -93,6 +94,7 @@ export async function storeDelivery(
     receipts,
     cause,
     message: incoming.message,
+    retired: incoming.retired,
     ...ownedBy(incoming.tenant),
   };
   const task = {
@@ -145,6 +147,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
     throw InvalidInput('The delivery', 'only its trigger can submit it');
   const trigger = await ports.triggers.find(name);
   if (trigger === undefined || !hasEvents(trigger)) throw TriggerNotFound(name);
+  const retired = stored.retired === true && !(await ports.tasks.find(grant.id))?.deaths;
   const read = eventOf(trigger.spec, stored, message, maxBodyBytes(instance.config));
   const tried: Delivered | Blocked =
     'problem' in read
@@ -155,6 +158,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
           traceparent,
           traceExtras: message.trace_extras,
           isAccepted: true,
+          retired,
         });
   if (!('obstacle' in tried)) return { kind: 'returned', output: JSON.stringify(tried) };
   if (tried.obstacle === 'rate') {
@@ -200,9 +204,10 @@ function readStored(stored: StoredDelivery, maxBytes: number): ReadJson {
 
 /** The id of a message follows the current definition, and its corrected body. */
 function withEvent(spec: EventTrigger, stored: StoredDelivery, event: unknown): Omit<Incoming, 'untrusted'> {
-  if (stored.message === undefined) return { ...stored, event };
-  const arrival = identified(spec, { ...stored, event });
-  return { ...stored, ...arrival, receipts: receiptsOfMessage(spec, arrival) ?? stored.receipts };
+  const { content } = stored.receipts;
+  const arrival = stored.message === undefined ? { ...stored, event } : identified(spec, { ...stored, event });
+  const receipts = (stored.message && receiptsOfMessage(spec, arrival, content)) ?? stored.receipts;
+  return { ...stored, ...arrival, receipts: stored.distinct === true ? within(receipts, content ?? '') : receipts };
 }
 
 /** The mark of a webhook or queue follows the current definition. An event keeps the mark of its publisher. */

@@ -1,5 +1,6 @@
 // Reads the events in the queue of a topic trigger. They are handled one at a time, in order.
 import { hash } from 'node:crypto';
+import { isGarbled } from '../../../base/bus/codec.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { compressionOf, decompress, readMessageBody } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
@@ -10,7 +11,8 @@ import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/un
 import type { Received, Source } from './consumer.js';
 import { type Incoming, traceOf } from './deliver.js';
 import type { TriggerHost } from './ports.js';
-import { causesOf, maxBodyBytes, OF_DELIVERIES } from './rules.js';
+import { causesOf, maxBodyBytes, OF_DELIVERIES, receiptsWithoutId } from './rules.js';
+import type { Receipts } from './store.js';
 
 const RECEIPT_MS = 86_400_000;
 
@@ -18,28 +20,22 @@ export const topicSource = (instance: TriggerHost, queue: string): Source => ({
   queue,
   isForeign: false,
   orderOf: () => '',
-  read: (_, message) => readEvent(instance, message),
+  read: (_, message, token) => readEvent(instance, message, token),
 });
 
-async function readEvent(instance: TriggerHost, message: IncomingMessage): Promise<Received | undefined> {
+async function readEvent(
+  instance: TriggerHost,
+  message: IncomingMessage,
+  token: string,
+): Promise<Received | undefined> {
   // A replayed dead letter has its original key in a header.
   const key = message.exchange === '' ? message.headers['x-muster-key'] : message.routingKey;
   const type = String(key).replace(/^event\./, '');
   if (OF_DELIVERIES.includes(type)) return undefined;
   const maxBytes = maxBodyBytes(instance.config);
   const read = readMessageBody(message, maxBytes);
-  // Each publication of a row of the outbox has its own time and number, but the id in its body stays the same.
-  const given: unknown = message.appId === 'muster' && 'value' in read ? Object(read.value).id : undefined;
-  const id =
-    given !== undefined && given === message.messageId
-      ? digestOf([type, message.messageId])
-      : digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
-  const about = {
-    id,
-    type,
-    receipts: { keys: [id], keepMs: RECEIPT_MS },
-    ...traceOf(message),
-  } as const;
+  const receipts = receiptsOfEvent(message, type, 'value' in read ? read.value : undefined) ?? receiptsWithoutId(token);
+  const about = { id: receipts.keys[0], type, receipts, ...traceOf(message) };
   if ('value' in read) return { ...about, event: read.value, ...(await originOf(instance, type, read.value)) };
   const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });
   return {
@@ -50,6 +46,17 @@ async function readEvent(instance: TriggerHost, message: IncomingMessage): Promi
     untrusted: untrustedFrom(`topic:${type}`),
     problem: 'its body cannot be read as JSON',
   };
+}
+
+/** undefined: it has no id. */
+function receiptsOfEvent(message: IncomingMessage, type: string, event: unknown): Receipts | undefined {
+  const { messageId, headers, appId, body } = message;
+  const { id, data } = Object(event);
+  // Each publication of a row of the outbox has its own time and number, but the id in its body stays the same.
+  if (appId === 'muster' && id !== undefined && id === messageId)
+    return { keys: [digestOf([type, messageId])], keepMs: RECEIPT_MS, content: digestOf(data) };
+  if ((!messageId || isGarbled(messageId)) && headers[EVENT_NUMBER] === undefined) return undefined;
+  return { keys: [digestOf([type, messageId, headers[EVENT_NUMBER], hash('sha256', body)])], keepMs: RECEIPT_MS };
 }
 
 /** A published event names the root of its publisher, and carries its mark. Muster's own events name their task. */

@@ -41,7 +41,7 @@ export async function receiveWebhook(
   if (trigger === undefined || !hasEvents(trigger) || !('webhook' in trigger.spec.when)) throw HookNotFound(name);
   const { when } = trigger.spec;
   const { header, traceparent, traceExtras } = webhook;
-  const { idOf, typeOf } = SENDERS[when.webhook];
+  const { idOf, typeOf, signedAt } = SENDERS[when.webhook];
   const read = await readEvent(instance, name, when, webhook);
   if ('error' in read) {
     const about = { id: idOf(header, undefined), type: typeOf(header, undefined) };
@@ -50,9 +50,10 @@ export async function receiveWebhook(
   }
   const { event, bodyDigest } = read;
   const arrival = { id: idOf(header, event), type: typeOf(header, event), event };
+  const nonce = `${bodyDigest} ${signedAt?.(header) ?? instance.ports.names.name(20)}`;
   const incoming = {
     ...arrival,
-    receipts: receiptsOf(when, arrival, bodyDigest),
+    receipts: receiptsOf(when, arrival, bodyDigest, nonce),
     untrusted: markOfSender(trigger.spec),
     traceparent,
     traceExtras,

@@ -127,6 +127,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'triggerActivity',
     'triggerLog',
     'triggerReports',
+    'retiredTriggers',
     'triggerReceipt',
     'triggerRate',
     'notifications',

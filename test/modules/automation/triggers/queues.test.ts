@@ -7,6 +7,7 @@ import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import type { EventTrigger } from '../../../../src/modules/automation/triggers/contract.js';
 import { QueueReader } from '../../../../src/modules/automation/triggers/queue-reader.js';
+import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { caseCount } from '../../../support/seeds.js';
 
 const QUEUE = 'orders';
@@ -58,9 +59,45 @@ describe('with its queue', () => {
   it('deduplicates by message_id, and never by the body', async () => {
     expect(await set()).not.toHaveProperty('problem');
     for (const messageId of [undefined, undefined, '', '', 'm1', 'm1', 'm2']) await publish({ n: 1 }, { messageId });
-    await publish({ n: 2 }, { messageId: 'm2' });
     expect(await inputs()).toEqual(Array(6).fill({ n: 1 }));
     expect(await ports().bus.inspect(QUEUE)).toMatchObject({ messages: 0 });
+  });
+
+  it('keeps another body under a known id, and runs it once an operator calls it distinct', async () => {
+    for (const n of [1, 2, 2, 1]) await publish({ n }, { messageId: 'm' });
+    await set();
+    expect(await inputs()).toEqual([{ n: 1 }]);
+    const [letter, ...others] = await deadLetters();
+    expect([letter!.parameters, others]).toMatchObject([{ event: { n: 2 } }, []]);
+    const letters = await DeadLetters.of(w.client.instance);
+    const edited = { ...(letter!.parameters as object), distinct: true };
+    await w.until(letters.edit(await w.until(letters.show(letter!.id)), edited));
+    await w.until(w.client.deadLetters.replay({ capability: 'muster-trigger' }));
+    expect(await inputs()).toEqual([{ n: 2 }, { n: 1 }]);
+  });
+
+  it('recognizes a redelivery with another envelope, or after a change of the trigger', async () => {
+    await set({ task: { parameters: '${event.message}' } });
+    for (const sent of [1, 2]) await publish({ sent, message: { n: 1 } }, { messageId: 'm' });
+    await started();
+    await set({ task: { parameters: { whole: '${event}' } } });
+    await publish({ sent: 1, message: { n: 1 } }, { messageId: 'm' });
+    expect([await inputs(), await deadLetters()]).toEqual([[{ n: 1 }], []]);
+  });
+
+  it('keeps each unreadable body that has the same id', async () => {
+    await set();
+    for (const text of ['<a/>', '<b/>']) await publish(Buffer.from(text), { messageId: 'm' });
+    expect(await deadLetters()).toHaveLength(2);
+  });
+
+  it.each([
+    [undefined, 1],
+    ['drop', 0],
+  ])('with unmatched %s, leaves %i dead letters of a message that fails its filter', async (unmatched, count) => {
+    await set({ when: { match: { kind: 'order' }, ...(unmatched && { unmatched }) } });
+    await publish({ kind: 'refund' });
+    expect([await started(), (await deadLetters()).length]).toEqual([[], count]);
   });
 
   it('takes a binary message_id, which the client cannot decode, for no id', async () => {

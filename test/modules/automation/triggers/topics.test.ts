@@ -1,4 +1,5 @@
 // Topic triggers, in memory.
+import { subscriptionQueue } from '../../../../src/base/bus/topology.js';
 import { untrustedFrom } from '../../../../src/core/queue/tasks/untrusted/contract.js';
 import { agent, type Client, capability, connect } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
@@ -83,5 +84,40 @@ it('delays events above the rate limit, and loses none', async () => {
   expect((await triggers.get('a'))?.fired).toBe(2);
   await manual.advance(120_000);
   expect((await triggers.get('a'))?.fired).toBe(5);
+  await manual.close();
+});
+
+it('takes equal events for duplicates only if they have the same id', async () => {
+  await client.triggers.set({ name: 'a', when: { topic: 'door' }, task: { capability: 'work' } });
+  const event = { exchange: 'muster.event', routingKey: 'event.door', body: Buffer.from('{"open":true}') };
+  for (const messageId of [undefined, undefined, 'm', 'm'])
+    await client.instance.ports.bus.publish({ ...event, messageId });
+  expect((await deliveries('a', 4)).map(({ outcome }) => outcome)).toEqual([
+    'started',
+    'started',
+    'started',
+    'duplicate',
+  ]);
+});
+
+it.each(['changed', 'removed'])('keeps the matching backlog of a %s trigger for a replay', async (how) => {
+  const manual = await ManualWorld.open();
+  const { triggers, deadLetters, instance } = manual.client;
+  const task = { capability: 'work' };
+  const when = { topic: 'old', match: '${event.data.ok}' };
+  await manual.until(triggers.set({ name: 'a', when, task, most_per_minute: 1 }));
+  const { queue } = (await instance.ports.triggers.find('a'))!;
+  for (let n = 0; n < 30; n++) await manual.until(manual.client.publish('old', { ok: n % 2 === 0 }));
+  await manual.advance(1000);
+  const change = () => manual.until(triggers.set({ name: 'a', when: { topic: 'new' }, task }));
+  await (how === 'changed' ? change() : manual.until(triggers.remove('a')));
+  await manual.until(manual.client.publish('old', { ok: true }));
+  await manual.advance(20_000);
+  expect((await manual.until(deadLetters.list({}))).items).toHaveLength(14);
+  expect(await instance.ports.bus.inspect(subscriptionQueue('muster', `trigger.a.${queue}`))).toBeUndefined();
+  await change();
+  await manual.until(deadLetters.replay({ capability: 'muster-trigger' }));
+  await manual.advance(5000);
+  expect(await manual.client.tasks(task)).toHaveLength(15);
   await manual.close();
 });

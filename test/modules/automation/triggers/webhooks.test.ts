@@ -129,7 +129,7 @@ it.each([
   const { name, post } = await hook({ when });
   const { task } = (await post(signed(1))).body;
   await client.triggers.set({ name, when, task: { capability: 'other' } });
-  expect((await post(signed(2))).body).toEqual({ outcome: 'duplicate', task });
+  expect((await post(signed(1))).body).toEqual({ outcome: 'duplicate', task });
 });
 
 it("reads GitHub's forms, and does not let the unsigned content type change what a body means", async () => {
@@ -436,4 +436,21 @@ describe('a compressed webhook', () => {
   it('is refused if it decompresses beyond the limit', async () => {
     expect(await postCompressed((await hook()).name, `"${'a'.repeat(26 * 2 ** 20)}"`)).toBe(413);
   });
+});
+
+it('keeps another body under a known id as a dead letter, but not a retry of Stripe', async () => {
+  const shop = await hook({ when: STANDARD });
+  const statuses = [];
+  for (const n of [1, 1, 2]) statuses.push((await shop.post(standard({ n }, { id: 'same' }))).status);
+  expect(statuses.at(-1)).toBe(422);
+  expect((await shop.log()).map(({ outcome }) => outcome)).toEqual(['failed', 'duplicate', 'started']);
+  const stripe = await hook({ when: { ...STANDARD, webhook: 'stripe' } });
+  for (const pending_webhooks of [2, 1]) await stripe.post(fromStripe({ id: 'evt', data: {}, pending_webhooks }));
+  expect((await stripe.log()).map(({ outcome }) => outcome)).toEqual(['duplicate', 'started']);
+});
+
+it('starts work for each of two equal webhooks without an id', async () => {
+  const { post: send, tasks } = await hook({ when: { ...GITHUB, webhook: 'gitlab' } });
+  for (let n = 0; n < 2; n++) await send({ body: '{}', headers: { 'x-gitlab-token': SECRET } });
+  expect(await tasks()).toHaveLength(2);
 });

@@ -29,7 +29,7 @@ const REDIS = {
   onlyIdsDigestsAndCounts: words(
     'orderCounter stopping pickList spare probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
-    'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports notified outputPosition',
+    'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports retiredTriggers notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
     'relays relayQuestions relayAnswer erasedEvents replies',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',

@@ -29,6 +29,7 @@ export function registerTriggers(program: Command): void {
         .option('--queue <name>', "fire on the messages in another application's existing queue")
         .option('--id <template>', 'with --queue: the id that identifies duplicates (default: the message_id)')
         .option('--match <filter>', 'JSON with paths and their values, or a condition with templates')
+        .option('--unmatched <action>', 'with --queue and --match: dead_letter (default) or drop the other messages')
         .option('--send <json>', 'send to a running workflow of --capability instead of starting one')
         .option('--most-per-minute <count>', 'the rate limit of a webhook, topic or queue (default: 600)')
         .option('--url <url>', 'a URL that managers poll; any status outside 200 to 299 is a failure')

@@ -28,7 +28,7 @@ const KINDS = {
   failing: ['percent', 'within', 'atLeast'],
   webhook: ['secretEnv', 'type', 'match', 'sameBody'],
   topic: ['match'],
-  queue: ['match', 'id'],
+  queue: ['match', 'id', 'unmatched'],
 } as const;
 
 export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<number> {
@@ -101,6 +101,7 @@ function readWhen(options: Options): object {
     at_least: count(options, 'atLeast'),
     secret_env: secrets?.length === 1 ? secrets[0] : secrets,
     id: options.id,
+    unmatched: options.unmatched,
     types: options.type,
     same_body: options.sameBody,
     match: match?.trimStart().startsWith('{') ? parseJson(match, '--match') : match,
