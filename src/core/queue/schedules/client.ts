@@ -26,7 +26,7 @@ import {
   validateSchedule,
 } from './prepare.js';
 import { momentAfter, momentsAfter } from './recurrence.js';
-import { recurrenceOf } from './rules.js';
+import { countBetween, holdingStep, recurrenceOf } from './rules.js';
 import { announceFired } from './scheduler.js';
 import type { StoredSchedule } from './store.js';
 
@@ -47,7 +47,7 @@ export class Schedules {
 
   /**
    * Stores a schedule. Managers submit a task at each occurrence. Rejects with INVALID_INPUT, or with SCHEDULE_EXISTS
-   * unless `replace` is set. A replaced schedule keeps its counters and its paused state. It also keeps its next
+   * unless `replace` is set. A replaced schedule keeps its counters, due occurrences and paused state. It also keeps its next
    * occurrence if the interval or cron expression is unchanged, so a program can add its schedules at every start. Its
    * tasks belong to the tenant of the handler that adds it, unless they name one.
    */
@@ -66,7 +66,9 @@ export class Schedules {
     if (before !== undefined && digestOf(before.spec) === digestOf(checked.spec)) return toSchedule(before);
     // If the schedule fires between these two calls, its time is set back. The task id exists, so no duplicate is
     // created.
-    const times = before === undefined ? checked : timesAfter(before, checked);
+    const isRetimed = before !== undefined && recurrenceDigest(before.spec) !== recurrenceDigest(checked.spec);
+    if (isRetimed) await this.#holdDue(name);
+    const times = before === undefined || isRetimed ? checked : timesAfter(before, checked);
     if ((await schedules.put(checked.spec, times, before !== undefined)) === 'exists') {
       // It was added concurrently, possibly by another tenant.
       if (replace) return this.add(spec, options);
@@ -106,6 +108,7 @@ export class Schedules {
   /** Stops submitting tasks until the schedule is resumed. Rejects with SCHEDULE_NOT_FOUND. */
   async pause(name: string): Promise<Schedule> {
     name = await this.#storedName(name);
+    await this.#holdDue(name);
     if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.paused', { schedule: name });
     await this.#journal?.('schedule.pause', name);
@@ -117,6 +120,7 @@ export class Schedules {
     name = await this.#storedName(name);
     const { schedules } = this.#instance.ports;
     const { spec, anchorAt } = await this.#found(name);
+    await this.#holdDue(name);
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
     if (!(await schedules.resume(name, nextAt))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.resumed', { schedule: name });
@@ -171,6 +175,20 @@ export class Schedules {
     await this.#journal?.('schedule.remove', name);
   }
 
+  /** Call before the next occurrence is replaced, so that those which are due by then still run. */
+  async #holdDue(name: string): Promise<void> {
+    const { schedules } = this.#instance.ports;
+    for (;;) {
+      const [found, now] = await Promise.all([this.#found(name), schedules.now()]);
+      if (found.nextAt === undefined || found.nextAt > now) return;
+      const { step, moments } = holdingStep(found, found.nextAt, now);
+      const recurrence = recurrenceOf(found.spec, found.anchorAt);
+      const nextAt = momentAfter(recurrence, now);
+      const surplus = countBetween(recurrence, step.nextAt ?? now, nextAt ?? now);
+      if ((await schedules.skip({ ...step, nextAt, skipped: step.skipped + surplus }, moments)) !== 'stale') return;
+    }
+  }
+
   async #storedName(name: string): Promise<string> {
     const { ports } = this.#instance;
     const find = async (schedule: string) =>
@@ -206,10 +224,10 @@ export function nextMoments(stored: StoredSchedule, now: number, count: number):
   return momentsAfter(recurrenceOf(stored.spec, stored.anchorAt), from, count).map((ms) => new Date(ms).toISOString());
 }
 
-/** The timing of a replaced schedule, which restarts only if the recurrence changed. */
+const recurrenceDigest = ({ cron, every_ms, time_zone }: ScheduleSpec) => digestOf([cron, every_ms, time_zone]);
+
+/** The timing of a replaced schedule whose recurrence is unchanged. */
 function timesAfter(before: StoredSchedule, { spec, anchorAt, nextAt }: ReturnType<typeof validateSchedule>) {
-  const recurrence = ({ cron, every_ms, time_zone }: ScheduleSpec) => digestOf([cron, every_ms, time_zone]);
-  if (recurrence(before.spec) !== recurrence(spec)) return { anchorAt, nextAt };
   return {
     anchorAt: before.anchorAt,
     nextAt: before.nextAt ?? momentAfter(recurrenceOf(spec, before.anchorAt), anchorAt) ?? nextAt,

@@ -24,7 +24,7 @@ export const overlap = z.enum(['skip', 'allow', 'cancel_previous', 'queue']).met
 });
 export const catchUp = z.enum(['none', 'last', 'all']).meta({
   description:
-    'Which occurrences to run that were missed while no manager was running: none, last (default), or all, up to the newest catch_up_limit.',
+    'Which occurrences to run that were missed while no manager was running: none, last (default), or all. They run one at a time, unless overlap is allow or cancel_previous.',
 });
 
 /** What a schedule submits each time. */
@@ -67,7 +67,7 @@ export const scheduleSpec = z.strictObject({
     .min(1)
     .max(MAX_CATCH_UP)
     .optional()
-    .meta({ description: 'The maximum number of occurrences to run with catch_up all. Default 10.' }),
+    .meta({ description: 'With catch_up all: runs only this many of the newest missed occurrences. Default: no limit.' }),
   jitter_ms: z.int().min(1).max(86_400_000).optional().meta({
     description: 'Delays each task by a random time of up to this many ms, to spread out schedules that fire together.',
   }),
@@ -88,14 +88,14 @@ export const schedule = z.strictObject({
   queued_at: z
     .string()
     .optional()
-    .meta({ description: 'The occurrence that is waiting for the previous task to finish (overlap queue).' }),
+    .meta({ description: 'The oldest occurrence that waits for the previous task to finish, or for room under a cap.' }),
   /** The last occurrence that submitted a task. */
   last_at: z.string().optional(),
   /** The id of that task. */
   last_task: z.string().optional(),
   fired: z.int().meta({ description: 'The number of tasks submitted.' }),
   skipped: z.int().meta({
-    description: 'The number of occurrences skipped by the overlap or catch-up policy, or at a full order key.',
+    description: 'The number of occurrences skipped by the overlap or catch-up policy.',
   }),
   /** When it was added. */
   created_at: z.string(),

@@ -63,7 +63,7 @@ export function scheduleDigest(name: string, moment: number): string {
 export function toSchedule(stored: StoredSchedule): Schedule {
   const times = {
     next_at: stored.nextAt,
-    queued_at: stored.queuedAt,
+    queued_at: stored.held[0],
     last_at: stored.lastAt,
     created_at: stored.createdAt,
     updated_at: stored.updatedAt,

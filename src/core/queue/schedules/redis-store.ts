@@ -85,8 +85,8 @@ export class RedisScheduleStore implements ScheduleStore {
     await this.#run('track', [name, id]);
   }
 
-  async skip(step: ScheduleStep): Promise<'skipped' | 'stale'> {
-    const [outcome] = (await this.#run('fire', stepArguments(step))) as string[];
+  async skip(step: Omit<ScheduleStep, 'moment'>, held: readonly number[] = []): Promise<'skipped' | 'stale'> {
+    const [outcome] = (await this.#run('fire', stepArguments(step, held.join(' ')))) as string[];
     return outcome as 'skipped' | 'stale';
   }
 
@@ -98,7 +98,7 @@ export class RedisScheduleStore implements ScheduleStore {
     budget?: BudgetTerms,
   ): Promise<FireAnswer> {
     const reply = (await this.#run('fire', [
-      ...stepArguments(step),
+      ...stepArguments(step, step.moment),
       budget === undefined ? '' : JSON.stringify(budget),
       WATERMARK_PERCENT,
       ...acceptedTask(task, context, digest),
@@ -146,8 +146,8 @@ export class RedisScheduleStore implements ScheduleStore {
   }
 }
 
-function stepArguments(step: ScheduleStep): Argument[] {
-  const { name, revision, kind, decidedOn, moment, nextAt, skipped, overlap, busy } = step;
+function stepArguments(step: Omit<ScheduleStep, 'moment'>, moment: Argument): Argument[] {
+  const { name, revision, kind, decidedOn, nextAt, skipped, overlap, busy } = step;
   return [name, revision, kind, decidedOn ?? '', moment, nextAt ?? '', skipped, overlap, busy ?? ''];
 }
 
@@ -163,7 +163,7 @@ function toSchedule(hash: Hash): StoredSchedule {
     updatedAt: stored.updated_at!,
     paused: stored.paused === true,
     nextAt: stored.next_at,
-    queuedAt: stored.queued_at,
+    held: [stored.queued_at ?? [], stored.queued_later?.split(' ').map(Number) ?? []].flat(),
     lastAt: stored.last_at,
     lastTask: stored.last_task,
     earlierTasks: stored.earlier_tasks?.split(' '),

@@ -15,6 +15,7 @@ if change == 'remove' then
   redis.call('ZREM', KEY.schedules, name)
   return 1
 end
+hold_if_due(key, now)
 redis.call('HINCRBY', key, SCHEDULE.revision, 1)
 redis.call('HSET', key, SCHEDULE.updated_at, now)
 redis.call('HDEL', key, SCHEDULE.next_at)

@@ -2,8 +2,34 @@
 
 -- @include core/queue/tasks/redis/lua/common
 
--- How often a manager checks whether the task that blocks a queued occurrence has ended.
+-- How often a manager checks whether a held occurrence can fire.
 local RECHECK_MS = 1000
+
+-- The occurrences that were due and could not fire yet, oldest first.
+local function held_of(key)
+  local stored = HMGET(key, SCHEDULE.queued_at, SCHEDULE.queued_later)
+  local held = {}
+  for moment in string.gmatch((stored.queued_at or '') .. ' ' .. (stored.queued_later or ''), '%S+') do
+    held[#held + 1] = moment
+  end
+  return held
+end
+
+local function set_held(key, held)
+  redis.call('HDEL', key, SCHEDULE.queued_at, SCHEDULE.queued_later)
+  if held[1] then redis.call('HSET', key, SCHEDULE.queued_at, held[1]) end
+  if held[2] then redis.call('HSET', key, SCHEDULE.queued_later, table.concat(held, ' ', 2)) end
+end
+
+-- Call before the next occurrence is replaced or removed. The client has applied the catch-up policy, but an occurrence
+-- may have become due since.
+local function hold_if_due(key, at)
+  local next_at = redis.call('HGET', key, SCHEDULE.next_at)
+  if not next_at or tonumber(next_at) > at then return end
+  local held = held_of(key)
+  held[#held + 1] = next_at
+  set_held(key, held)
+end
 
 -- Records when a manager should next check the schedule. `queued` defers the check of a queued occurrence, which is
 -- otherwise due immediately.

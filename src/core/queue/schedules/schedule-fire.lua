@@ -1,11 +1,13 @@
 -- Atomically stores the task of an occurrence and advances the schedule. Without a task, only advances the schedule.
 --
+-- Invariant: the schedule passes an occurrence only if that has a task, is held, or is counted as skipped.
+--
 -- ARGV[4..]; '' for an absent value:
 --   name
 --   revision
---   kind: "due" | "queued": an occurrence that waited | "by_hand"
+--   kind: "due" | "queued": the oldest held occurrence | "by_hand"
 --   decided_on: the stored occurrence on which the caller based this step
---   moment: the occurrence of the task
+--   moment: the occurrence of the task. Without a task: the occurrences to hold, separated by spaces
 --   next_at: the following occurrence
 --   skipped: number of skipped occurrences
 --   overlap: the policy if an earlier tree is unfinished: "skip" | "allow" | "cancel_previous" | "queue"
@@ -16,9 +18,9 @@
 -- Reply:
 --   {"fired", "ready" | "waits"}
 --   {"fired_before"}
---   {"order_full"}
+--   {"order_full"}: its order key is full, and the occurrence is held
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
---   {"capped", name, maximum}: a cap has refused the task, and the occurrence is skipped
+--   {"capped", name, maximum}: a cap has refused the task, and the occurrence is held
 --   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
@@ -38,18 +40,19 @@ local schedule = HMGET(
   SCHEDULE.revision,
   SCHEDULE.paused,
   SCHEDULE.next_at,
-  SCHEDULE.queued_at,
   SCHEDULE.last_task,
   SCHEDULE.earlier_tasks
 )
 if schedule.revision ~= revision then return { 'stale' } end
+local held = held_of(key)
 if kind ~= 'by_hand' then
-  local expected = kind == 'due' and schedule.next_at or kind == 'queued' and schedule.queued_at
-  if schedule.paused == '1' or expected ~= decided_on or tonumber(moment) > now then return { 'stale' } end
+  local expected = kind == 'due' and schedule.next_at or kind == 'queued' and held[1]
+  if schedule.paused == '1' or expected ~= decided_on or tonumber(decided_on) > now then return { 'stale' } end
+  if id and tonumber(moment) > now then return { 'stale' } end
 end
 
--- `queued` is an occurrence to put in the queue.
-local function advance(skips, queued)
+-- `moments`: the occurrences to hold.
+local function advance(skips, moments)
   if kind == 'due' then
     if next_at == '' then
       redis.call('HDEL', key, SCHEDULE.next_at)
@@ -57,20 +60,34 @@ local function advance(skips, queued)
       redis.call('HSET', key, SCHEDULE.next_at, next_at)
     end
   elseif kind == 'queued' then
-    redis.call('HDEL', key, SCHEDULE.queued_at)
+    table.remove(held, 1)
   end
-  if queued then redis.call('HSET', key, SCHEDULE.queued_at, queued) end
+  for one in string.gmatch(moments or '', '%S+') do
+    held[#held + 1] = one
+  end
+  set_held(key, held)
   if skips > 0 then redis.call('HINCRBY', key, SCHEDULE.skipped, skips) end
   schedule_check(name)
 end
 
 skipped = tonumber(skipped)
 if not id then
-  advance(skipped)
+  advance(skipped, moment)
   return { 'skipped', '' }
 end
 
 local last_task = schedule.last_task
+if kind == 'due' and held[1] then
+  -- A held occurrence counts as an unfinished task.
+  if overlap == 'allow' then
+    advance(skipped, moment)
+    return { 'queued', last_task or '' }
+  elseif overlap ~= 'cancel_previous' then
+    advance(skipped + 1)
+    return { 'skipped', last_task or '' }
+  end
+  skipped, held = skipped + #held, {}
+end
 local is_exclusive = kind ~= 'by_hand' and overlap ~= 'allow'
 if is_exclusive then
   local by = busy ~= '' and busy
@@ -82,12 +99,7 @@ if is_exclusive then
     schedule_check(name, now + RECHECK_MS)
     return { 'waits', by }
   end
-  if overlap == 'queue' and (by or schedule.queued_at) and kind == 'due' then
-    -- Only one occurrence is queued. Later ones are skipped while it waits.
-    if schedule.queued_at then
-      advance(skipped + 1)
-      return { 'skipped', by or last_task or '' }
-    end
+  if by and overlap == 'queue' then
     advance(skipped, moment)
     return { 'queued', by }
   end
@@ -113,7 +125,8 @@ if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
 end
 if outcome[1] == 'full' then return outcome end
 if outcome[1] == 'order_full' or outcome[1] == 'capped' then
-  advance(kind == 'by_hand' and skipped or skipped + 1)
+  if kind == 'due' then advance(skipped, moment) end
+  if kind ~= 'by_hand' then schedule_check(name, now + RECHECK_MS) end
   return outcome
 end
 -- A task with this id exists, from a client or an earlier schedule of the same name. An occurrence never gets a second

@@ -13,7 +13,7 @@ import type { Limits } from '../tasks/prepare.js';
 import type { TaskBackup } from '../tasks/recovery/backup.js';
 import type { NewTask } from '../tasks/store-types.js';
 import { prepareScheduled, scheduleDigest, scheduledBudget } from './prepare.js';
-import { decideSchedule, scheduledTaskId, tasksOf } from './rules.js';
+import { decideSchedule, holdingStep, MAX_HELD, mustCatchUp, scheduledTaskId, tasksOf } from './rules.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './store.js';
 import { ScheduledTrees } from './trees.js';
 
@@ -68,17 +68,28 @@ class Scheduler {
   }
 
   async #serve(found: StoredSchedule, now: number): Promise<void> {
-    if (found.queuedAt !== undefined) {
-      await this.#fire(found, stepOf(found, { kind: 'queued', decidedOn: found.queuedAt, moment: found.queuedAt }));
+    const { schedules } = this.#deps;
+    let held = found.held.length;
+    for (const moment of found.held.slice(0, MAX_STEPS)) {
+      const outcome = await this.#fire(found, stepOf(found, { kind: 'queued', decidedOn: moment, moment }));
+      if (outcome !== 'fired' && outcome !== 'fired_before') break;
+      held -= 1;
     }
-    let nextAt = found.nextAt;
+    let { nextAt } = found;
+    if (nextAt === undefined || nextAt > now) return;
+    if (held >= MAX_HELD) return schedules.postpone(found.spec.name, INTERVAL_MS);
+    if (mustCatchUp(found, nextAt, now)) {
+      const { step, moments } = holdingStep(found, nextAt, now);
+      if ((await schedules.skip(step, moments)) !== 'stale') this.#announceSkipped(step.name, 'missed', step.skipped);
+      return;
+    }
     for (let steps = 0; nextAt !== undefined && nextAt <= now && steps < MAX_STEPS; steps++) {
       const { spec, anchorAt } = found;
       const turn = decideSchedule(spec, anchorAt, nextAt, now);
       const after = turn.nextAt === undefined ? {} : { nextAt: turn.nextAt };
       const about = { kind: 'due', decidedOn: nextAt, skipped: turn.skipped, ...after } as const;
       if (turn.moment === undefined) {
-        if ((await this.#deps.schedules.skip(stepOf(found, { ...about, moment: now }))) === 'stale') return;
+        if ((await schedules.skip(stepOf(found, { ...about, moment: now }))) === 'stale') return;
       } else if ((await this.#fire(found, stepOf(found, { ...about, moment: turn.moment }))) === 'stale') {
         return;
       }
@@ -113,12 +124,10 @@ class Scheduler {
     if (answer.outcome === 'fired' && backup !== undefined)
       inBackground(emitter, LOOP, backup.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, false));
     if (answer.outcome === 'skipped') this.#announceSkipped(spec.name, 'overlap', 1);
-    if (answer.outcome === 'order_full' || answer.outcome === 'capped')
-      this.#announceSkipped(spec.name, answer.outcome, 1);
     return answer.outcome;
   }
 
-  #announceSkipped(schedule: string, reason: 'missed' | 'overlap' | 'order_full' | 'capped', moments: number): void {
+  #announceSkipped(schedule: string, reason: 'missed' | 'overlap', moments: number): void {
     if (moments > 0) this.#deps.emitter.emit('schedule.skipped', { schedule, reason, moments });
   }
 }

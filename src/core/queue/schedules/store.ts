@@ -16,8 +16,8 @@ export interface StoredSchedule {
   readonly paused: boolean;
   /** The next occurrence in ms. undefined if the schedule is paused or has no further occurrence. */
   readonly nextAt?: number;
-  /** The occurrence that waits for the previous task to end (overlap 'queue'). */
-  readonly queuedAt?: number;
+  /** The occurrences that wait for an earlier task to end, or for room under a cap or an order key. Oldest first. */
+  readonly held: readonly number[];
   readonly lastAt?: number;
   readonly lastTask?: string;
   /** Other tasks whose trees may be unfinished. Cleared when an occurrence passes the overlap policy. */
@@ -30,9 +30,9 @@ export interface StoredSchedule {
 export interface ScheduleStep {
   readonly name: string;
   readonly revision: number;
-  /** due: the next occurrence has arrived. queued: retry the queued occurrence. by_hand: a manual run. */
+  /** due: the next occurrence has arrived. queued: retry the oldest held occurrence. by_hand: a manual run. */
   readonly kind: 'due' | 'queued' | 'by_hand';
-  /** The nextAt or queuedAt on which this step is based. If another manager has changed it, the step is stale. */
+  /** The next or held occurrence on which this step is based. If another manager has changed it, the step is stale. */
   readonly decidedOn?: number;
   /** The overlap rule of the schedule at this revision. */
   readonly overlap: NonNullable<ScheduleSpec['overlap']>;
@@ -50,7 +50,7 @@ export type FireAnswer =
   | { readonly outcome: 'fired'; readonly ready?: ReadyTask }
   /** The occurrence already has a task, or another task has its id. Nothing was submitted. */
   | { readonly outcome: 'fired_before' }
-  /** The order key of the task has too many unfinished tasks. The occurrence is skipped. */
+  /** The order key of the task has too many unfinished tasks. The occurrence is held. */
   | { readonly outcome: 'order_full' }
   | Capped
   /**
@@ -67,8 +67,8 @@ export type FireAnswer =
  */
 export interface ScheduleStore {
   /**
-   * Stores a schedule. `nextAt` is computed from `anchorAt`. A replaced schedule keeps its counters, last task and
-   * paused state.
+   * Stores a schedule. `nextAt` is computed from `anchorAt`. A replaced schedule keeps its counters, last task, held
+   * occurrences and paused state.
    */
   put(
     spec: ScheduleSpec,
@@ -89,8 +89,8 @@ export interface ScheduleStore {
   postpone(name: string, ms: number): Promise<void>;
   /** Adds the root of a replayed task to `earlierTasks`. No effect if the schedule does not exist. */
   track(name: string, id: string): Promise<void>;
-  /** Skips occurrences without submitting a task. */
-  skip(step: ScheduleStep): Promise<'skipped' | 'stale'>;
+  /** Advances the schedule without submitting a task. `held`: the occurrences that it passes and does not skip. */
+  skip(step: Omit<ScheduleStep, 'moment'>, held?: readonly number[]): Promise<'skipped' | 'stale'>;
   /**
    * Atomically submits the task of an occurrence and advances the schedule, so that concurrent managers create only one
    * task. `digest` is as in TaskStore.submit. `budget` is opened in the same step, and only if the task is stored.

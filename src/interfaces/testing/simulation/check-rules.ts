@@ -119,4 +119,4 @@ export class RuleChecker {
   }
 }
 
-const count = ({ fired, skipped, queued }: Scheduled): number => fired + skipped + (queued ? 1 : 0);
+const count = ({ fired, skipped, queued }: Scheduled): number => fired + skipped + queued;

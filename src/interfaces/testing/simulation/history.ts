@@ -52,7 +52,7 @@ export type Entry =
       /** Its counters, and whether a due task waits for the one before it. */
       readonly fired: number;
       readonly skipped: number;
-      readonly queued: boolean;
+      readonly queued: number;
     })
   /** A process got or renewed the right to probe a circuit breaker ('probe'), and ended the probe ('probed'). */
   | (BaseEntry & {

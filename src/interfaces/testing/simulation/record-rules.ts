@@ -59,7 +59,7 @@ function settlements(args: readonly string[], replies: readonly Reply[]): Unsign
 }
 
 function scheduleSeen(data: StoredData, name: string, outcome: string): Unsigned<EntryOf<'scheduled'>> {
-  const { spec, next_at: nextAt, queued_at, fired = 0, skipped = 0 } = data.fields(SCHEDULE, data.keys.schedule(name));
+  const { spec, next_at: nextAt, queued_at, queued_later, fired = 0, skipped = 0 } = data.fields(SCHEDULE, data.keys.schedule(name));
   const everyMs = (spec as ScheduleSpec | undefined)?.every_ms;
   return {
     what: 'scheduled',
@@ -67,7 +67,7 @@ function scheduleSeen(data: StoredData, name: string, outcome: string): Unsigned
     outcome,
     fired,
     skipped,
-    queued: queued_at !== undefined,
+    queued: (queued_at === undefined ? 0 : 1) + (queued_later?.split(' ').length ?? 0),
     ...(everyMs !== undefined && { everyMs }),
     ...(nextAt !== undefined && { nextAt }),
   };

@@ -50,7 +50,7 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
   const fire = async (id: string, over: Partial<ScheduleStep> = {}, by = world.schedules) =>
     by.fire(await step(over), aTask(id), aContext({ owner: '', root: id }), 'd');
   const queued = async () => {
-    const { queuedAt } = await found();
+    const [queuedAt] = (await found()).held;
     return { kind: 'queued', decidedOn: queuedAt!, moment: queuedAt! } as const;
   };
 
@@ -59,7 +59,7 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
     const fireOrdered = async (id: string, over: Partial<ScheduleStep> = {}) =>
       world.schedules.fire(await step(over), aTask(id, ordered), aContext({ owner: '', root: id }), 'd');
 
-    it('queues its task behind the others, and skips an occurrence while the key is full', async () => {
+    it('queues its task behind the others, and holds an occurrence while the key is full', async () => {
       await put({ overlap: 'allow' });
       const keys = Array.from({ length: 500 }, (_, n) => `t${n}`);
       for (let n = 0; n < MAX_PER_ORDER_KEY / 500; n++)
@@ -67,10 +67,10 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
       world.pass(EVERY);
       expect(await fireOrdered('by-hand', { kind: 'by_hand' })).toEqual({ outcome: 'order_full' });
       expect(await fireOrdered('first')).toEqual({ outcome: 'order_full' });
-      expect(await found()).toMatchObject({ fired: 0, skipped: 1, nextAt: start + 2 * EVERY });
+      expect(await found()).toMatchObject({ fired: 0, skipped: 0, held: [start + EVERY] });
       await stage.run('r0.t0');
       world.pass(EVERY);
-      expect(await fireOrdered('second')).toEqual({ outcome: 'fired' });
+      expect(await fireOrdered('second', await queued())).toEqual({ outcome: 'fired' });
       expect(await stage.statuses('second')).toEqual(['blocked']);
     });
   });
@@ -87,6 +87,7 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
         updatedAt: start,
         paused: false,
         nextAt: start + EVERY,
+        held: [],
         fired: 0,
         skipped: 0,
       };
@@ -302,7 +303,7 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
     it('queue holds one occurrence until that task ends, and drops later occurrences', async () => {
       await begin('queue');
       expect(await fire('b')).toEqual({ outcome: 'queued', by: 'a' });
-      expect(await found()).toMatchObject({ queuedAt: start + 2 * EVERY, nextAt: start + 3 * EVERY, skipped: 0 });
+      expect(await found()).toMatchObject({ held: [start + 2 * EVERY], nextAt: start + 3 * EVERY, skipped: 0 });
       // The schedule is checked again in a second, not immediately.
       expect(await fire('b', await queued())).toEqual({ outcome: 'waits', by: 'a' });
       expect((await world.schedules.due(10)).schedules).toEqual([]);
@@ -314,7 +315,7 @@ export function testScheduleStore(make: () => Promise<ScheduleStoreWorld>): void
       expect(await fire('b', await queued())).toMatchObject({ outcome: 'fired', ready: { id: 'b' } });
       const after = await found();
       expect(after).toMatchObject({ fired: 2, skipped: 1, lastTask: 'b', lastAt: start + 2 * EVERY });
-      expect(after.queuedAt).toBeUndefined();
+      expect(after.held).toEqual([]);
     });
   });
 }

@@ -140,7 +140,7 @@ export async function scheduleShow(output: Output, words: Args, options: Options
 }
 
 function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
-  const { task, catch_up: catchUp = 'last', catch_up_limit: limit = 10 } = schedule;
+  const { task, catch_up: catchUp = 'last', catch_up_limit: limit } = schedule;
   return pairs([
     ['schedule', paint.bold(schedule.name)],
     ['when', when(schedule)],
@@ -152,13 +152,13 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
     ['order key', task.order_key],
     ['requires', task.requires?.join(', ')],
     ['overlap', schedule.overlap ?? 'skip'],
-    ['catch-up', catchUp === 'all' ? `all, at most ${limit}` : catchUp],
+    ['catch-up', catchUp === 'all' && limit !== undefined ? `all, at most ${limit}` : catchUp],
     ['jitter', schedule.jitter_ms === undefined ? undefined : formatDuration(schedule.jitter_ms)],
     ['submitted', `${schedule.fired} tasks, ${schedule.skipped} skipped`],
     ['last', schedule.last_task === undefined ? undefined : `${schedule.last_task}, for ${schedule.last_at}`],
     [
       'queued',
-      schedule.queued_at === undefined ? undefined : `the task for ${schedule.queued_at} waits for the previous one`,
+      schedule.queued_at === undefined ? undefined : `the task for ${schedule.queued_at} waits for the previous one, or for room`,
     ],
     [schedule.paused ? 'next, once resumed' : 'next', next.join('  ')],
     ['stored', schedule.updated_at],
