@@ -25,6 +25,7 @@ import { rewindWatch } from '../../core/queue/tasks/recovery/rewind.js';
 import { replySender } from '../../core/queue/tasks/replies/sender.js';
 import { versionWatch } from '../../core/runtime/mismatches/version-watch.js';
 import { workflowKeeper } from '../../core/runtime/workflows/keeper.js';
+import { unreadMessageWorker } from '../../core/runtime/workflows/unread-messages.js';
 import { conversationKeepers } from '../../integrations/chat/conversations/keeper.js';
 import { graphSweeper } from '../../integrations/langgraph/graphs/sweeper.js';
 import { riskApprover } from '../../modules/automation/autonomy/risk/approver.js';
@@ -109,6 +110,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     notificationWatcher(instance),
     notificationSender(instance, settling),
     deliveryWorker(instance, settling),
+    unreadMessageWorker(instance, settling),
     held,
     // Before the gateway, which forwards the published tasks that had no queue.
     ingest(instance, held),

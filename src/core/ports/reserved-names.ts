@@ -7,6 +7,9 @@ export const NOTIFY_CAPABILITY = 'muster-notify';
 /** The capability of stored deliveries, which managers run. */
 export const DELIVERY_CAPABILITY = 'muster-trigger';
 
+/** The capability of the inbox messages that a workflow has left unread. Managers run them. */
+export const UNREAD_CAPABILITY = 'muster-inbox';
+
 /** The label of a turn's tasks that holds the id of its conversation. */
 export const CONVERSATION_LABEL = 'conversation';
 

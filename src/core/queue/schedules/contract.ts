@@ -62,12 +62,9 @@ export const scheduleSpec = z.strictObject({
   task: withAlternatives(scheduledTask, SCHEDULE_ALTERNATIVES),
   overlap: overlap.optional(),
   catch_up: catchUp.optional(),
-  catch_up_limit: z
-    .int()
-    .min(1)
-    .max(MAX_CATCH_UP)
-    .optional()
-    .meta({ description: 'With catch_up all: runs only this many of the newest missed occurrences. Default: no limit.' }),
+  catch_up_limit: z.int().min(1).max(MAX_CATCH_UP).optional().meta({
+    description: 'With catch_up all: runs only this many of the newest missed occurrences. Default: no limit.',
+  }),
   jitter_ms: z.int().min(1).max(86_400_000).optional().meta({
     description: 'Delays each task by a random time of up to this many ms, to spread out schedules that fire together.',
   }),
@@ -85,10 +82,9 @@ export const schedule = z.strictObject({
   /** Whether the schedule is paused. */
   paused: z.boolean(),
   next_at: z.string().optional().meta({ description: 'The next occurrence. Absent while the schedule is paused.' }),
-  queued_at: z
-    .string()
-    .optional()
-    .meta({ description: 'The oldest occurrence that waits for the previous task to finish, or for room under a cap.' }),
+  queued_at: z.string().optional().meta({
+    description: 'The oldest occurrence that waits for the previous task to finish, or for room under a cap.',
+  }),
   /** The last occurrence that submitted a task. */
   last_at: z.string().optional(),
   /** The id of that task. */

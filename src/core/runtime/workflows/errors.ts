@@ -138,3 +138,9 @@ export const UnreadableExport = defineError(
   { status: 422, retryable: false },
   (where: string, problem: string, next: string) => `${where}: ${problem}. Next: ${next}.`,
 );
+export const MessageUnread = defineError(
+  'WORKFLOW_ENDED',
+  { status: 409, retryable: false },
+  (id: string, inbox: string) =>
+    `Workflow '${id}' ended without reading a message of its inbox '${inbox}'. To post it to a running workflow, set 'workflow' with 'muster dlq edit', and replay it.`,
+);

@@ -5,8 +5,9 @@ import { deadLetterIdOf } from '../../queue/tasks/attempts/dead-letter.js';
 import { recordEnd } from './outside.js';
 import { canOutliveTask } from './ownership.js';
 import { workflowOfReceipt } from './receipts.js';
-import { isOver } from './rules.js';
+import { isOver, mayHaveUnread } from './rules.js';
 import type { StoredWorkflow } from './store.js';
+import { keepUnreadMessages } from './unread-messages.js';
 
 /** An unfinished workflow without a task is kept for at least this long after its last change. */
 const UNFINISHED_MS = 30 * 86_400_000;
@@ -64,6 +65,7 @@ export async function* purgeHistories(instance: CoreInstance, { before, dryRun }
     }
     if (hasTask && (dryRun || (await tasks.find(id)) !== undefined)) return {};
     if ((await hasDeadLetter(instance, workflow)) || (await hasReceiver(instance, workflow))) return {};
+    if (!dryRun && mayHaveUnread(workflow)) await keepUnreadMessages(instance, id);
     if (!dryRun) await workflows.delete(id, startedAt);
     return { deleted: { workflows: count } };
   };

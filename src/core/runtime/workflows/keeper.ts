@@ -13,8 +13,9 @@ import { hasLostEntries } from './history-marks.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
 import { completeRecovery, isUnfinished, recover } from './recovery.js';
-import { isOver } from './rules.js';
+import { isOver, mayHaveUnread } from './rules.js';
 import type { StoredWorkflow } from './store.js';
+import { keepUnreadMessages } from './unread-messages.js';
 
 const INTERVAL_MS = 1000;
 const BATCH = 100;
@@ -63,6 +64,7 @@ async function check(instance: CoreInstance, workflow: StoredWorkflow, retention
   const keep = (ms: number): Promise<void> => ports.workflows.scheduleCheck(id, now + ms);
   // The task may outlive its retention period, and is then checked at growing intervals.
   const untilExpiry = (endedAt: number): number => Math.min(Math.abs(endedAt + retention - now), retention) + 1000;
+  if (mayHaveUnread(workflow)) await keepUnreadMessages(instance, id);
   if (await hasReceiver(instance, workflow)) return keep(Math.max(MIN_CHECK_MS, retention));
   // Reading an archived task loads its whole tree.
   if (workflow.ended !== undefined && (await ports.archives?.[partitionOf(id)]?.holds(id)))

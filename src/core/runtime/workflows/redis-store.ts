@@ -208,6 +208,8 @@ const DETAIL_FIELDS = {
   ended: 'ended',
   waits: 'waits',
   isUnread: 'unread',
+  hasInbox: 'inbox',
+  unreadKeptTo: 'unread_kept_to',
   isSaved: 'saved',
   isApproved: 'approved',
   isHeld: 'held',

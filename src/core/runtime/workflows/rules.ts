@@ -161,3 +161,7 @@ export function versionFields(workflow: StoredWorkflow, capability: string, vers
   if (capability === workflow.type) return { codeVersion: version };
   return { laterVersions: [...(workflow.laterVersions ?? []), [capability, version]] };
 }
+
+/** Whether its inboxes may hold messages that are neither read nor stored as tasks. */
+export const mayHaveUnread = ({ hasInbox, entries, unreadKeptTo = 0 }: StoredWorkflow): boolean =>
+  hasInbox === true && entries > unreadKeptTo;

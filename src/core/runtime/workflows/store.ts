@@ -37,6 +37,10 @@ export interface Details {
   readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
+  /** A message was posted to one of its inboxes. */
+  readonly hasInbox?: true;
+  /** The unread messages up to this entry are stored as tasks; see unread-messages.ts. */
+  readonly unreadKeptTo?: number;
   /** Its task has expired, and is being stored again from its dead letter. That task continues this history. */
   readonly isReplayed?: true;
   /** The store has the submission of its task. */
@@ -67,6 +71,8 @@ export const DETAILS = [
   'ended',
   'waits',
   'isUnread',
+  'hasInbox',
+  'unreadKeptTo',
   'isSaved',
   'isApproved',
   'isHeld',

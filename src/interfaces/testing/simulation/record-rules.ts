@@ -59,7 +59,14 @@ function settlements(args: readonly string[], replies: readonly Reply[]): Unsign
 }
 
 function scheduleSeen(data: StoredData, name: string, outcome: string): Unsigned<EntryOf<'scheduled'>> {
-  const { spec, next_at: nextAt, queued_at, queued_later, fired = 0, skipped = 0 } = data.fields(SCHEDULE, data.keys.schedule(name));
+  const {
+    spec,
+    next_at: nextAt,
+    queued_at,
+    queued_later,
+    fired = 0,
+    skipped = 0,
+  } = data.fields(SCHEDULE, data.keys.schedule(name));
   const everyMs = (spec as ScheduleSpec | undefined)?.every_ms;
   return {
     what: 'scheduled',

@@ -1,6 +1,8 @@
 // Reports the progress of a workflow outside its history: in events, and in the failure count of its task.
 
+import { inBackground } from '../../../../base/async/service.js';
 import { isInternal, type Numbered, type StepEntry } from '../../workflows/history.js';
+import { WAKE_MS } from '../../workflows/outside.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 
@@ -30,9 +32,13 @@ export class WorkflowReporter {
 
   onCompleted(): void {
     const { id: workflow, type: workflow_type, startedAt, updatedAt } = this.#history.workflow;
-    const { unreadCount } = this.#history.progress.messages;
-    if (unreadCount > 0) this.#host.log.warn(`The workflow completed without reading ${unreadCount} of its messages`);
+    const { emitter, ports } = this.#host.client.instance;
+    if (this.#history.progress.messages.allUnread.length > 0) {
+      // Brings forward the check in which a manager makes dead letters of them.
+      const written = ports.workflows.write(workflow, { set: { hasInbox: true }, checkInMs: WAKE_MS });
+      inBackground(emitter, 'report unread messages', written);
+    }
     const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;
-    this.#host.client.instance.emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });
+    emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });
   }
 }

@@ -22,9 +22,9 @@ export class Messages {
     return (this.#unread.get(inbox) ?? new Map()).values();
   }
 
-  /** How many messages no step has consumed. */
-  get unreadCount(): number {
-    return [...this.#unread.values()].reduce((sum, { size }) => sum + size, 0);
+  /** The same for all inboxes. */
+  get allUnread(): Numbered<MessageEntry>[] {
+    return [...this.#unread.values()].flatMap((messages) => [...messages.values()]);
   }
 
   receive(message: Numbered<MessageEntry>): void {

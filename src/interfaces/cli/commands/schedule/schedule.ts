@@ -158,7 +158,9 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
     ['last', schedule.last_task === undefined ? undefined : `${schedule.last_task}, for ${schedule.last_at}`],
     [
       'queued',
-      schedule.queued_at === undefined ? undefined : `the task for ${schedule.queued_at} waits for the previous one, or for room`,
+      schedule.queued_at === undefined
+        ? undefined
+        : `the task for ${schedule.queued_at} waits for the previous one, or for room`,
     ],
     [schedule.paused ? 'next, once resumed' : 'next', next.join('  ')],
     ['stored', schedule.updated_at],

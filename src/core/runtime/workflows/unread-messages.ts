@@ -1,0 +1,104 @@
+// A workflow can end in any way while messages wait in its inboxes.
+//
+// Invariant: before its history is deleted, each such message is stored as a task of UNREAD_CAPABILITY. Managers run that
+// task. It becomes a dead letter, unless the workflow was replayed and reads the message, or an operator names another.
+import { z } from 'zod';
+import type { Service } from '../../../base/async/service.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { type Json, json } from '../../../base/json/value.js';
+import { taskId } from '../../../base/names.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../instance.js';
+import { UNREAD_CAPABILITY } from '../../ports/reserved-names.js';
+import type { ClaimedTask } from '../../queue/tasks/attempts/claim.js';
+import { ManagerWorker } from '../../queue/tasks/attempts/manager-worker.js';
+import { failedWith, type SettleDeps } from '../../queue/tasks/attempts/settle.js';
+import { submitTask } from '../../queue/tasks/client.js';
+import { needQueues } from '../../queue/tasks/dispatch/agent-queues.js';
+import { withInputLoaded } from '../../queue/tasks/large-input.js';
+import { isFinalState } from '../../queue/tasks/rules/states.js';
+import type { AttemptEnd } from '../../queue/tasks/rules/verdict.js';
+import { requireOwn } from '../../queue/tasks/tenant-names.js';
+import { stepName } from './contract.js';
+import { MessageUnread } from './errors.js';
+import { sendMessage } from './outside.js';
+import { readProgress } from './read-progress.js';
+
+/** No agent has such a name, and no caller of the API can choose `submitted_by`. */
+const SUBMITTER = 'workflow:inbox';
+
+/** A message waits about an hour for its replayed workflow to read it. */
+const RECHECK_MS = 60_000;
+const RETRY = { max_attempts: 60 };
+
+const unreadMessage = z.object({
+  /** The recipient. */
+  workflow: taskId,
+  inbox: stepName,
+  data: json,
+  /** The workflow that accepted it, and its entry in that history. */
+  accepted: z.object({ by: taskId, entry: z.int() }),
+});
+
+/** Does nothing while the workflow is unfinished. Idempotent. */
+export async function keepUnreadMessages(instance: CoreInstance, id: string): Promise<void> {
+  const { ports, config, values } = instance;
+  const task = await ports.tasks.find(id);
+  if (task !== undefined && !isFinalState(task.status)) return;
+  // Read after the task, so that it has every step that consumed a message.
+  const history = await ports.workflows.find(id);
+  if (history === undefined || (task === undefined && history.ended === undefined)) return;
+  const { messages } = await readProgress(ports.workflows, history);
+  const unread = messages.allUnread.filter(({ number }) => number > (history.unreadKeptTo ?? 0));
+  if (unread.length > 0) await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [UNREAD_CAPABILITY]);
+  for (const message of unread) {
+    const { topic: inbox, data, number, at, untrusted } = await values.load(message);
+    const parameters = { workflow: id, inbox, data: data as Json, accepted: { by: id, entry: number } };
+    const spec = { capability: UNREAD_CAPABILITY, parameters, tenant: task?.tenant, retry: RETRY };
+    const traceparent = newTraceparent(ports.random, true);
+    const origin = { traceparent, untrusted, isAgent: true, author: SUBMITTER, caller: SUBMITTER, isAccepted: true };
+    await submitTask(instance, spec, origin, { idempotencyKey: `${id} ${number} ${at}` });
+  }
+  await ports.workflows.write(id, { set: { unreadKeptTo: history.entries } });
+}
+
+export function unreadMessageWorker(instance: CoreInstance, settling: SettleDeps): Service {
+  return new ManagerWorker(instance, settling, {
+    loop: 'unread messages',
+    capability: UNREAD_CAPABILITY,
+    prefetch: 1,
+    isNeeded: () => instance.ports.agents.hasQueues(UNREAD_CAPABILITY),
+    run: (claimed) => deliver(instance, claimed),
+  });
+}
+
+async function deliver(instance: CoreInstance, { grant, message }: ClaimedTask): Promise<AttemptEnd> {
+  const { ports, values } = instance;
+  if (message.submitted_by !== SUBMITTER) throw InvalidInput('The message', 'only a manager can submit it');
+  const { parameters } = await withInputLoaded(values, grant.id, message);
+  const { workflow, inbox, data, accepted } = validate(unreadMessage, parameters, 'The message');
+  const recipient = await ports.tasks.find(workflow);
+  const history = await ports.workflows.find(accepted.by);
+  const unread = history && (await readProgress(ports.workflows, history)).messages.allUnread;
+  if (unread?.every(({ number }) => number !== accepted.entry)) return readBy(accepted.by);
+  // A workflow that was replayed may still read it.
+  if (workflow === accepted.by) {
+    const retryable = recipient !== undefined && !isFinalState(recipient.status);
+    return failedWith(MessageUnread(workflow, inbox), { retryable, retryAfterMs: RECHECK_MS });
+  }
+  // Otherwise, the right to edit one tenant's dead letters would reach the workflows of any tenant.
+  requireOwn('workflow', workflow, recipient, message);
+  const { untrusted } = message;
+  await sendMessage(instance, workflow, {
+    to: 'inbox',
+    topic: inbox,
+    data,
+    agent: SUBMITTER,
+    untrusted,
+    key: grant.id,
+  });
+  return readBy(workflow);
+}
+
+const readBy = (workflow: string): AttemptEnd => ({ kind: 'returned', output: JSON.stringify({ workflow }) });
