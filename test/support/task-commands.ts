@@ -644,10 +644,10 @@ function randomSchedule(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.1)) return { do: 'postponeSchedule', name, ms: chance.one([1, 5000]) };
   if (chance.hit(0.1)) return { do: 'trackScheduled', name, id: chance.one(SINGLES) };
   const kind =
-    known.queuedAt === undefined
+    known.held[0] === undefined
       ? chance.one(['due', 'due', 'by_hand'] as const)
       : chance.one(['due', 'queued'] as const);
-  const decidedOn = kind === 'due' ? known.nextAt : known.queuedAt;
+  const decidedOn = kind === 'due' ? known.nextAt : known.held[0];
   const moment = chance.hit(0.9) ? Math.min(decidedOn ?? model.now, model.now) : model.now + 1;
   const step = {
     name,
