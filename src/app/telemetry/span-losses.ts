@@ -1,6 +1,7 @@
 // Counts the spans that never reach a collector. The SDK drops them silently, from its queue and after a failed export.
 import type { SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { fromEnvironment } from '../../base/process/config.js';
+import { untraced } from '../../base/telemetry/untraced.js';
 
 /** The SDK's default. */
 const MAX_QUEUE_SIZE = 2048;
@@ -40,7 +41,7 @@ export function counted(inner: SpanExporter, losses: Losses): CountedExporter {
         if (inFlight === 0) onIdle?.();
       };
       try {
-        inner.export(spans, finish);
+        untraced(() => inner.export(spans, finish));
       } catch (error) {
         finish({ code: 1, error: error instanceof Error ? error : new Error(String(error)) });
       }

@@ -10,6 +10,8 @@ export class UntracedRedis extends Redis {
   }
 
   override sendCommand(command: Command, stream?: Parameters<Redis['sendCommand']>[1]): unknown {
+    // Otherwise ioredis publishes the arguments on its diagnostics channel, whatever the context is.
+    command.isTraced = true;
     if (registrations() === undefined) return super.sendCommand(command, stream);
     return untraced(() => super.sendCommand(command, stream));
   }

@@ -1,13 +1,17 @@
 // Starts a process as an application that already traces, or one that does not.
 import { join } from 'node:path';
 
-export const { installHosts, requireHost } = require('./install.cjs') as {
-  installHosts(): void;
+export const { installHosts, installNewestHosts, requireHost } = require('./install.cjs') as {
+  installHosts(): string;
+  installNewestHosts(): string;
   requireHost: NodeJS.Require;
 };
 
 export const HOSTS = ['none', 'automatic', 'sentry'] as const;
 export type Host = (typeof HOSTS)[number];
+
+/** 'pinned': those of the lock file, with Sentry 10. */
+export type Versions = 'pinned' | 'newest';
 
 export interface HostOptions {
   /** Arguments of node, which must precede other preloads. */
@@ -16,11 +20,12 @@ export interface HostOptions {
 }
 
 /** `collector`: the loopback URL of a JaegerCollector. It receives OTLP as JSON, and Sentry's envelopes. */
-export function hostOptions(host: Host, collector: string): HostOptions {
-  if (host !== 'none') installHosts();
+export function hostOptions(host: Host, collector: string, versions: Versions = 'pinned'): HostOptions {
+  const install = versions === 'pinned' ? installHosts : installNewestHosts;
   return {
     execArgv: ['--require', join(__dirname, `${host}.cjs`)],
     env: {
+      ...(host !== 'none' && { TRACING_HOSTS: install() }),
       OTEL_EXPORTER_OTLP_ENDPOINT: collector,
       OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json',
       OTEL_BSP_SCHEDULE_DELAY: '50',

@@ -65,6 +65,8 @@ function serverOf(calls: ToolCalls): McpServer {
   const { version } = require('../../../../package.json') as { version: string };
   const extensions = [tasksExtension(calls.guest, (error) => calls.explain(error))];
   const mcp = new McpServer({ name: 'muster', title: 'Muster', version }, { extensions });
+  // Sentry replaces this method of each new server, in order to export the arguments and results of its tools.
+  Reflect.deleteProperty(mcp, 'connect');
   // Plain handlers instead of registered tools, so that a call reads only its own capability.
   const { server } = mcp;
   server.registerCapabilities({ tools: {} });

@@ -4,17 +4,18 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { type JaegerCollector, NONE, type Span } from '../../../support/jaeger-collector.js';
-import { type Host, hostOptions } from '../../../support/tracing-hosts/hosts.js';
+import { type Host, hostOptions, type Versions } from '../../../support/tracing-hosts/hosts.js';
 
 export interface Run {
   readonly host: Host;
+  readonly versions?: Versions;
   readonly collector: JaegerCollector;
   readonly env?: Readonly<Record<string, string>>;
 }
 
 /** `input` is the program's argument, as JSON. */
-export function runProgram(file: string, input: object, { host, collector, env }: Run) {
-  const hosted = hostOptions(host, collector.url);
+export function runProgram(file: string, input: object, { host, versions, collector, env }: Run) {
+  const hosted = hostOptions(host, collector.url, versions);
   const register = ['--require', join(__dirname, '../../../support/register.cjs')];
   const args = [...hosted.execArgv, ...register, join(__dirname, file), JSON.stringify(input)];
   return promisify(execFile)(process.execPath, args, { env: { ...hosted.env, ...env }, timeout: 100_000 });
@@ -34,12 +35,26 @@ interface SentrySpan {
   readonly data: Record<string, unknown>;
 }
 
+/** Sentry 11 sends spans in batches, instead of within their transaction. */
+interface StreamedSpan extends Pick<SentrySpan, 'span_id' | 'parent_span_id'> {
+  readonly name: string;
+  readonly attributes: Record<string, { readonly value: unknown }>;
+}
+
+function fromStreamed({ name, attributes, ...ids }: StreamedSpan): SentrySpan {
+  const data = Object.fromEntries(Object.entries(attributes).map(([key, { value }]) => [key, value]));
+  return { ...ids, description: name, data };
+}
+
 export function sentrySpans(collector: JaegerCollector): HostSpan[] {
   return bodiesOf(collector, '/api/1/envelope')
     .flatMap((body) => body.trim().split('\n'))
     .map((line) => JSON.parse(line))
-    .filter((item) => item.transaction !== undefined && item.spans !== undefined)
-    .flatMap((item): SentrySpan[] => [{ ...item.contexts.trace, description: item.transaction }, ...item.spans])
+    .flatMap((item): SentrySpan[] =>
+      item.transaction !== undefined && item.spans !== undefined
+        ? [{ ...item.contexts.trace, description: item.transaction }, ...item.spans]
+        : (item.items ?? []).filter((each: object) => 'start_timestamp' in each).map(fromStreamed),
+    )
     .map((span) => ({
       id: span.span_id,
       parent: span.parent_span_id ?? NONE,

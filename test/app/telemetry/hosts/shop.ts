@@ -1,5 +1,5 @@
 // An application that uses Muster's three servers in both directions. Each of its callbacks runs one statement of its
-// own, which names the callback. It prints what became of its transactions.
+// own, which names the callback in an alias, since Sentry removes literals. It prints what became of its transactions.
 import { once } from 'node:events';
 import { agent, capability, connect, workflow } from 'muster';
 import { Pool } from 'pg';
@@ -9,7 +9,7 @@ import { requireHost } from '../../../support/tracing-hosts/hosts.js';
 const { settings, database, secret } = JSON.parse(process.argv[2]!);
 const { trace } = requireHost('@opentelemetry/api') as typeof import('@opentelemetry/api');
 const pool = new Pool({ connectionString: database, max: 1 });
-const mark = (name: string, on: Pick<Pool, 'query'> = pool) => on.query(`SELECT 'own ${name}'`);
+const mark = (name: string, on: Pick<Pool, 'query'> = pool) => on.query(`SELECT true AS own_${name}`);
 
 const pack = capability('pack').handle(async (input, context) => {
   await mark('handler');
@@ -19,7 +19,8 @@ const pack = capability('pack').handle(async (input, context) => {
 
 const order = workflow('order', async (input: { secret: string }, flow) => {
   await flow.task('pack', 'pack', input, { delayMs: 1 });
-  const write = (text: string) => `INSERT INTO entries (text) VALUES ('${settings.MUSTER_PREFIX} own ${text}')`;
+  const write = (text: string) =>
+    `INSERT INTO entries AS own_${text} (text) VALUES ('${settings.MUSTER_PREFIX} own ${text}')`;
   await flow.transaction('book', pool, async (tx) => {
     await tx.query(write('commit'));
     await flow.context.client.publish('order.booked', input, { transaction: tx });
@@ -31,6 +32,11 @@ const order = workflow('order', async (input: { secret: string }, flow) => {
   });
   return undone.catch((error: Error) => error.message);
 });
+
+function inSpan<T>(name: string, work: () => Promise<T>): Promise<T> {
+  if (process.env.SENTRY_AS_PROVIDER === 'off') return requireHost('@sentry/node').startSpan({ name }, work);
+  return trace.getTracer('shop').startActiveSpan(name, (span) => work().finally(() => span.end()));
+}
 
 async function main(): Promise<void> {
   const connection = await pool.connect();
@@ -46,10 +52,9 @@ async function main(): Promise<void> {
   };
   await client.subscribe('order.booked', listener('durable'), { durable: 'ledger' });
   await client.subscribe('order.booked', listener('transient'));
-  const result = await trace.getTracer('shop').startActiveSpan('checkout', async (span) => {
+  const result = await inSpan('checkout', async () => {
     const outcome = await client.result(await client.submit('order', { secret }));
     await mark('caller');
-    span.end();
     return outcome;
   });
   await Promise.all(events);
