@@ -106,7 +106,8 @@ function bodyOf(error: unknown, hasOwnMessage: boolean): Body {
     ...bodies.flatMap((body) => [body, at(body, 'error'), at(body, '0', 'error'), at(body, 'response', 'error')]),
   ];
   const fields = (...names: string[]): unknown[] => holders.flatMap((holder) => names.map((name) => at(holder, name)));
-  const strings = [...holders, ...fields('code', 'type', 'status', 'message', 'detail')].filter(
+  const detailCodes = fields('details').map((details) => at(details, 'error_code'));
+  const strings = [...holders, ...fields('code', 'type', 'status', 'message', 'detail'), ...detailCodes].filter(
     (each) => typeof each === 'string',
   );
   const delay = fields('details')

@@ -39,7 +39,7 @@ const OVERRULING: Signs = [
     anyOf(
       'insufficient_quota|billing_hard_limit_reached|billing_error|billing_not_active|exceeded_current_quota',
       'credit balance is too low|credits are depleted|used all available credits',
-      'reached your specified (workspace )?API usage limits',
+      'reached your (specified )?(workspace )?API usage limits|spend_limit_(reached|exceeded)|spend(ing)? cap\\b',
     ),
   ],
   [

@@ -18,7 +18,7 @@ _RETRIED = ("rate_limit", "unavailable", "conflict")
 _OVERRULING = {
     "no_credit": "insufficient_quota|billing_hard_limit_reached|billing_error|billing_not_active"
     "|exceeded_current_quota|credit balance is too low|credits are depleted|used all available credits"
-    "|reached your specified (workspace )?API usage limits",
+    r"|reached your (specified )?(workspace )?API usage limits|spend_limit_(reached|exceeded)|spend(ing)? cap\b",
     "too_large": "context_length_exceeded|exceed_context_size|request_too_large|request too large for"
     "|(prompt|input) is too long|maximum (context|prompt) length"
     "|exceeds? (the )?(available )?context (window|limit|length|size)"
@@ -78,6 +78,7 @@ def failed_response(error: Any) -> FailedResponse | None:
     headers = {name.lower(): str(value).strip() for name, value in (getattr(response, "headers", None) or {}).items()}
     holders = _holders(error, response)
     fields = [holder.get(name) for holder in holders for name in ("code", "type", "status", "message", "detail")]
+    fields += [details.get("error_code") for holder in holders if isinstance(details := holder.get("details"), dict)]
     text = "\n".join(field[:_MAX_BODY] for field in fields if isinstance(field, str))
     codes = [_status_of(response), *(holder.get("code") for holder in holders)]
     status = next((int(str(code)) for code in codes if re.fullmatch("[45][0-9][0-9]", str(code))), None)
