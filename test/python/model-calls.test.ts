@@ -53,6 +53,19 @@ it('refuses an unknown price only under a budget in usd', async () => {
   expect(cost).toBeUndefined();
 });
 
+it('charges the speed and the region that a response names', async () => {
+  const served = { input: 100_000, output: 0, speed: 'fast', region: 'us' };
+  expect((await pay({ name: 'claude-opus-4-8', usage: served })).cost).toMatchObject({ usd: 1.1 });
+});
+
+it('refuses a service tier without a price, until its factor is stated', async () => {
+  const [served, budget] = [{ ...usage, tier: 'warp' }, { usd: 1 }];
+  const { error } = await pay({ usage: served }, { budget });
+  expect(error).toMatchObject({ code: 'PRICE_UNKNOWN', message: expect.stringContaining("'tiers': {'warp'") });
+  const prices = { 'gpt-4o': { input: 1, output: 10, tiers: { warp: 3 } } };
+  expect(await pay({ usage: served, prices }, { budget })).toMatchObject({ cost: { usd: 0.006 }, error: undefined });
+});
+
 it('refuses a prompt that the budget does not cover, and shortens an answer to fit', async () => {
   const budget = { tokens: 5000 };
   expect(await pay({ usage, words: 100_000 }, { budget })).toMatchObject({ error: { code: 'BUDGET_SPENT' } });

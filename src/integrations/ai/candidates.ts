@@ -78,10 +78,12 @@ const price = z.strictObject({
   output: rate,
   cacheRead: rate.optional(),
   cacheWrite: rate.optional(),
+  cacheWriteHour: rate.optional(),
   inputAudio: rate.optional(),
   outputAudio: rate.optional(),
   outputImage: rate.optional(),
   webSearch: rate.optional(),
+  tiers: z.record(z.string(), rate).optional(),
 });
 const entryOptions = z.object({
   complexity: z.enum(COMPLEXITIES).optional(),

@@ -55,7 +55,11 @@ function requestOf({ prompt }: Description): ModelRequest {
     maxOutputTokens: prompt.max_output_tokens,
     providerOptions: {
       openai: { serviceTier: prompt.tier, conversation: prompt.has_stored_context },
-      anthropic: prompt.writes_cache ? { cacheControl: true } : {},
+      anthropic: {
+        speed: prompt.speed,
+        inferenceGeo: prompt.region,
+        ...(prompt.writes_cache && { cacheControl: true }),
+      },
     },
   };
 }
@@ -78,6 +82,8 @@ function answerOf(usage: ReportedUsage): Partial<Answer> {
         completion_tokens_details: { audio_tokens: usage.output_audio },
         cache_creation: { ephemeral_1h_input_tokens: usage.cache_write_hour },
         server_tool_use: { web_search_requests: usage.web_searches },
+        speed: usage.speed,
+        inference_geo: usage.region,
       },
     },
   };

@@ -10,7 +10,7 @@ import { isSpent, suspends } from '../../core/queue/budgets/rules.js';
 import type { StoredBudget } from '../../core/queue/budgets/store.js';
 import type { Contender } from './choice.js';
 import { Calibration, type Estimate, estimateInput } from './estimate.js';
-import { PriceUnknown } from './models/errors.js';
+import { PriceUnknown, TierPriceUnknown } from './models/errors.js';
 import { DEFAULT_OUTPUT_TOKENS, OutputLimit } from './output-limit.js';
 import { type Price, type Pricing, pricingOf, rounded, type Service, serviceIn } from './prices.js';
 import type { Answer, Model, ModelRequest, NamedModel } from './protocol.js';
@@ -67,6 +67,7 @@ export class Meter {
   readonly #calibration: Calibration;
   #estimate: Estimate | undefined;
   #needsPrice = false;
+  #unpricedTier: string | undefined;
   /** The calibration on which the last quote rests. */
   #basis: string | undefined;
 
@@ -89,6 +90,8 @@ export class Meter {
     const awaitsPrice = this.#needsPrice && pricing === undefined;
     if (awaitsPrice && (!this.#model.provider.startsWith('azure') || this.#calibration.answeredBy !== undefined))
       throw PriceUnknown(this.#model.modelId);
+    const tier = pricing?.unpricedTier(serviceIn(this.#request.providerOptions));
+    if (this.#needsPrice && tier !== undefined) throw TierPriceUnknown(this.#model.modelId, tier);
     this.#estimate ??= estimateInput(this.#request, this.#model.modelId);
     this.#basis = this.#currentBasis;
     const { likely, most } = this.#bounds(this.#estimate, pricing);
@@ -120,7 +123,14 @@ export class Meter {
 
   /** Throws PRICE_UNKNOWN if the budget needs a price, and the response has not revealed one either. */
   requirePrice(cost: Amounts): void {
-    if (this.#needsPrice && cost.usd === undefined) throw PriceUnknown(this.#model.modelId);
+    if (!this.#needsPrice) return;
+    if (cost.usd === undefined) throw PriceUnknown(this.#model.modelId);
+    if (this.#unpricedTier !== undefined) throw TierPriceUnknown(this.#model.modelId, this.#unpricedTier);
+  }
+
+  /** The tier of the measured response, if it has no price. The response has been charged the standard rates. */
+  get unpricedTier(): string | undefined {
+    return this.#unpricedTier;
   }
 
   /** What the call counts as if nothing is ever known of its response. */
@@ -150,10 +160,17 @@ export class Meter {
     if (this.#estimate !== undefined && !tokens.estimated) this.#calibration.learn(this.#estimate, tokens.input);
     // A provider may serve a request in another way than it was asked to.
     const asked = serviceIn(this.#request.providerOptions);
+    const usage = report.usage ?? received.usage?.raw;
     const service = {
       tier: report.tier ?? serviceIn(received.providerMetadata).tier ?? asked.tier,
-      speed: propertyOf(report.usage ?? received.usage?.raw, 'speed') ?? asked.speed,
+      speed: propertyOf(usage, 'speed') ?? asked.speed,
+      region: propertyOf(usage, 'inference_geo') ?? asked.region,
     };
+    this.#unpricedTier = pricing?.unpricedTier(service);
+    if (this.#unpricedTier !== undefined)
+      warnOnce(
+        `model '${modelId}' has no price in the tier '${this.#unpricedTier}', so the standard rates are recorded`,
+      );
     const advice = advisorsOf(received, report.usage).map((each) => this.#adviceCost(each.modelId, each.tokens));
     return { tokens, cost: advice.reduce(plus, amountsOf([tokens], pricing, service)), answeredBy };
   }

@@ -14,10 +14,12 @@ const price = z.strictObject({
   output: rate,
   cache_read: rate.optional(),
   cache_write: rate.optional(),
+  cache_write_hour: rate.optional(),
   input_audio: rate.optional(),
   output_audio: rate.optional(),
   output_image: rate.optional(),
   web_search: rate.optional().meta({ description: 'Per thousand searches.' }),
+  tiers: z.record(label, rate).optional().meta({ description: 'By service tier: the factor of its rates.' }),
 });
 
 const described = z.strictObject({
@@ -41,6 +43,8 @@ const described = z.strictObject({
     has_stored_context: z.boolean().default(false).meta({ description: 'The provider adds an earlier conversation.' }),
     writes_cache: z.boolean().default(false).meta({ description: 'The request asks the provider to cache it.' }),
     tier: label.optional().meta({ description: 'The requested service tier.' }),
+    speed: label.optional().meta({ description: "The requested speed, such as 'fast'." }),
+    region: label.optional().meta({ description: "The requested region of inference, such as 'us'." }),
     max_output_tokens: limit,
   }),
   prices: z.record(label, price).optional().meta({
@@ -86,6 +90,8 @@ const usage = z.strictObject({
   }),
   model: label.optional().meta({ description: 'The model that the response names.' }),
   tier: label.optional().meta({ description: 'The service tier that the response names.' }),
+  speed: label.optional().meta({ description: 'The speed that the response names.' }),
+  region: label.optional().meta({ description: 'The region of inference that the response names.' }),
 });
 
 export const end = described.extend({

@@ -66,6 +66,8 @@ export function describeCall(
       has_stored_context: Boolean(parameters.previous_response_id),
       writes_cache: blocks.some((block) => 'cache_control' in block),
       tier: firstText(parameters.service_tier),
+      speed: firstText(parameters.speed),
+      region: firstText(parameters.inference_geo),
       // The limit applies to each of `n` answers.
       max_output_tokens: limit && limit * (count(parameters.n) || 1),
     },
@@ -115,6 +117,8 @@ export function usageOf({ generations, llmOutput }: LLMResult): ReportedUsage {
     received_bytes: Buffer.byteLength([answer?.text, ...calls].join('')),
     model: firstText(about.model_name, about.model),
     tier: firstText(about.service_tier),
+    speed: firstText(valueAt(about, 'usage', 'speed')),
+    region: firstText(valueAt(about, 'usage', 'inference_geo')),
   };
 }
 

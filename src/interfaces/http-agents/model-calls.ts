@@ -98,7 +98,9 @@ export async function endCall(instance: Instance, caller: Caller, call: End): Pr
     return { cost: {}, default_output_tokens: loweredCap(failure?.limit, failure?.message ?? '', failure?.status) };
   }
   const cut = failure && { cap: failure.limit, isSilent: false };
-  const { tokens, cost } = measureUsage(meterOf(servicesOf({ instance }), spender.root, call), usage, cut);
+  const meter = meterOf(servicesOf({ instance }), spender.root, call);
+  const { tokens, cost } = measureUsage(meter, usage, cut);
   const left = await budgets.settle(caller, key, { used: cost, model, step, isEstimated: tokens.estimated });
-  return { tokens: { ...tokens }, cost, lacks_price: Object.hasOwn(left, 'usd') && cost.usd === undefined };
+  const isPriced = cost.usd !== undefined && meter.unpricedTier === undefined;
+  return { tokens: { ...tokens }, cost, lacks_price: Object.hasOwn(left, 'usd') && !isPriced };
 }

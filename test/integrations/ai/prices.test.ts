@@ -84,12 +84,74 @@ describe.each([false, true])('stream: %s', (stream) => {
     expect(await usdOf(model, { providerOptions: { anthropic: { speed } } }, {}, stream)).toBe(usd);
   });
 
+  it.each([
+    ['us', undefined, 5.5],
+    [undefined, 'us', 5.5],
+    [undefined, 'global', 5],
+    [undefined, 'not_available', 5],
+  ])('the region %s is requested, and %s reported', async (inferenceGeo, inference_geo, usd) => {
+    const model = claude('claude-opus-4-8', used(1_000_000, 0, { inference_geo }));
+    expect(await usdOf(model, { providerOptions: { anthropic: { inferenceGeo } } }, {}, stream)).toBe(usd);
+  });
+
+  it('a stated price has the factors of fast mode and of a cache that lasts an hour', async () => {
+    const prices = { 'claude-opus-4-6': { input: 4, output: 20, cacheWrite: 5 } };
+    const written = { cache_creation_input_tokens: 100_000, cache_creation: { ephemeral_1h_input_tokens: 100_000 } };
+    const usd = (more: object) => usdOf(claude('claude-opus-4-6', used(0, 1000, more)), {}, { prices }, stream);
+    expect(await usd(written)).toBeCloseTo(0.82, 5);
+    expect(await usd({ ...written, speed: 'fast' })).toBeCloseTo(6 * 0.82, 4);
+  });
+
   it('the model that answered sets the price, unless the user has stated one', async () => {
     const azure = providers((body) => chat(body, MILLION, 'gpt-4o-2024-08-06')).compatible('azure');
     const usd = (prices: ModelOptions['prices']) => usdOf(azure('gpt-4o-mini'), {}, { prices }, stream);
     expect(await usd(undefined)).toBe(2.5);
     expect(await usd({ 'gpt-4o-mini': { input: 7, output: 7 } })).toBe(7);
     expect(await usd({ 'gpt-4o-2024-08-06': { input: 8, output: 8 } })).toBe(8);
+  });
+});
+
+describe('a service', () => {
+  const usage = { prompt_tokens: 100_000, completion_tokens: 10_000 };
+  const inTier = (serviceTier: string) => ({ providerOptions: { openai: { serviceTier } } });
+  const serving = (service_tier?: string, url?: string, counts = usage) =>
+    providers((body) => ({ ...(chat(body, counts) as object), service_tier }), url);
+
+  it('is charged the factor of a tier that the price data lacks', async () => {
+    expect(await usdOf(serving('ultrafast').openai.chat('gpt-6-astra'))).toBe(9);
+  });
+
+  it('is not requested in a tier without a price, until its factor is stated', async () => {
+    const { openai, bodies } = serving('priority');
+    const model = openai.chat('gpt-5-pro');
+    expect([await usdOf(model, inTier('priority')), bodies.length]).toEqual(['PRICE_UNKNOWN', 0]);
+    const prices = { 'gpt-5-pro': { input: 10, output: 100, tiers: { priority: 3 } } };
+    expect(await usdOf(model, inTier('priority'), { prices })).toBe(6);
+  });
+
+  it('fails a call that is answered in a tier without a price, and charges the standard rates', async () => {
+    const model = serving('warp').openai.chat('gpt-6-astra');
+    const { error, spent } = await fleet.run(
+      async (ai) => (await generateText({ model: ai.model(model), prompt: 'Hello' })).text,
+      { budget: { usd: 100 } },
+    );
+    expect(error).toMatchObject({ code: 'PRICE_UNKNOWN', message: expect.stringContaining("tiers: { 'warp'") });
+    expect(spent.usd).toBe(1.5);
+  });
+
+  it.each([
+    ['gpt-6-astra', 'https://eu.api.openai.com/v1', 1.65],
+    ['gpt-6-astra', 'https://api.openai.com/v1', 1.5],
+    ['gpt-5', 'https://eu.api.openai.com/v1', 0.225],
+  ])('of %s at %s costs %d', async (id, url, usd) => {
+    expect(await usdOf(serving(undefined, url).openai.chat(id))).toBe(usd);
+  });
+
+  it("applies the vendor's factors of a tier and a long prompt to a stated price", async () => {
+    const prices = { 'gpt-6-astra': { input: 1, output: 10 } };
+    expect(await usdOf(serving('priority').openai.chat('gpt-6-astra'), {}, { prices })).toBe(0.4);
+    const long = serving(undefined, undefined, { ...usage, prompt_tokens: 300_000 });
+    expect(await usdOf(long.openai.chat('gpt-6-astra'), {}, { prices })).toBe(0.75);
   });
 });
 

@@ -22,11 +22,13 @@ from ._loop import unobserved
 from ._steps import Steps, current_steps
 from .errors import BudgetSpent, MusterError, RateLimited
 
-Prices = Mapping[str, Mapping[str, float]]
+Prices = Mapping[str, Mapping[str, float | Mapping[str, float]]]
 """By model name, in USD per million tokens: `input`, `output`, and optionally `cache_read`, `cache_write`,
-`input_audio`, `output_audio` and `output_image`. `web_search` is per thousand searches."""
+`cache_write_hour`, `input_audio`, `output_audio` and `output_image`. `web_search` is per thousand searches. These are
+the standard rates, and `tiers` gives the factor of each service tier that Muster does not know."""
 
 _WAIT = 30
+_LABELS = ("model", "tier", "speed", "region")
 MAX_DRAIN = 300
 _SAMPLES, _SAMPLE_LENGTH = 16, 500
 _MAX_RECEIVED = 4_000_000
@@ -96,6 +98,8 @@ class Prompt:
     has_stored_context: bool = False
     writes_cache: bool = False
     tier: str | None = None
+    speed: str | None = None
+    region: str | None = None
     max_output_tokens: int | None = None
 
 
@@ -116,6 +120,8 @@ class Usage:
     model: str | None = None
     """The model that the response names."""
     tier: str | None = None
+    speed: str | None = None
+    region: str | None = None
 
 
 @dataclass(frozen=True)
@@ -201,7 +207,7 @@ class ModelCall:
             raise
         except MusterError as error:
             if error.code == "PRICE_UNKNOWN":
-                raise self._price_unknown() from None
+                raise self._price_unknown(body["prompt"].get("tier")) from None
             raise
         self._grant = grant
         return self._limit
@@ -239,7 +245,7 @@ class ModelCall:
 
     async def _settle(self, usage: Usage | None, is_cut_off: bool) -> Charge:
         if (await self._end(usage, None)).get("lacks_price"):
-            raise self._price_unknown()
+            raise self._price_unknown(usage.tier if usage else None)
         self._judge(is_cut_off)
         if self.has_full_context:
             raise self._failed(
@@ -339,11 +345,13 @@ class ModelCall:
         self.charge = Charge(answer.get("tokens", {}), answer["cost"])
         return answer
 
-    def _price_unknown(self) -> MusterError:
+    def _price_unknown(self, tier: str | None) -> MusterError:
         name = self._model.name
-        example = self._prices_syntax % repr({name: {"input": 1, "output": 4}})
+        tiers = {} if tier in (None, "auto", "default") else {"tiers": {tier: 2}}
+        example = self._prices_syntax % repr({name: {"input": 1, "output": 4, **tiers}})
+        subject = f"the model '{name}'" + (f" in the service tier '{tier}'" if tiers else "")
         return MusterError(
-            f"The price of the model '{name}' is unknown, so its calls cannot be charged to a budget in usd. Next: "
+            f"The price of {subject} is unknown, so its calls cannot be charged to a budget in usd. Next: "
             f"state it in USD per million tokens, as {example}.",
             code="PRICE_UNKNOWN",
         )
@@ -375,8 +383,8 @@ def _described(prompt: Prompt) -> dict[str, Any]:
 
 def _valid(usage: Mapping[str, Any]) -> dict[str, Any]:
     """Compatible servers report all kinds of values, and the API would refuse the whole charge."""
-    labels = {name: usage[name][:200] for name in ("model", "tier") if isinstance(usage[name], str)}
-    counts = {name: n for name, n in usage.items() if name not in ("model", "tier") and type(n) in (int, float)}
+    labels = {name: usage[name][:200] for name in _LABELS if isinstance(usage[name], str)}
+    counts = {name: n for name, n in usage.items() if name not in _LABELS and type(n) in (int, float)}
     return {**labels, **{name: round(n) for name, n in counts.items() if 0 <= n < 999_999_999}}
 
 

@@ -45,6 +45,20 @@ export const PriceUnknown = defineError(
     `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens, with ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );
 
+export const TierPriceUnknown = defineError(
+  'PRICE_UNKNOWN',
+  { status: 409, retryable: false },
+  (model: string, tier: string) =>
+    `The price of the model '${model}' in the service tier '${tier}' is unknown, so its calls cannot be charged to a budget in usd. State its standard rates and the tier's factor, with ai.model(model, { prices: { '${model}': { input: 1, output: 4, tiers: { '${tier}': 2 } } } }).`,
+);
+
+export const CostUnknown = defineError(
+  'PRICE_UNKNOWN',
+  { status: 409, retryable: false },
+  (unit: string) =>
+    `The coding agent has reported no ${unit} for a turn, so its turns cannot be charged to a budget in ${unit}. State what such a turn counts as, with the option reserve: { ${unit}: AMOUNT }.`,
+);
+
 export const PriceNotListed = defineError(
   'PRICE_UNKNOWN',
   { status: 409, retryable: false },

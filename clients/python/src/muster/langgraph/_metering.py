@@ -41,6 +41,8 @@ def prompt_of(messages: Sequence[BaseMessage], metadata: Mapping[str, Any], para
         provider_tools=[kind for kind in kinds if kind not in ("function", "custom")],
         has_stored_context=bool(parameters.get("previous_response_id")),
         tier=parameters.get("service_tier"),
+        speed=parameters.get("speed"),
+        region=parameters.get("inference_geo"),
         max_output_tokens=next((limit * answers for limit in limits if type(limit) is int and limit > 0), None),
     )
 
@@ -49,7 +51,13 @@ def usage_of(result: LLMResult) -> Usage | None:
     """None for an answer that has cost nothing."""
     message = getattr(next(iter(result.generations[0]), None), "message", None)
     about = {**(result.llm_output or {}), **getattr(message, "response_metadata", {})}
-    labels = {"model": about.get("model_name") or about.get("model"), "tier": about.get("service_tier")}
+    served = about["usage"] if isinstance(about.get("usage"), Mapping) else {}
+    labels = {
+        "model": about.get("model_name") or about.get("model"),
+        "tier": about.get("service_tier"),
+        "speed": served.get("speed"),
+        "region": served.get("inference_geo"),
+    }
     if not (used := getattr(message, "usage_metadata", None)):
         counts = about.get("token_usage") or {}
         return Usage(counts.get("prompt_tokens"), counts.get("completion_tokens"), **labels)

@@ -84,6 +84,7 @@ def prompt_of(
     items = [item for part in parts for item in _items_of(part)]
     texts = [text_of(item) for item in [*items, *schemas_of(parameters)] if _media_type_of(item) is None]
     chosen = [name for name, value in settings.items() if value]
+    extra = body if isinstance(body := settings.get("extra_body"), Mapping) else {}
     return Prompt(
         text="\n".join([instructions_of(messages), *texts]),
         messages=len(parts) + 1,
@@ -93,6 +94,8 @@ def prompt_of(
         has_stored_context=any(name.endswith(_STORED_CONTEXT) for name in chosen),
         writes_cache=any("cache" in name for name in chosen) or any(isinstance(item, CachePoint) for item in items),
         tier=settings.get("openai_service_tier") or settings.get("service_tier"),
+        speed=settings.get("anthropic_speed"),
+        region=extra.get("inference_geo"),
         max_output_tokens=settings.get("max_tokens"),
     )
 

@@ -236,4 +236,5 @@ def _usage_of(response: ModelResponse) -> Usage:
         web_searches=getattr(usage, "web_searches", None) or searches,
         model=response.model_name,
         tier=(response.provider_details or {}).get("service_tier"),
+        region=(response.provider_details or {}).get("inference_geo"),
     )
