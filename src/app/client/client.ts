@@ -22,7 +22,6 @@ import { type BreakerOptions, underBreaker } from '../../core/queue/breakers/dep
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import type { CostQuery } from '../../core/queue/costs/client.js';
 import type { CostReport } from '../../core/queue/costs/contract.js';
-import { warnOfOtherUnits } from '../../core/queue/costs/units.js';
 import { refusalBehind, refusedOutcome } from '../../core/queue/dead-letters/refusals.js';
 import { type TopicHandler, tenantPassedOn } from '../../core/queue/events/topics.js';
 import { changeRecorder, type RecordChange } from '../../core/queue/journal/changes.js';
@@ -523,7 +522,6 @@ export class Client {
     this.#checkOpen();
     checkJson(spec, 'The run');
     const checked = validateRunSpec(spec);
-    warnOfOtherUnits(Object.keys(checked.budget ?? {}));
     const onStored = currentWork()?.submitting?.();
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;

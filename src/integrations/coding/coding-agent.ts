@@ -135,8 +135,7 @@ class Work {
     const [context, options, last] = [this.#context, this.#options, this.#turns.at(-1)];
     const environment = new Environment(options);
     const { source } = await locate(this.#input, this.#position.base, context);
-    const reservation = await context.reserve(options.reserve);
-    const meter = new Meter(context, reservation);
+    const meter = await Meter.open(context, options);
     return Checkout.open(context, source, this.#position, async (checkout) => {
       const { hasSession, ...lost } = await checkout.restore(last?.ignored);
       const told = withLosses(prompt, lost);
@@ -166,7 +165,7 @@ class Work {
       const isLast = ending.kind === 'finished' && options.next === undefined;
       const ignored = isLast ? [] : await checkout.saveForNextTurn(options.session?.paths ?? []);
       return { ending, summary, commit, usage: meter.used, session: { id: session, totals: meter.totals }, ignored };
-    }).finally(reservation.release);
+    }).finally(() => meter.release());
   }
 
   /** A step of its own, so that a failure to push does not repeat the turn. */

@@ -56,7 +56,10 @@ export interface CodingAgentOptions
   readonly approve?: readonly ToolKind[] | ((call: ToolCall) => boolean);
   /** How long the program keeps running while it waits for an approval. Then the task is suspended. Default: 5 min. */
   readonly holdMs?: number;
-  /** Reserved in the budget for each turn, and charged in the units for which the program reports no usage. */
+  /**
+   * Reserved in the budget for each turn, and charged in the units for which the program reports no usage. Without it,
+   * a budget in such a unit fails the task with PRICE_UNKNOWN.
+   */
   readonly reserve?: Amounts;
   /** Lets a later turn resume the session. Default: each turn begins a new session with a recap. */
   readonly session?: {

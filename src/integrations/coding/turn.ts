@@ -160,7 +160,10 @@ export class Turn {
       await meter.settle(response);
     }
     await Promise.race([this.#failed.promise, this.#transcript.finish()]);
-    return this.#endingOf(response, program);
+    const ending = this.#endingOf(response, program);
+    // A program may report an interrupted turn only with the next one.
+    if (this.#interruption === undefined) meter.requireCost();
+    return ending;
   }
 
   #endingOf(response: acp.PromptResponse | undefined, program: Program): Ending {

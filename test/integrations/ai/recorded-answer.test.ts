@@ -32,9 +32,3 @@ it('an error after a later step has no such advice', async () => {
   });
   expect(error!.message).toBe('no mailbox');
 });
-
-it('a budget in a unit that no model reports gets a warning', async () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  await fleet.run(async () => null, { budget: { dollars: 0.01, tokens: 1000 } });
-  expect(warn.mock.calls.join()).toContain("'dollars' limits only what handlers report");
-});

@@ -384,12 +384,22 @@ describe('a budget', () => {
     expect(await spent(id)).toEqual({ usd: 0.5, tokens: 100 });
   });
 
-  it('says if it cannot count a turn', async () => {
-    const { result, id } = await start([WRITE], {}, { submit: { budget: { usd: 1 } } });
-    await result();
-    const lines = [];
-    for await (const { message } of client.logs(id)) lines.push(message);
-    expect(lines).toEqual([expect.stringContaining('reported no usd')]);
+  it('fails a turn of unknown cost, and lets no further one start under a budget', async () => {
+    const submit = { budget: { usd: 1 } };
+    const { error, implement, repo, seen } = await start([WRITE], {}, { submit });
+    const refusal = { code: 'PRICE_UNKNOWN', message: expect.stringContaining('reserve: { usd: AMOUNT }') };
+    expect(await error()).toMatchObject(refusal);
+    const before = await seen('prompt');
+    const next = async (options: object) =>
+      client.outcome(await client.submit(implement, { repo, request: 'Add c' }, options));
+    expect((await next(submit)).error).toMatchObject(refusal);
+    expect([before.length, await seen('prompt')]).toEqual([1, before]);
+    expect((await next({})).status).toBe('completed');
+  });
+
+  it('accepts a turn that is reported as free', async () => {
+    const { error } = await start([WRITE, { cost: 0 }], {}, { submit: { budget: { usd: 1 } } });
+    expect(await error()).toBeUndefined();
   });
 });
 

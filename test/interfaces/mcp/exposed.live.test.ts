@@ -163,6 +163,11 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
       }
     });
 
+    it('gets a small budget if the capability states none', async () => {
+      const { task_id } = await (await caller()).call('add', { a: 1, b: 2 });
+      expect((await client.budgets.get(task_id))?.limits).toEqual({ usd: 1, tokens: 1_000_000 });
+    });
+
     it('receives progress', async () => {
       const ann = await caller();
       const seen: number[] = [];

@@ -9,10 +9,15 @@ export type Protocol = (typeof PROTOCOLS)[number];
 const DETAILS = ['reasoning', 'tools', 'sources'] as const;
 export type Detail = (typeof DETAILS)[number];
 
+/** The budget of a guest's task, if the exposure states none. */
+export const GUEST_BUDGET: Amounts = { usd: 1, tokens: 1_000_000 };
+
 const protocols = z.array(z.enum(PROTOCOLS)).max(PROTOCOLS.length);
 const terms = z.strictObject({
   protocols,
-  budget: amounts.optional().meta({ description: 'The budget of each task that an outside caller starts.' }),
+  budget: amounts.optional().meta({
+    description: 'The budget of each task that an outside caller starts. Default: 1 USD and a million tokens.',
+  }),
   reveal: z
     .array(z.enum(DETAILS))
     .optional()

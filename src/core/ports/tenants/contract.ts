@@ -1,6 +1,6 @@
 // Schemas of tenants. A tenant needs a record only for a budget, limits or a key: without one it still owns its tasks.
 import { z } from 'zod';
-import { limitKey } from '../../../base/names.js';
+import { limitKey, name } from '../../../base/names.js';
 import { role } from '../../queue/access/contract.js';
 import { amounts } from '../../queue/budgets/contract.js';
 import { limit, limitSpec } from '../../queue/limits/contract.js';
@@ -62,7 +62,10 @@ const orNone = <Schema extends z.ZodType>(schema: Schema, description: string) =
 
 /** Omitted settings keep their values. */
 export const tenantChanges = z.strictObject({
-  budget: budget.optional().meta({ description: 'Replaces the amounts of all units. {} removes the budget.' }),
+  budget: z
+    .record(name, z.union([amounts.valueType, z.literal('none')]))
+    .optional()
+    .meta({ description: "Changes these units and keeps the others. 'none' removes a unit, and {} the whole budget." }),
   per: per.optional(),
   on_budget_spent: onSpent.optional(),
   /** The maximum number of its running tasks. 'none' removes it. */

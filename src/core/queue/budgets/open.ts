@@ -1,13 +1,15 @@
 // Opens the budget of a new root.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { checkUnits } from '../costs/units.js';
 import type { BudgetTerms } from './contract.js';
 import { type BudgetStore, NO_BUDGET } from './store.js';
 
-/** Throws INVALID_INPUT if the terms have a policy but no budget. */
+/** Throws INVALID_INPUT if the terms have a policy but no budget, or a misspelt unit. */
 export function checkBudgetTerms({ budget, on_budget_spent }: BudgetTerms): void {
   if (on_budget_spent !== undefined && budget === undefined)
     throw InvalidInput('The budget', "'on_budget_spent' has no effect without a budget; set a budget too");
+  if (budget !== undefined) checkUnits(budget);
 }
 
 /** Call before storing the root's first task. Idempotent, and a no-op without a budget. */

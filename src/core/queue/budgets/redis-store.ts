@@ -131,14 +131,14 @@ export class RedisBudgetStore implements BudgetStore {
     await withStoreErrors(() => Promise.all(ids.map(close)));
   }
 
-  async reserve(root: string, reservation: StoredReservation, isForced = false): Promise<Fit> {
+  async reserve(root: string, reservation: StoredReservation, compensates = false): Promise<Fit> {
     const [fit] = await this.#run(
       usage,
       root,
       'reserve',
       reservation.id,
       JSON.stringify(reservation),
-      Number(isForced),
+      Number(compensates),
     );
     return fit as Fit;
   }

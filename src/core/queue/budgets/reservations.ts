@@ -7,7 +7,7 @@ import type { UsageOptions } from '../costs/contract.js';
 import { addAmounts } from '../costs/rules.js';
 import { endAbandoned } from './abandoned.js';
 import type { Amounts } from './contract.js';
-import { fitOf } from './rules.js';
+import { fitOf, forCompensation } from './rules.js';
 import { type BudgetStore, type Fit, NO_BUDGET, type StoredBudget, type StoredReservation } from './store.js';
 import { budgetsOf, tenantOfBudget } from './tenant.js';
 
@@ -46,10 +46,10 @@ export async function reserveInAll(
   { ports, emitter }: CoreInstance,
   budgetIds: readonly string[],
   reservation: StoredReservation,
-  forced: ReadonlySet<string>,
+  compensatingIn: ReadonlySet<string>,
 ): Promise<{ readonly by: string; readonly fit: Exclude<Fit, 'granted'> } | undefined> {
   for (const [index, by] of budgetIds.entries()) {
-    const fit = await ports.budgets.reserve(by, reservation, forced.has(by));
+    const fit = await ports.budgets.reserve(by, reservation, compensatingIn.has(by));
     if (fit !== 'granted') {
       for (const earlier of budgetIds.slice(0, index)) await ports.budgets.release(earlier, [reservation.id]);
       return { by, fit };
@@ -62,6 +62,7 @@ export async function reserveInAll(
 
 export interface RoomWait {
   readonly amounts: Amounts;
+  readonly compensates?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Called after each poll that found no room. `stalledMs`: how long this wait has seen no reservation end. */
   readonly givesUp: (stalledMs: number) => boolean;
@@ -114,7 +115,7 @@ async function poll({ ports, emitter }: CoreInstance, root: string, waiters: Rea
     const now = clock.monotonic();
     if (budget.ended !== ended) [ended, changedAt] = [budget.ended, now];
     for (const waiter of waiters) {
-      const fit = fitOf(budget, waiter.amounts);
+      const fit = fitOf(waiter.compensates ? forCompensation(budget) : budget, waiter.amounts);
       // Wake only as many as there is room for.
       if (fit === 'granted') budget = { ...budget, reserved: addAmounts(budget.reserved, waiter.amounts) };
       if (fit !== 'blocked') waiter.end(true);

@@ -48,6 +48,17 @@ export function tightest(budgets: readonly StoredBudget[]): StoredBudget {
 export const isExceeded = ({ limits, spent }: StoredBudget): boolean =>
   Object.entries(limits).some(([unit, limit]) => amountOf(spent, unit) > limit);
 
+/** Compensation may use this multiple of each limit, so that undoing can cost as much as doing. usage.lua has it too. */
+const COMPENSATION_FACTOR = 2;
+
+/** The budget as it applies to compensation, which no open or refused question stops. */
+export const forCompensation = (budget: StoredBudget): StoredBudget => ({
+  ...budget,
+  limits: Object.fromEntries(Object.entries(budget.limits).map(([unit, limit]) => [unit, limit * COMPENSATION_FACTOR])),
+  asker: undefined,
+  refused: undefined,
+});
+
 export function fitOf(budget: StoredBudget, wanted: Amounts): Fit {
   if (isSpent(budget, wanted)) return 'spent';
   const isBlocked = Object.entries(budget.limits).some(([unit, limit]) => {
@@ -108,12 +119,10 @@ export function ownerOf(id: string): string {
   return tenant === undefined ? `'${id}'` : `the tenant '${tenant}'`;
 }
 
-/** For the budget of a tenant. The command replaces all units, so it repeats those that are not short. */
+/** For the budget of a tenant. */
 export function raiseCommand(budget: StoredBudget, wanted: Amounts = {}): string {
   const short = shortUnits(budget, wanted);
-  const options = Object.entries(budget.limits).map(
-    ([unit, limit]) => `--budget ${unit}=${short.length === 0 || short.includes(unit) ? 'AMOUNT' : limit}`,
-  );
+  const options = (short.length > 0 ? short : Object.keys(budget.limits)).map((unit) => `--budget ${unit}=AMOUNT`);
   return `muster tenant set ${budget.tenant!.name} ${options.join(' ')}`;
 }
 

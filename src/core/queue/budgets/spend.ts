@@ -4,13 +4,17 @@ import { modelName } from '../costs/contract.js';
 import { type ChargeDeps, type ChargeOptions, recordCharge } from '../costs/record.js';
 import { type Charge, correctionsOf, estimateIn, type Spender } from '../costs/rules.js';
 import type { ChargeStore } from '../costs/store.js';
+import { checkUsedUnits } from '../costs/units.js';
 import { type Amounts, amounts } from './contract.js';
 import { tightest } from './rules.js';
 import type { BudgetStore, ChargedBudget, StoredBudget } from './store.js';
 
 export type SpendOptions = ChargeOptions & { readonly settles?: string | undefined };
 
-/** Records usage, even beyond the limit, and ends the reservation `settles`. Resolves to its budgetsOf() afterwards. */
+/**
+ * Records usage, even beyond the limit, and ends the reservation `settles`. Resolves to its budgetsOf() afterwards. Usage
+ * in a misspelt unit is recorded too, and then rejects with INVALID_INPUT.
+ */
 export async function spend(
   deps: ChargeDeps & { readonly ports: { readonly budgets: BudgetStore; readonly charges?: ChargeStore } },
   spender: Spender,
@@ -25,6 +29,7 @@ export async function spend(
   );
   // Losing this charge would refill the budget. Managers store the other charges.
   if (Object.keys(limits).length > 0) await charges?.flush(spender.root);
+  if (!options.isEstimated) checkUsedUnits(usage, limits);
   return budgets;
 }
 

@@ -42,6 +42,7 @@ export interface StoredBudget {
 
 export interface TenantPeriod {
   readonly name: string;
+  readonly isCreated: boolean;
   readonly per: Per;
   /** In Unix ms. */
   readonly resetsAt: number;
@@ -107,7 +108,7 @@ export interface Asking {
  *
  * reserve(), release(), reservations(), closeCharges() and find() also take a tenantBudget() as the root.
  *
- * Invariant: a reservation that is not forced never brings spent plus reserved above a limit.
+ * Invariant: a reservation never brings spent plus reserved above a limit, or for compensation above twice that.
  */
 export interface BudgetStore {
   /**
@@ -148,8 +149,8 @@ export interface BudgetStore {
   restore(root: string, record: TreeRecord): Promise<boolean>;
   /** These open charges of a task will not be repeated. */
   closeCharges(root: string, task: string, ids: readonly string[]): Promise<void>;
-  /** Stores the reservation if it fits or `isForced` is set. */
-  reserve(root: string, reservation: StoredReservation, isForced?: boolean): Promise<Fit>;
+  /** Stores the reservation if it fits. With `compensates`, it must fit forCompensation(). */
+  reserve(root: string, reservation: StoredReservation, compensates?: boolean): Promise<Fit>;
   /** Ends at most 250 reservations. */
   release(root: string, ids: readonly string[]): Promise<void>;
   /** Up to `limit` open reservations. Repeated calls eventually return each of them. */

@@ -47,6 +47,13 @@ export function ofTenant(
 ): StoredBudget {
   const { budget: limits = {}, per = 'month', on_budget_spent: onSpent = 'fail' } = record ?? {};
   const resetsAt = endOfPeriod(per, at);
-  const tenant = { name, per, resetsAt, hasStopped: stoppedUntil === resetsAt, checked };
+  const tenant = {
+    name,
+    isCreated: record !== undefined,
+    per,
+    resetsAt,
+    hasStopped: stoppedUntil === resetsAt,
+    checked,
+  };
   return { ...stored, limits, spent: usageOf(periodOf(per, at)), onSpent, tenant };
 }

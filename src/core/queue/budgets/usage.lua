@@ -4,7 +4,7 @@
 -- ARGV[4..], one of:
 --   "spend", amounts as JSON, the charge for record_cost(), the reservation that it settles | '',
 --     with PostgreSQL: the charge for the outbox
---   "reserve", id, reservation as JSON, 1 to grant it even beyond the limit | 0
+--   "reserve", id, reservation as JSON, 1 for compensation | 0
 --   "release", id, id, ...
 -- Reply: "done" | "repeated" | JSON of the estimate that a repeated charge was | "granted" | "blocked" | "spent", {all fields and values}
 
@@ -72,14 +72,15 @@ if change == 'spend' then
   return reply_to_charge(is_new)
 end
 
--- As fitOf() in rules.ts.
-local function fit_of(wanted)
-  if budget.asker or budget.refused then return 'spent' end
+-- As fitOf() and forCompensation() in rules.ts.
+local function fit_of(wanted, compensates)
+  if (budget.asker or budget.refused) and not compensates then return 'spent' end
+  local factor = compensates and 2 or 1
   local fit = 'granted'
   for field in pairs(budget) do
     local unit = string.match(field, '^most:(.+)$')
     if unit then
-      local limit, spent, amount = number(field), number('spent:' .. unit), wanted[unit] or 0
+      local limit, spent, amount = factor * number(field), number('spent:' .. unit), wanted[unit] or 0
       if spent > 0 and spent >= limit or tonumber(exact(spent + amount)) > limit then return 'spent' end
       if amount > 0 and tonumber(exact(spent + number('reserved:' .. unit) + amount)) > limit then fit = 'blocked' end
     end
@@ -87,10 +88,10 @@ local function fit_of(wanted)
   return fit
 end
 
-local id, json, is_forced = ARGV[5], ARGV[6], ARGV[7] == '1'
+local id, json, compensates = ARGV[5], ARGV[6], ARGV[7] == '1'
 if redis.call('HEXISTS', reservations, id) == 1 then return reply('granted') end
 local wanted = cjson.decode(json).amounts
-local fit = is_forced and 'granted' or fit_of(wanted)
+local fit = fit_of(wanted, compensates)
 if fit == 'granted' then
   redis.call('HSET', reservations, id, json)
   for unit, amount in pairs(wanted) do

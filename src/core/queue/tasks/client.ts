@@ -15,7 +15,6 @@ import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { submitSpan, submittedRun } from '../../spans.js';
 import type { Amounts, OnBudgetSpent } from '../budgets/contract.js';
-import { warnOfOtherUnits } from '../costs/units.js';
 import type { NamedLimit } from '../limits/uses.js';
 import {
   type FailureRule,
@@ -189,7 +188,6 @@ export interface RunHandle {
 /** Throws INVALID_INPUT, listing all invalid options. */
 export function toSpec(capability: string, input: unknown, options: SubmitOptions): SingleTaskSpec {
   const checked = validate(singleTaskSpec, toFields(capability, input, options), 'The task');
-  if (checked.budget !== undefined) warnOfOtherUnits(Object.keys(checked.budget));
   const named = Object.entries(options.dependencies ?? {}).map(([key, task]) => ({ key, task: String(task) }));
   if (named.length === 0) return checked;
   for (const { key } of named) refusePromise(`The dependency '${key}'`, options.dependencies![key]);

@@ -13,6 +13,7 @@ import { validate } from '../../../base/validation/validate.js';
 import { exposure, exposureOption } from '../../ports/exposure/contract.js';
 import { toRecord } from '../../queue/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../../queue/breakers/contract.js';
+import { checkUnits } from '../../queue/costs/units.js';
 import { limitText } from '../../queue/limits/uses.js';
 import { type CapabilityRecord, routeBy } from '../../queue/registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/capability-contract.js';
@@ -91,7 +92,8 @@ export function capability<
   validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
-  if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
+  const expose = validate(exposureOption.optional(), options.expose, `The option 'expose' of '${name}'`);
+  if (expose !== undefined && 'protocols' in expose) checkUnits(expose.budget ?? {});
   return {
     name,
     options: options as never,

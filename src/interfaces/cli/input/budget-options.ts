@@ -2,8 +2,6 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { validate } from '../../../base/validation/validate.js';
 import { type Amounts, amounts, type OnBudgetSpent, onBudgetSpent } from '../../../core/queue/budgets/contract.js';
-import { warnOfOtherUnits } from '../../../core/queue/costs/units.js';
-import type { Output } from '../output/output.js';
 
 /** Reads values such as usd=5. `what` names the option or argument in errors. */
 export function readAmounts(given: readonly string[], what: string): Amounts {
@@ -24,9 +22,4 @@ export function readBudgetOptions(options: Readonly<Record<string, unknown>>): {
   if (given.length > 0) return { budget: readAmounts(given, '--budget'), onBudgetSpent: policy };
   if (policy !== undefined) throw InvalidInput('--on-budget-spent', 'it has no effect without --budget');
   return {};
-}
-
-export function warnOfUnits(output: Output, { budget = [] }: Readonly<Record<string, unknown>>): void {
-  const units = ([budget].flat() as string[]).flatMap((typed) => /^([^=]+)=/.exec(typed)?.[1] ?? []);
-  warnOfOtherUnits(units, (text) => output.note(`Warning: ${text}`));
 }

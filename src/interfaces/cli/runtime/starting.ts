@@ -3,8 +3,7 @@
 import type { Client } from '../../../app/client/client.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { unknownTenantText } from '../../../core/queue/budgets/events.js';
-import { unknownTenant } from '../../../core/queue/tasks/budget/unknown-tenants.js';
-import { warnOfUnits } from '../input/budget-options.js';
+import { checkSpelling, unknownTenant } from '../../../core/queue/tasks/budget/unknown-tenants.js';
 import { readTenant } from '../input/option-values.js';
 import type { Output } from '../output/output.js';
 import { type Options, text } from '../program/command.js';
@@ -24,8 +23,9 @@ export function withStartingClient<T>(
 }
 
 export async function warnIfUncapped(output: Output, options: Options, client: Client): Promise<void> {
-  warnOfUnits(output, options);
   const tenant = text(options, 'tenant');
-  const unknown = tenant?.includes('${') === false ? await unknownTenant(client.instance.ports, tenant) : undefined;
+  if (tenant === undefined || tenant.includes('${')) return;
+  await checkSpelling(client.instance.ports, tenant);
+  const unknown = await unknownTenant(client.instance.ports, tenant);
   if (unknown !== undefined) output.note(`Warning: ${unknownTenantText(unknown)}`);
 }

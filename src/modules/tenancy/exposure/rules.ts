@@ -4,6 +4,7 @@ import {
   CALLER_LABEL,
   type Detail,
   exposure,
+  GUEST_BUDGET,
   NO_CALLER,
   PROTOCOL_LABEL,
   type Protocol,
@@ -50,7 +51,8 @@ export function exposedAs(record: CapabilityRecord, protocol: Protocol): Exposed
     data !== undefined && 'protocols' in data ? data : { protocols: data, budget: undefined, reveal: undefined };
   if (protocols?.includes(protocol) !== true) return undefined;
   const { name, description, parameters, result, tags } = record;
-  return { name, description, parameters, result, tags, budget, reveal };
+  const isLimited = budget !== undefined && Object.keys(budget).length > 0;
+  return { name, description, parameters, result, tags, budget: isLimited ? budget : GUEST_BUDGET, reveal };
 }
 
 /**

@@ -17,14 +17,16 @@ import {
   tenantName,
 } from '../../../core/ports/tenants/contract.js';
 import { ApiKeys } from '../../../core/queue/access/api-keys.js';
+import { type Amounts, amounts } from '../../../core/queue/budgets/contract.js';
 import { ANY_PROCESS, restoreTenantUsage } from '../../../core/queue/budgets/restore-tenant.js';
 import { periodOf } from '../../../core/queue/budgets/tenant.js';
-import { warnOfOtherUnits } from '../../../core/queue/costs/units.js';
+import { checkUnits } from '../../../core/queue/costs/units.js';
 import type { RecordChange } from '../../../core/queue/journal/changes.js';
 import { isStoreUnavailable } from '../../../core/queue/journal/record.js';
 import { type LimitOptions, Limits } from '../../../core/queue/limits/client.js';
 import { BURST_PROBLEM, isBurstValid, readRate } from '../../../core/queue/limits/contract.js';
 import { requireAccess } from '../../../core/queue/permissions/permissions.js';
+import { checkSpelling } from '../../../core/queue/tasks/budget/unknown-tenants.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import type { TenantHost } from './ports.js';
 import { describeTenants, limitOfTenant, readTenant, settingsOfTenant } from './read.js';
@@ -53,7 +55,8 @@ export class Tenants {
     const wanted = validate(newTenant, given, 'The tenant');
     const { name, budget, per, on_budget_spent, concurrency, rate, burst } = wanted;
     const limit = checkLimit(name, { concurrency, rate, burst });
-    warnOfOtherUnits(Object.keys(budget));
+    checkUnits(budget);
+    await checkSpelling(this.#instance.ports, name);
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
     await this.#countUsage(fresh);
@@ -75,7 +78,10 @@ export class Tenants {
     return { ...described, keys, key: first.key };
   }
 
-  /** Changes the given settings. They also apply to queued and running tasks. Rejects with TENANT_NOT_FOUND. */
+  /**
+   * Changes the given settings, and of the budget only the given units. They also apply to queued and running tasks.
+   * Rejects with TENANT_NOT_FOUND.
+   */
   async set(name: string, changes: TenantChanges): Promise<Tenant> {
     const { ports } = this.#instance;
     await requireAccess(ports, 'apiKeys', "'tenants.set'");
@@ -88,7 +94,9 @@ export class Tenants {
 
   async #apply(name: string, { concurrency, rate, burst, ...terms }: z.output<typeof tenantChanges>): Promise<void> {
     const { ports } = this.#instance;
-    const { per } = await this.#record(name);
+    const { per, budget } = await this.#record(name);
+    // Before anything is changed.
+    changedBudget(budget, terms.budget);
     if ((concurrency ?? rate ?? burst) !== undefined) {
       const before = await limitOfTenant(ports, name);
       const limit = {
@@ -99,11 +107,10 @@ export class Tenants {
       await this.#setLimit(name, checkLimit(name, limit));
     }
     if ((terms.budget ?? terms.per ?? terms.on_budget_spent) === undefined) return;
-    warnOfOtherUnits(Object.keys(terms.budget ?? {}));
     await this.#countUsage({ name, per: terms.per ?? per });
     await this.#change(name, (record) => ({
       ...record,
-      budget: terms.budget ?? record.budget,
+      budget: changedBudget(record.budget, terms.budget),
       per: terms.per ?? record.per,
       on_budget_spent: terms.on_budget_spent ?? record.on_budget_spent,
     }));
@@ -165,6 +172,20 @@ export class Tenants {
     await keys.revoke(id, 'a concurrent call has created the tenant');
     return undefined;
   }
+}
+
+/** Throws INVALID_INPUT. */
+function changedBudget(budget: Amounts, changes: z.output<typeof tenantChanges>['budget']): Amounts {
+  if (changes === undefined) return budget;
+  if (Object.keys(changes).length === 0) return {};
+  const withAmounts = (units: typeof changes) =>
+    validate(
+      amounts,
+      Object.fromEntries(Object.entries(units).filter(([, amount]) => amount !== 'none')),
+      'The budget',
+    );
+  checkUnits(withAmounts(changes));
+  return withAmounts({ ...budget, ...changes });
 }
 
 const isSame = (a: unknown, b: unknown): boolean => digestOf(a) === digestOf(b);

@@ -22,6 +22,21 @@ export class RedisTenantStore implements TenantStore {
     return json === null ? undefined : JSON.parse(json);
   }
 
+  async spellings(name: string): Promise<readonly string[]> {
+    const lower = name.toLowerCase();
+    const pattern = lower.replace(/./g, (each) => (/[a-z]/.test(each) ? `[${each}${each.toUpperCase()}]` : '?'));
+    const found: string[] = [];
+    let cursor = '0';
+    do {
+      const [next, flat] = await withStoreErrors(() =>
+        this.#redis.hscan(this.#key, cursor, 'MATCH', pattern, 'COUNT', 1000),
+      );
+      found.push(...flat.filter((field, i) => i % 2 === 0 && field.toLowerCase() === lower));
+      cursor = next;
+    } while (cursor !== '0');
+    return found;
+  }
+
   async list(): Promise<readonly TenantRecord[]> {
     const all = await withStoreErrors(() => this.#redis.hgetall(this.#key));
     return Object.values(all)

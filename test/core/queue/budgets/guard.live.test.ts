@@ -96,8 +96,8 @@ describe.each(KINDS)('%s', (kind) => {
   it.each(['fail', 'ask'] as const)('runs compensation and its subtasks under a spent budget (%s)', async (policy) => {
     const { client } = fleet;
     const refund = capability('refund').handle(async (_, context) => {
-      await (await context.reserve({ usd: 1 })).settle();
-      for (const _ of [1, 2]) await context.spend({ usd: 1 });
+      await (await context.reserve({ usd: 0.5 })).settle();
+      for (const _ of [1, 2]) await context.spend({ usd: 0.25 });
       calls.push('refunded');
     });
     const order = workflow('order', async (_, flow) => {

@@ -45,10 +45,10 @@ it('a report whose response is lost is retried, and counts once', async () => {
 it('warns once about a unit that resembles an unused unit of the budget', async () => {
   const warnings: unknown[] = [];
   running.instance.emitter.on((record) => void (record.event === 'cost.unit_mismatched' && warnings.push(record)));
-  const budget = { tokens: 100 };
-  await client.result(await client.submit('pay', [{ token: 5, usd: 1 }, { token: 5 }], { budget }));
-  await client.result(await client.submit('pay', [{ tokens: 5, tokens_in: 3 }], { budget }));
-  expect(warnings).toMatchObject([{ unit: 'token', budget_unit: 'tokens' }]);
+  const budget = { credits: 100 };
+  await client.result(await client.submit('pay', [{ credtis: 5, usd: 1 }, { credtis: 5 }], { budget }));
+  await client.result(await client.submit('pay', [{ credits: 5, credits_in: 3 }], { budget }));
+  expect(warnings).toMatchObject([{ unit: 'credtis', budget_unit: 'credits' }]);
 });
 
 it('explains an invalid unit', async () => {

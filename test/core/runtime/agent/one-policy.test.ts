@@ -122,7 +122,13 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
 
     it('that is part of a compensation is not stopped', async () => {
       const run = async (script: Script) => {
-        for (const name of 'ab') await record(script, name, (usage) => usage.pay(USD).then(() => spends(name)(usage)));
+        const part = { usd: 0.25 };
+        for (const name of 'ab')
+          await record(script, name, async (usage) => {
+            await usage.pay(part);
+            await usage.spend(part);
+            ran.push(name);
+          });
       };
       await start({ name: 'refund', isWorkflow, run });
       const order = workflow('order', async (_, flow) => {

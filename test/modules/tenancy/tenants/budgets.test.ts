@@ -66,7 +66,7 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     expect(await outcome()).toMatchObject({ status: 'completed' });
     const [first, second] = [await outcome(), await outcome({ budget: { usd: 100 } })];
     expect(ran).toHaveLength(2);
-    const command = 'muster tenant set acme --budget usd=AMOUNT --budget tokens=9';
+    const command = 'muster tenant set acme --budget usd=AMOUNT';
     const message = `The budget of the tenant 'acme' is spent: its tasks have used 2 of 2 usd today. It resets at ${resets_at}. To continue, run '${command}'.`;
     for (const { error } of [first, second]) expect(error).toMatchObject({ code: 'BUDGET_SPENT', message });
     expect(await whyOf(client, second.id)).toMatchObject({ hint: command });
@@ -150,6 +150,35 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     await client.approve((await suspended((await theApproval(client)).task))!.id, { data: { usd: 100 } });
     expect((await client.outcome(task)).error?.message).toContain("the tenant 'acme'");
     expect(ran.join('')).toBe('123');
+  });
+
+  it('refuses the tasks of a tenant that differs from a created one only in case', async () => {
+    await start(pay);
+    await client.tenants.create({ name: 'Acme.eu', budget: USD });
+    for (const name of ['acme.eu', 'ACME.EU'])
+      expect((await outcome({ tenant: name })).error).toMatchObject({
+        code: 'INVALID_INPUT',
+        message: expect.stringContaining("the tenant 'Acme.eu'"),
+      });
+    expect(ran).toEqual([]);
+    for (const name of ['Acme.eu', 'acme-eu']) expect((await outcome({ tenant: name })).status).toBe('completed');
+    await expect(client.tenants.create({ name: 'acme.eu' })).rejects.toThrow('only in case');
+  });
+
+  it('keeps the caps that a change does not name', async () => {
+    await start(pay);
+    await client.tenants.create({ name: tenant, budget: USD });
+    expect((await client.tenants.set(tenant, { budget: { tokens: 9 } })).budget).toEqual({ usd: 1, tokens: 9 });
+    expect([(await outcome()).status, (await outcome()).status]).toEqual(['completed', 'dead']);
+    expect((await client.tenants.set(tenant, { budget: { usd: 'none' } })).budget).toEqual({ tokens: 9 });
+    expect((await outcome()).status).toBe('completed');
+  });
+
+  it('fails a task whose usage spells a limited unit in another way', async () => {
+    await start({ name: 'pay', run: (script) => script.pay({ credit: 1, gpu_seconds: 1 }) });
+    expect((await outcome({ budget: { cpu_seconds: 5 } })).status).toBe('completed');
+    await client.tenants.create({ name: tenant, budget: { credits: 5 } });
+    expect((await outcome()).error?.message).toContain("it is in 'credit', but the budget limits 'credits'");
   });
 
   it('does not exempt a task that only looks like compensation', async () => {

@@ -235,11 +235,3 @@ it('a session that is started for a tenant is only its own', async () => {
   await expect(world.until(of('bits').join(id))).rejects.toMatchObject({ code: 'SESSION_NOT_FOUND' });
   await expect(world.until(of('bits').start('other', { tenant: 'acme' }))).rejects.toThrow("omit 'tenant'");
 });
-
-it("warns of a unit in a tenant's budget that no model reports", async () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  await world.until(client.tenants.create({ name: 'typo', budget: { dollars: 1, usd: 1 } }));
-  await world.until(client.tenants.set('typo', { budget: { euros: 1 } }));
-  expect(warn.mock.calls).toEqual(["'dollars'", "'euros'"].map((unit) => [expect.stringContaining(unit)]));
-  warn.mockRestore();
-});

@@ -46,6 +46,11 @@ describe('on one Redis', () => {
       keys: [{ id: stored!.id }],
     });
     expect([listed.limit.concurrency, listed.limit.rate]).toEqual([undefined, '5/s']);
+    const budgetAfter = async (unit: string) =>
+      (await json(['tenant', 'set', tenant, '--budget', unit], env)).document.budget;
+    expect(await budgetAfter('tokens=5')).toEqual({ usd: 9, tokens: 5 });
+    expect(await budgetAfter('tokens=none')).toEqual({ usd: 9 });
+    expect((await muster(['submit', 'pay', '--tenant', 'ACME'], env)).err).toContain('only in case');
 
     expect(await removeTenant(w.client.instance, tenant)).toBe(true);
     // API keys are kept, and so is their index.

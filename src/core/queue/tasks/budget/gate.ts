@@ -11,7 +11,7 @@ import { handoffKeyOf } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import { showInStream } from './notice.js';
 import { awaitAnswer, type BudgetedAttempt } from './question.js';
-import { warnIfUnknown } from './unknown-tenants.js';
+import { misspelling, warnIfUnknown } from './unknown-tenants.js';
 
 /** The part of admitAttempt() for one of the attempt's budgetsOf(). Safe to repeat. */
 export async function admitUnderBudget(
@@ -29,8 +29,11 @@ export async function admitUnderBudget(
       await showInStream(instance.ports, id, budget.round - 1, {
         state: budget.refused === undefined ? 'raised' : 'refused',
       });
-    if (budget?.tenant !== undefined && Object.keys(budget.limits).length === 0)
-      warnIfUnknown(instance, id, budget.tenant.name);
+    if (budget?.tenant?.isCreated === false) {
+      const error = await misspelling(instance.ports, budget.tenant.name);
+      if (error === undefined) warnIfUnknown(instance, id, budget.tenant.name);
+      else if (!(await isUnderWay(instance, id, lineage))) return { end: failedWith(error, { retryable: false }) };
+    }
     if (budget === undefined || !isSpent(budget)) return { budget };
     if (await isCompensating(instance, id, lineage, budget.tenant !== undefined)) return { budget: undefined };
     const history = await workflows.find(id);
@@ -46,6 +49,12 @@ export async function admitUnderBudget(
     const suspension = await awaitAnswer(instance, attempt, budget);
     if (suspension !== undefined) return { end: { ...suspension, keepsLocks: hasBegun && history.isHidden !== true } };
   }
+}
+
+/** Whether the task has recorded steps or undoes some. Ending it would leave effects half done. */
+async function isUnderWay(instance: CoreInstance, id: string, lineage: Lineage): Promise<boolean> {
+  const history = await instance.ports.workflows.find(id);
+  return (history?.token ?? 0) > 0 || isCompensating(instance, id, lineage, true);
 }
 
 /** Call when a budget stops a task. For a tenant's budget, the first call makes that known. */
@@ -87,7 +96,7 @@ async function handedOff({ ports }: CoreInstance, { id, token }: BudgetedAttempt
 }
 
 /**
- * Whether the task undoes the steps of a workflow, or descends from a task that does. No budget stops such a task.
+ * Whether the task undoes the steps of a workflow, or descends from a task that does. Such a task always starts.
  * A tenant chooses the keys, inputs and parents of its tasks, so its budget exempts only compensation that is in
  * progress for a workflow of the same capability.
  */

@@ -9,6 +9,7 @@ import { findBudgets, type RoomWait, reserveInAll, waitForRoom } from '../../bud
 import {
   firstSpent,
   fitOf,
+  forCompensation,
   isExceeded,
   isSpent,
   ownerOf,
@@ -44,7 +45,7 @@ export interface BudgetPolicyDeps {
 }
 
 export interface ReservationRequest
-  extends Omit<RoomWait, 'amounts'>,
+  extends Omit<RoomWait, 'amounts' | 'compensates'>,
     Pick<StoredReservation, 'estimate' | 'ifInterrupted'> {
   readonly id: string;
   /** The instance that runs the attempt. */
@@ -71,7 +72,10 @@ const SENDER_HOLDS_IT =
 /** Includes a budget whose question was refused. */
 const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
 
-/** Nothing stops compensation, except that its model calls must fit. All methods may reject with LEASE_LOST, or with an outage. */
+/**
+ * Compensation is never suspended. Its model calls must fit a budget, and its other usage must fit forCompensation().
+ * All methods may reject with LEASE_LOST, or with an outage.
+ */
 export class BudgetPolicy {
   readonly #deps: BudgetPolicyDeps;
 
@@ -106,8 +110,10 @@ export class BudgetPolicy {
     for (const budget of budgets) {
       // The work is paid for, so a budget that suspends lets it finish. It stops only code that continues to spend.
       const mustStop = suspends(budget) ? isSpent(budget) && (await sawBudgetSpent(budget)) : isExceeded(budget);
-      if (!mustStop || (await this.#isCompensating(budget.tenant !== undefined))) continue;
-      if (suspends(budget)) return this.#stopIfSpent({}, { applies: maySuspend });
+      if (!mustStop) continue;
+      const isCompensating = await this.#isCompensating(budget.tenant !== undefined);
+      if (isCompensating && !isExceeded(forCompensation(budget))) continue;
+      if (suspends(budget) && !isCompensating) return this.#stopIfSpent({}, { applies: maySuspend });
       await this.#call(() => announceStop(this.#deps.instance, budget));
       return spentError(this.#deps.attempt.root, budget);
     }
@@ -127,9 +133,9 @@ export class BudgetPolicy {
     const { id: task, token, root } = attempt;
     if (isResumed) await this.#call(() => endAbandoned(instance.ports, root, { task, emitter: instance.emitter }));
     let amounts = most ?? needed;
-    for (const forced = new Set<string>(); ; await checkRunning()) {
+    for (const compensatingIn = new Set<string>(); ; await checkRunning()) {
       const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, until };
-      const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
+      const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, compensatingIn));
       if (refusal === undefined) return { granted: amounts };
       const held = most === undefined ? {} : await this.#fixedReservations();
       const budgets = most === undefined ? [] : await this.#find();
@@ -139,7 +145,8 @@ export class BudgetPolicy {
         continue;
       }
       const isCompensating = await this.#isCompensating(refusal.by !== root);
-      if (isCompensating && most === undefined) forced.add(refusal.by);
+      const compensates = compensatingIn.has(refusal.by);
+      if (isCompensating && most === undefined && !compensates) compensatingIn.add(refusal.by);
       else if (refusal.fit === 'spent') {
         const stop = await this.#stopIfSpent(needed, { mayWait: !isCompensating });
         if (stop !== undefined) return { stop };
@@ -152,7 +159,7 @@ export class BudgetPolicy {
           isStuck = isOwn && stalledMs >= OWN_STALL_MS;
           return isStuck || wait.givesUp(stalledMs);
         };
-        if (await waitForRoom(instance, refusal.by, { ...wait, givesUp, amounts })) continue;
+        if (await waitForRoom(instance, refusal.by, { ...wait, givesUp, amounts, compensates })) continue;
         return isStuck ? { stop: BudgetReserved(ownerOf(refusal.by), TASK_HOLDS_IT) } : { blockedBy: refusal.by };
       }
     }

@@ -1,5 +1,7 @@
-// Reports a tenant that was never created although others have budgets. A misspelt name escapes its cap.
+// A tenant that was never created has no budget, so a misspelt name would escape its cap. A name that differs from a
+// created one only in case is refused. Any other may be meant, and is only reported.
 import { inBackground } from '../../../../base/async/service.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
 import { closest } from '../../../../base/validation/closest.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { CoreStores } from '../../../stores.js';
@@ -7,6 +9,25 @@ import type { CoreStores } from '../../../stores.js';
 /** Per process. An installation may create only the few tenants that need a budget. */
 const MAX_CHECKED = 100;
 const checked = new WeakMap<CoreInstance, Set<string>>();
+
+/** The error for a name that differs only in case from that of a created tenant, and is not created itself. */
+export async function misspelling(
+  { tenants }: Pick<CoreStores, 'tenants'>,
+  tenant: string,
+): Promise<Error | undefined> {
+  const created = await tenants.spellings(tenant);
+  if (created.length === 0 || created.includes(tenant)) return undefined;
+  return InvalidInput(
+    `The tenant '${tenant}'`,
+    `it differs only in case from the tenant '${created[0]}'; use that name`,
+  );
+}
+
+/** Rejects with that error. */
+export async function checkSpelling(stores: Pick<CoreStores, 'tenants'>, tenant: string): Promise<void> {
+  const error = await misspelling(stores, tenant);
+  if (error !== undefined) throw error;
+}
 
 /** undefined: the tenant exists, or no tenant has a budget. `alike`: the tenant that was probably meant. */
 export async function unknownTenant(

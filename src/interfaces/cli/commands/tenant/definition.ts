@@ -9,7 +9,11 @@ export function registerTenants(program: Command): void {
     tenant.command(command).argument('<tenant>', 'the tenant, as its tasks name it with --tenant');
   const withSettings = (command: Command, none = '') =>
     command
-      .option('--budget <unit=amount>', `the budget per period, such as usd=50; may be repeated${none}`, collect)
+      .option(
+        '--budget <unit=amount>',
+        `the budget per period, such as usd=50; may be repeated${none && "; other units stay; 'usd=none' removes one, and 'none' all"}`,
+        collect,
+      )
       .option('--per <period>', 'the period of the budget, in UTC: day or month (the default)')
       .option('--on-budget-spent <policy>', 'fail (default): tasks die; wait: they wait for the next period or a raise')
       .option('-c, --concurrency <count>', `maximum number of its running tasks${none}`)

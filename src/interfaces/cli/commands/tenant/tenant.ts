@@ -5,7 +5,7 @@ import type { Tenant } from '../../../../core/ports/tenants/contract.js';
 import type { Amounts } from '../../../../core/queue/budgets/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { createTenant, listTenants, setTenant, showTenant } from '../../../operations/tenants.js';
-import { readAmounts, warnOfUnits } from '../../input/budget-options.js';
+import { readAmounts } from '../../input/budget-options.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -20,7 +20,6 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
   const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
   const key = { role: text(options, 'role'), expires_in_seconds: seconds };
   const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
-  warnOfUnits(output, options);
   const tenant = await withClient((client) => perform(createTenant, cliCaller(client), given));
   if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
   if (output.json) return undefined;
@@ -37,7 +36,6 @@ export async function tenantSet(output: Output, [name]: Args, options: Options):
   if (Object.values(settings).every((value) => value === undefined))
     throw InvalidInput('The command', 'it changes nothing; give an option such as --budget usd=50');
   const given = checked(setTenant, { tenant: name, ...settings }, 'The tenant');
-  warnOfUnits(output, options);
   const tenant = await withClient((client) => perform(setTenant, cliCaller(client), given));
   output.result(tenant, () => `${name}: ${summaryOf(tenant)}${tenant.status === 'spent' ? '; it is spent' : ''}`);
   return undefined;
@@ -95,13 +93,21 @@ function readSettings(options: Options) {
     given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
   );
   return {
-    budget: budget.length === 0 ? undefined : budget.join() === 'none' ? {} : readAmounts(budget, '--budget'),
+    budget: budget.length === 0 ? undefined : readBudget(budget),
     per: text(options, 'per'),
     on_budget_spent: text(options, 'onBudgetSpent'),
     concurrency,
     rate: text(options, 'rate'),
     burst,
   };
+}
+
+/** 'usd=none' removes one unit, and 'none' all of them. */
+function readBudget(given: readonly string[]): Record<string, number | 'none'> {
+  if (given.join() === 'none') return {};
+  const removed = given.flatMap((one) => /^(.+)=none$/.exec(one)?.[1] ?? []);
+  const amounts = given.filter((one) => !one.endsWith('=none'));
+  return { ...Object.fromEntries(removed.map((unit) => [unit, 'none'])), ...readAmounts(amounts, '--budget') };
 }
 
 const listOf = (parts: readonly (string | false)[]): string | undefined =>
