@@ -53,11 +53,10 @@ it('finds the keys of a tenant, including those that an earlier release has not 
 it('starts work for --tenant, and warns of caps that cannot apply', async () => {
   await w.client.tenants.create({ name: 'globex', budget: { usd: 1 } });
   expect((await muster(['request', 'whose', 'whose', '--tenant', 'globex'], environmentOf(w))).out).toContain('globex');
-  const { err } = await muster(
-    ['schedule', 'add', 'daily', '-c', 'whose', '--every', '1d', '--tenant', 'globx', '--budget', 'eur=5'],
-    environmentOf(w),
-  );
-  expect(err).toMatch(/'eur' limits only.*did you mean 'globex'/s);
+  const add = (...options: string[]) =>
+    muster(['schedule', 'add', 'daily', '-c', 'whose', '--every', '1d', ...options], environmentOf(w));
+  expect(await add('--budget', 'uds=5')).toMatchObject({ code: 2, err: expect.stringContaining("did you mean 'usd'") });
+  expect((await add('--tenant', 'globx')).err).toContain("did you mean 'globex'");
   expect((await w.client.schedules.get('daily'))?.task.tenant).toBe('globx');
 });
 
