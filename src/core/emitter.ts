@@ -35,26 +35,31 @@ interface Subscription {
   faulty: boolean;
 }
 
+/** An event as listeners see it, with its secrets redacted. */
+export function recordOf<N extends EmittedName>(
+  event: N,
+  { at, source }: { readonly at: string; readonly source: string },
+  data: EmittedEvents[N],
+): EmittedRecord {
+  const record: Record<string, unknown> = { event, at, source, ...(data as object) };
+  for (const field of TEXT_FIELDS) {
+    const text = record[field];
+    if (typeof text === 'string') record[field] = redactText(text);
+  }
+  if (record.labels !== undefined) record.labels = redactLabels(record.labels as Record<string, string>);
+  return record as unknown as EmittedRecord;
+}
+
 /** `source` names the emitting process in every event: an agent id, `manager`, `cli`. */
 export function createEmitter(source: string, clock: Clock): Emitter {
   // Copy-on-write, so that an emit in progress keeps its list.
   let subscriptions: readonly Subscription[] = [];
 
-  function make<N extends EmittedName>(event: N, data: EmittedEvents[N]): EmittedRecord {
-    const record: Record<string, unknown> = { event, at: isoTime(clock.now()), source, ...(data as object) };
-    for (const field of TEXT_FIELDS) {
-      const text = record[field];
-      if (typeof text === 'string') record[field] = redactText(text);
-    }
-    if (record.labels !== undefined) record.labels = redactLabels(record.labels as Record<string, string>);
-    return record as unknown as EmittedRecord;
-  }
-
   function emit<N extends EmittedName>(event: N, data: EmittedEvents[N], content?: EventContent): void {
     let record: EmittedRecord | undefined;
     for (const subscription of subscriptions) {
       if (subscription.wants !== undefined && !subscription.wants(event, data)) continue;
-      record ??= make(event, data);
+      record ??= recordOf(event, { at: isoTime(clock.now()), source }, data);
       try {
         subscription.listener(record, content);
       } catch (error) {

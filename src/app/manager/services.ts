@@ -13,7 +13,9 @@ import { outputSweeper } from '../../core/queue/output/sweeper.js';
 import { healthPoller } from '../../core/queue/registry/health-poller.js';
 import { registryJournal } from '../../core/queue/registry/journal.js';
 import { reaper } from '../../core/queue/registry/reaper.js';
+import { owedCallbackWorker } from '../../core/queue/requests/owed-callbacks.js';
 import { scheduler } from '../../core/queue/schedules/scheduler.js';
+import { abandonedSubscriptions } from '../../core/queue/subscriptions/abandoned.js';
 import { settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { treeSweeper } from '../../core/queue/tasks/cancellation/sweeper.js';
 import { deadlockDetector } from '../../core/queue/tasks/deadlocks/detector.js';
@@ -111,6 +113,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     notificationSender(instance, settling),
     deliveryWorker(instance, settling),
     unreadMessageWorker(instance, settling),
+    owedCallbackWorker(instance, settling),
+    abandonedSubscriptions(instance),
     held,
     // Before the gateway, which forwards the published tasks that had no queue.
     ingest(instance, held),

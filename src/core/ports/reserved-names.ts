@@ -10,6 +10,9 @@ export const DELIVERY_CAPABILITY = 'muster-trigger';
 /** The capability of the inbox messages that a workflow has left unread. Managers run them. */
 export const UNREAD_CAPABILITY = 'muster-inbox';
 
+/** The capability of the records of pending callbacks. Managers run them. */
+export const CALLBACK_CAPABILITY = 'muster-callback';
+
 /** The label of a turn's tasks that holds the id of its conversation. */
 export const CONVERSATION_LABEL = 'conversation';
 

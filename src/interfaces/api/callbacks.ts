@@ -1,5 +1,5 @@
 // Webhooks for agent requests: posts the signed response to the caller's `callback_url`, with up to 5 attempts and no
-// redirects. Like requests, pending callbacks live in memory and are lost if this process dies.
+// redirects. A callback that is not delivered becomes a dead letter, even if this process dies (owed-callbacks.ts).
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
@@ -14,6 +14,8 @@ import { webhookHeaders } from '../../base/net/webhook-signature.js';
 import { withSpan } from '../../base/telemetry/tracing.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { RequestFailed } from '../../core/queue/requests/errors.js';
+import { type OwedCallback, oweCallback } from '../../core/queue/requests/owed-callbacks.js';
+import type { Origin } from '../../core/queue/tasks/origin.js';
 
 const MAX_PENDING = 1000;
 /** Prevents a caller with a slow server from blocking other callers' callbacks. */
@@ -31,11 +33,15 @@ export interface Callback {
   readonly id: string;
   /** The caller, from callerOf() in actor.ts. */
   readonly by: string;
-  readonly traceparent: string;
+  readonly origin: Pick<Origin, 'traceparent' | 'tenant' | 'untrusted'>;
+  /** What its dead letter shows of the request. */
+  readonly request: object;
 }
 
 interface PendingCallback extends Callback {
+  readonly owed: OwedCallback;
   attempts: number;
+  response?: object;
   /** Cancels the backoff before the next attempt. */
   cancelRetry?: Cancel;
 }
@@ -44,6 +50,8 @@ export class Callbacks {
   readonly #client: Client;
   readonly #rules: AddressRules;
   readonly #pending = new Set<PendingCallback>();
+  /** The writes that record the outcomes of callbacks. */
+  readonly #ending = new Set<Promise<void>>();
   #onIdle: () => void = () => undefined;
 
   constructor(client: Client, rules: AddressRules) {
@@ -64,18 +72,25 @@ export class Callbacks {
     if (this.#pending.size + count > MAX_PENDING) throw Overloaded('requests with a callback', MAX_PENDING);
   }
 
-  /** Posts the result of `respond` in the background. Throws like check(). */
-  start(callback: Callback, respond: () => Promise<object>): void {
+  /** Posts the result of `respond` in the background. Rejects like check(), or if it cannot be stored. */
+  async start(callback: Callback, respond: () => Promise<object>): Promise<void> {
     this.check(callback.url, callback.by, 1);
-    const pending = { ...callback, attempts: 0 };
+    // The rest of the URL may hold a secret.
+    const about = { request_id: callback.id, host: new URL(callback.url).host, request: callback.request };
+    const owed = await oweCallback(this.#client.instance, about, callback.origin);
+    const pending = { ...callback, owed, attempts: 0 };
     this.#pending.add(pending);
     void this.#run(pending, respond);
   }
 
   /** Waits up to `ms` for pending callbacks, then abandons the rest and emits callback.failed for each. */
   async drain(ms: number): Promise<void> {
-    if (this.#pending.size === 0) return;
-    await new Promise<void>((resolve) => {
+    if (this.#pending.size > 0) await this.#untilIdle(ms);
+    await Promise.all(this.#ending);
+  }
+
+  #untilIdle(ms: number): Promise<void> {
+    return new Promise((resolve) => {
       const why = 'the API stopped before delivery';
       const cancel = this.#client.instance.ports.clock.after(ms, () => {
         for (const callback of this.#pending) this.#end(callback, why);
@@ -89,9 +104,12 @@ export class Callbacks {
 
   async #run(callback: PendingCallback, respond: () => Promise<object>): Promise<void> {
     const { ports } = this.#client.instance;
-    const { id, traceparent } = callback;
+    const { id } = callback;
+    const { traceparent } = callback.origin;
     const url = new URL(callback.url);
-    const body = Buffer.from(JSON.stringify(await respond()));
+    const text = JSON.stringify(await respond());
+    callback.response = JSON.parse(text);
+    const body = Buffer.from(text);
     const attributes = { 'http.request.method': 'POST', 'server.address': url.hostname, 'muster.request.id': id };
     for (;;) {
       callback.attempts += 1;
@@ -123,6 +141,9 @@ export class Callbacks {
     const { emitter } = this.#client.instance;
     if (error === undefined) emitter.emit('callback.delivered', about);
     else emitter.emit('callback.failed', { ...about, error });
+    const ending = callback.owed.end(error === undefined ? undefined : { problem: error, response: callback.response });
+    this.#ending.add(ending);
+    void ending.then(() => this.#ending.delete(ending));
     if (this.#pending.size === 0) this.#onIdle();
   }
 

@@ -11,6 +11,7 @@ import { readMessageBody } from '../../base/json/body.js';
 import { extrasIn, type TraceExtras } from '../../base/telemetry/trace-extras.js';
 import { parseTraceparent } from '../../base/telemetry/tracing.js';
 import { sleep } from '../../base/time/clock.js';
+import { OWN_EXPIRES_MS } from '../../core/queue/subscriptions/abandoned.js';
 import { SubscriptionNotFound } from '../../core/queue/subscriptions/errors.js';
 import { idOf } from '../../core/queue/subscriptions/handler.js';
 import { HeldEvent } from '../../core/queue/subscriptions/held-event.js';
@@ -21,9 +22,6 @@ import { declareSubscription, SubscriptionQueue } from '../../core/queue/subscri
 import type { HeldDeliveries } from './held-deliveries.js';
 import { takeTurn } from './ordered-turn.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
-
-/** An agent's own subscription is deleted after this long without a claim, since its id may never be used again. */
-const EXPIRES_MS = 7 * 86_400_000;
 
 export interface SubscriptionRef {
   readonly agent: string;
@@ -70,7 +68,7 @@ export class HttpSubscriptions {
     const { ports, config, emitter } = this.#instance;
     const subscription = new SubscriptionQueue(this.#instance, nameOf(ref));
     const { name, queue } = subscription;
-    const topology = subscription.topology([pattern], ref.shared ? undefined : EXPIRES_MS);
+    const topology = subscription.topology([pattern], ref.shared ? undefined : OWN_EXPIRES_MS);
     await subscription.recordRelease([pattern], replace);
     await declareSubscription(this.#instance, topology, 'once');
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(queue)) === undefined)

@@ -15,7 +15,9 @@ import {
 import { webhookSignature } from '../../../src/base/net/webhook-signature.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import type { ResponseEvent } from '../../../src/core/queue/requests/contract.js';
+import { oweCallback } from '../../../src/core/queue/requests/owed-callbacks.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { type Client, connect } from '../../../src/index.js';
 import { Callbacks } from '../../../src/interfaces/api/callbacks.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { eventually } from '../../support/eventually.js';
@@ -158,27 +160,82 @@ it('callbacks that a stopping server cannot post in time are abandoned and repor
   expect(fleet.seen('callback.failed', { request: id })).toMatchObject([{ error: expect.stringMatching(/stopped/) }]);
 });
 
+/** An instance whose timers can be told from those of the world's manager. */
+function apiIn({ client, clock: shared }: ManualWorld) {
+  const timers = new Set<() => void>();
+  const after = (ms: number, run: () => void) => {
+    const stop = shared.after(ms, () => timers.delete(cancel) && run());
+    const cancel = (): void => void (timers.delete(cancel) && stop());
+    timers.add(cancel);
+    return cancel;
+  };
+  const clock = { now: () => shared.now(), monotonic: () => shared.monotonic(), after };
+  const ports = { ...client.instance.ports, clock };
+  const instance = new Proxy(client.instance, { get: (own, key) => (key === 'ports' ? ports : Reflect.get(own, key)) });
+  return { instance, timers };
+}
+
 it('is not retried after a stopping server has abandoned it', async () => {
   const manual = await ManualWorld.open();
+  const { instance, timers } = apiIn(manual);
   const callbacks = new Callbacks(
-    manual.client,
+    { instance } as Client,
     addressRules('MUSTER_CALLBACK_HOSTS', manual.client.instance.config.MUSTER_CALLBACK_HOSTS, true),
   );
-  const otherTimers = manual.clock.waiting;
   answers = [[503]];
   const refused = once(hook, 'request').then(([request]) => once(request.socket, 'close'));
   const callback = {
     url: url('/refused'),
     id: 'r1',
     by: 'ann',
-    traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`,
+    origin: { traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01` },
+    request: {},
   };
-  callbacks.start(callback, async () => ({ status: 'success' }) as ResponseEvent);
+  await callbacks.start(callback, async () => ({ status: 'success' }) as ResponseEvent);
   await refused;
   await manual.until(callbacks.drain(0));
   // The timer of a retry would also keep the process alive.
-  expect(manual.clock.waiting).toBe(otherTimers);
+  expect(timers.size).toBe(0);
   await manual.close();
+});
+
+describe('an accepted callback', () => {
+  const origin = { traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01` };
+  const dead = (client: Client) => client.tasks({ capability: 'muster-callback', states: ['dead'] });
+
+  it('becomes a dead letter with its response if the receiver rejects it', async () => {
+    const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+    const api = await serving(client);
+    answers = [[204], [410]];
+    const body = { target: 'nobody', action: 'mill', callback_url: url('/kept') };
+    await api.ask('POST /api/v1/requests', { body });
+    await eventually(
+      () => posted.length,
+      (count) => count === 1,
+    );
+    const { request_id } = (await api.ask('POST /api/v1/requests', { body })).body;
+    const [letter, ...others] = await eventually(
+      () => dead(client),
+      (found) => found.length > 0,
+    );
+    expect(others).toEqual([]);
+    expect((await client.task(letter!.id))!.parameters).toMatchObject({ request_id, response: { status: 'error' } });
+    await api.stop();
+    await client.close();
+  });
+
+  it('waits while its API runs, and becomes a dead letter when that has crashed', async () => {
+    const manual = await ManualWorld.open();
+    const { instance, timers } = apiIn(manual);
+    await manual.until(oweCallback(instance, { request_id: 'r1' }, origin));
+    await manual.advance(120_000);
+    expect(await dead(manual.client)).toEqual([]);
+    // The timers of a crashed process never fire.
+    for (const cancel of timers) cancel();
+    await manual.advance(60_000);
+    expect(await dead(manual.client)).toHaveLength(1);
+    await manual.close();
+  });
 });
 
 describe('addresses', () => {

@@ -1,5 +1,5 @@
 // A task dies in a Redis script, which cannot publish to RabbitMQ. The script only lists the task, and a manager then
-// publishes its dead letter: its original bytes, and why it died.
+// publishes its dead letter: its original bytes, and why it died. The event `task.dead` is published with it.
 //
 // A manager reserves a few hundred tasks at a time and renews the reservation while it works. It removes a task from
 // the list only after the broker has confirmed the dead letter and it is indexed, so a dead task is always on the list
@@ -21,6 +21,7 @@ import type { Task } from '../tasks/contract.js';
 import type { DeadTaskStore, TaskLookup } from '../tasks/store.js';
 import type { TaskDeath } from '../tasks/store-types.js';
 import type { DeadLetter } from './contract.js';
+import { deathEventMessage } from './death-event.js';
 import { readLetter } from './letter.js';
 import type { DeadLetterStore } from './store.js';
 
@@ -31,6 +32,8 @@ export interface DeadLetterPublisherDeps {
   readonly clock: Clock;
   readonly prefix: string;
   readonly emitter: Emitter;
+  /** Whether published events have their aliases. */
+  readonly hasAliases?: boolean;
   /** The version of an agent's instance, if the registry has it. */
   readonly versionOf: (instance: string) => string | undefined;
 }
@@ -61,7 +64,8 @@ interface Published {
 /** Runs on every manager. The store reserves each dead task for one manager at a time. */
 export function letterPublisher({ ports, emitter, config, registry }: CoreInstance): Service {
   const versionOf = (holder: string): string | undefined => registry.holding(holder)?.version;
-  const publisher = new DeadLetterPublisher({ ...ports, emitter, prefix: config.MUSTER_PREFIX, versionOf });
+  const hasAliases = config.MUSTER_EVENT_ALIASES === 'on';
+  const publisher = new DeadLetterPublisher({ ...ports, emitter, prefix: config.MUSTER_PREFIX, hasAliases, versionOf });
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await publisher.publishDue()) if (signal.aborted) return;
   };
@@ -166,10 +170,11 @@ export class DeadLetterPublisher {
       const some = deaths.slice(from, from + READ_BATCH_SIZE);
       const reading = some.map((death) => this.#read(death));
       for (const [i, read] of reading.entries()) {
-        const result = read.then(async (dead) => ({
-          death: some[i]!,
-          letter: dead === undefined ? undefined : await this.#publish(dead),
-        }));
+        const result = read.then(async (dead) => {
+          const letter = dead && (await this.#publish(dead));
+          if (dead !== undefined) await this.#announce(dead.task);
+          return { death: some[i]!, letter };
+        });
         // Prevents an unhandled rejection. The caller handles failures after all publishes have settled.
         result.catch(() => undefined);
         results.push(result);
@@ -204,6 +209,18 @@ export class DeadLetterPublisher {
         return this.#send(withoutBody(prefix, dead), task.capability);
       // Retry without the stack and history. This also fails if the body itself is too large.
       return this.#send(deadLetterMessage(prefix, { ...dead, task: withoutStack(task), history: [] }), task.capability);
+    }
+  }
+
+  /** Rejects if a retry may succeed. An event that the broker always refuses must not keep the dead letter from the index. */
+  async #announce(task: Task): Promise<void> {
+    const { bus, prefix, emitter, hasAliases = false } = this.#deps;
+    try {
+      await bus.publish(deathEventMessage(prefix, task, hasAliases));
+    } catch (error) {
+      if (errorRecord(error).code === 'UNROUTABLE') return;
+      if (!isFinal(error)) throw error;
+      reportFailure(emitter, LOOP, error);
     }
   }
 

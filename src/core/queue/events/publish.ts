@@ -8,7 +8,7 @@ import { broadcastAddress, eventKey, exchangeName } from '../../../base/bus/topo
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { withEventAliases } from '../../../base/wire/events.js';
 import type { EmittedName, EmittedRecord } from '../../catalog.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter, EventContent } from '../../emitter.js';
 
 /** The header that carries an event's sequence number within its source. */
 export const EVENT_NUMBER = 'x-muster-number';
@@ -32,6 +32,10 @@ const LOCAL: ReadonlySet<EmittedName> = new Set([
 
 /** False for Muster's own events that never reach the broker. */
 export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EmittedName);
+
+/** A manager publishes these from the stored task; see dead-letters/death-event.ts. */
+const comesWithDeadLetter = (record: EmittedRecord, content: EventContent | undefined): boolean =>
+  record.event === 'task.dead' && !record.reason.startsWith('dependency_') && content?.isRetired !== true;
 
 type Listening = 'unknown' | 'probing' | 'yes' | { readonly mutedUntil: number };
 interface Kind {
@@ -61,7 +65,10 @@ export class EventFeed {
     const exchange = exchangeName(deps.prefix, 'event');
     this.#off = [
       deps.emitter.on(
-        (record, content) => this.#forward(deps.hasAliases === true ? withEventAliases(record, content) : record),
+        (record, content) => {
+          if (comesWithDeadLetter(record, content)) return;
+          this.#forward(deps.hasAliases === true ? withEventAliases(record, content) : record);
+        },
         (event) => this.#wants(event),
       ),
       deps.bus.onReturn((message) => {

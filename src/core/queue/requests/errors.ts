@@ -21,3 +21,9 @@ export const RequestFailed = defineError(
     return `The request '${action}' to ${target} failed: ${message}.`;
   },
 );
+export const CallbackUndelivered = defineError(
+  'REQUEST_FAILED',
+  { status: 502, retryable: false },
+  (why: string) =>
+    `The callback of a request was not delivered: ${why}. The agent may have done the work. Send the request again if that is safe, and discard this dead letter.`,
+);

@@ -11,3 +11,9 @@ export const SubscriptionInUse = defineError(
   { status: 409, retryable: false },
   (name: string, why: string, next: string) => `The subscription '${name}' was not deleted: ${why}. Next: ${next}.`,
 );
+export const SubscriptionAbandoned = defineError(
+  'SUBSCRIPTION_NOT_FOUND',
+  { status: 404, retryable: false },
+  (name: string, days: number) =>
+    `The subscription '${name}' was deleted after ${days} days without a subscriber. Start a subscriber with that name, and replay the dead letter.`,
+);

@@ -1,7 +1,6 @@
 // Direct requests to agents. The reply is returned as the HTTP response, or posted to `callback_url`.
 
 import { z } from 'zod';
-import type { Client } from '../../../app/client/client.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { json } from '../../../base/json/value.js';
@@ -12,6 +11,7 @@ import { selectsStrict, strictResponse, uuidOf } from '../../../base/wire/agent-
 import { type ResponseEvent, requestRetryPolicy, responseEvent } from '../../../core/queue/requests/contract.js';
 import { RequestFailed } from '../../../core/queue/requests/errors.js';
 import { STRATEGIES } from '../../../core/queue/requests/rules.js';
+import type { Origin } from '../../../core/queue/tasks/origin.js';
 import { originOfParent } from '../../../core/queue/tasks/parent.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import { OF_PARENT, type Scoping } from '../../operations/scoping.js';
@@ -119,7 +119,7 @@ export const requestRoutes: readonly Route[] = [
     scope: OF_REQUEST,
     summary: 'Send a request to an agent and get its reply',
     description:
-      'The request is not stored. With `callback_url` the response is posted there, in up to 5 attempts. Redirects are not followed. The headers are those of Standard Webhooks: webhook-id, webhook-timestamp, webhook-signature. With the header `muster-strict-events: true`, a response event has all its fields, and its `error` is a string.',
+      'The request is not stored. With `callback_url` the response is posted there, in up to 5 attempts, or else becomes a dead letter. Redirects are not followed. The headers are those of Standard Webhooks: webhook-id, webhook-timestamp, webhook-signature. With the header `muster-strict-events: true`, a response event has all its fields, and its `error` is a string.',
     role: 'agent',
     body: agentRequest,
     ofAgent: ({ body }) => body.source_agent ?? undefined,
@@ -140,12 +140,13 @@ export const requestRoutes: readonly Route[] = [
     async handle(given) {
       const { body, signal } = given;
       const isStrict = selectsStrict(given.headers);
-      const call = { ...given, isStrict, client: await senderOf(given, body.source_agent) };
+      const origin = await originOfSender(given, body.source_agent);
+      const call = { ...given, isStrict, origin, client: given.client.onBehalfOf(origin) };
       const to = (body.target ?? body.target_agent)!;
       const id = body.event_id ?? uuidOf(call.client.instance.ports.names.runId());
       if (to === EVERYONE) return broadcast(call, id);
       if (body.callback_url != null) {
-        postLater(call, id, () => responseEventOf(call, to, id));
+        await postLater(call, id, () => responseEventOf(call, to, id));
         return { status: 202, body: { request_id: id } };
       }
       if (body.event_type !== undefined) return ok(formFor(call, await responseEventOf(call, to, id, signal)));
@@ -170,25 +171,28 @@ export const requestRoutes: readonly Route[] = [
     errors: ERRORS,
     async handle(call) {
       const { body, signal } = call;
-      const client = await senderOf(call);
+      const client = call.client.onBehalfOf(await originOfSender(call));
       return ok(await client.gather(body.targets, body.action, body.parameters, optionsOf(body, DEFAULT_S, signal)));
     },
   }),
 ];
 
 type Common = z.output<z.ZodObject<typeof common>>;
-type RequestCall = Call<undefined, undefined, z.output<typeof agentRequest>> & { readonly isStrict: boolean };
+type RequestCall = Call<undefined, undefined, z.output<typeof agentRequest>> & {
+  readonly isStrict: boolean;
+  readonly origin: Origin;
+};
 
 /** A response in the form that the caller has selected. */
 const formFor = ({ isStrict }: RequestCall, event: ResponseEvent): object =>
   isStrict ? strictResponse(event) : { ...event, event_id: uuidOf(event.event_id) };
 
-/** A client whose requests name the caller, and not this process, as their source. */
-async function senderOf(call: Call<unknown, unknown, Common>, source?: string | null): Promise<Client> {
+/** Requests name the caller, and not this process, as their source. */
+async function originOfSender(call: Call<unknown, unknown, Common>, source?: string | null): Promise<Origin> {
   const { client, body } = call;
   const own = { ...originOf(call), source: source ?? client.identity.slice(0, 128) };
   const { tasks } = client.instance.ports;
-  return client.onBehalfOf(body.parent === undefined ? own : await originOfParent(tasks, body.parent, own));
+  return body.parent === undefined ? own : originOfParent(tasks, body.parent, own);
 }
 
 function optionsOf(body: Common, defaultSeconds: number, signal?: AbortSignal) {
@@ -222,14 +226,17 @@ async function broadcast(call: RequestCall, id: string): Promise<RouteResponse> 
       .byCapability(action)
       .filter(({ agent_id, status }) => status !== 'offline' && !exclude.includes(agent_id));
     call.services.callbacks.check(body.callback_url, callerOf(call.principal), agents.length);
-    for (const { agent_id: to } of agents) postLater(call, `${id}/${to}`, () => responseEventOf(call, to, id));
+    await Promise.all(
+      agents.map(({ agent_id: to }) => postLater(call, `${id}/${to}`, () => responseEventOf(call, to, id))),
+    );
   }
   return { status: 202, body: { request_id: id } };
 }
 
-function postLater(call: RequestCall, id: string, respond: () => Promise<ResponseEvent>): void {
-  const { services, body, principal, traceparent } = call;
-  services.callbacks.start({ url: body.callback_url!, id, by: callerOf(principal), traceparent }, async () =>
+function postLater(call: RequestCall, id: string, respond: () => Promise<ResponseEvent>): Promise<void> {
+  const { services, body, principal, origin } = call;
+  const request = { target: body.target ?? body.target_agent, action: body.action, parameters: body.parameters };
+  return services.callbacks.start({ url: body.callback_url!, id, by: callerOf(principal), origin, request }, async () =>
     formFor(call, await respond()),
   );
 }

@@ -45,7 +45,7 @@ export async function storeRejected(instance: CoreInstance, task: RejectedTask, 
   const ended = await ports.tasks.cancel(id, { state: 'dead', reason, code, note });
   await ports.tasks.retire(id, id);
   if (ended.outcome !== 'cancelled') return;
-  emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: note });
+  emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: note }, { isRetired: true });
   await instance.taskCommands.dispatchReleased(ended.released);
 }
 
