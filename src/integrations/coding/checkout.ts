@@ -64,6 +64,7 @@ export class Checkout {
     use: (checkout: Checkout) => Promise<T>,
   ): Promise<T> {
     await pruneBeside(context);
+    taskOf(context).dispenseWithFiles(['git', 'ignored', 'session']);
     // Programs find their sessions by the path of the checkout, which is the same in every attempt.
     return taskOf(context).withDirectory('turn', async (root) => {
       const made = new Checkout(context, source, position, root);

@@ -91,6 +91,11 @@ export class RunningTask {
     this.#attempt.explain = explain;
   }
 
+  /** Steps succeed even if these top-level folders of the workspace cannot be saved. Check them with lacksFilesOf(). */
+  dispenseWithFiles(folders: readonly string[]): void {
+    this.#attempt.files.dispenseWith(folders);
+  }
+
   /** Whether a part of this path in the workspace was not saved or restored. */
   lacksFilesOf(path: string): boolean {
     return this.#attempt.files.lacksPartOf(path);

@@ -133,6 +133,12 @@ export const WorkspaceLost = defineError(
   (task: string, path: string, why: string) =>
     `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise restore the workflow to before the step that wrote it. A new task would repeat all finished steps (docs/guides/large-values.md).`,
 );
+export const WorkspaceNotSaved = defineError(
+  'WORKSPACE_LOST',
+  { status: 410, retryable: false },
+  (task: string, path: string, why: string) =>
+    `A step of task '${task}' has run, but '${path}' in its workspace cannot be saved: ${why}. Next: fix the cause, or have the step delete its temporary files. Then replay the task, which runs the step again.`,
+);
 export const UnreadableExport = defineError(
   'INVALID_INPUT',
   { status: 422, retryable: false },

@@ -30,8 +30,10 @@ it.each([
     w.note('editor', ['edit']);
     const killed = once(start('first'), 'exit');
     const task = await w.client.submit('edit', { bytes });
-    expect(await killed).toEqual([null, 'SIGKILL']);
-    start('second');
+    if (outcome !== lost) {
+      expect(await killed).toEqual([null, 'SIGKILL']);
+      start('second');
+    }
     expect(await w.client.outcome(task)).toMatchObject(outcome);
   } finally {
     if (child?.kill('SIGKILL')) await once(child, 'exit');

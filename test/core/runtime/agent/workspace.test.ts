@@ -215,6 +215,52 @@ it('returns to the files of an earlier step with a restore, and shows them to un
   expect(seen).toEqual(['12', '12', '12']);
 });
 
+describe('files that cannot be saved', () => {
+  const notSaved = {
+    status: 'dead',
+    error: { code: 'WORKSPACE_LOST', message: expect.stringMatching(/'big'.*cannot be saved.*MUSTER_MAX_WORKSPACE/) },
+  };
+  const write = ({ workspace }: Context) => fs.writeFileSync(join(workspace, 'big'), 'x'.repeat(20_000));
+  beforeEach(() => configure({ MUSTER_MAX_WORKSPACE: 10_000 }));
+
+  it('fail their step, which a replay runs again', async () => {
+    const sent: number[] = [];
+    const report = workflow('report', async (_, flow) => {
+      await flow.step('write', () => write(flow.context));
+      await flow.sleep('wait', HOUR);
+      await flow.step('send', () => sent.push(read(flow.context.workspace, 'big').length));
+    });
+    await offer(report);
+    const id = await start('report');
+    expect(await world.client.task(id)).toMatchObject(notSaved);
+    await stopAgents();
+    configure({ MUSTER_MAX_WORKSPACE: 100_000 });
+    await offer(report);
+    await replay(id);
+    await result(id);
+    expect(sent).toEqual([20_000]);
+  });
+
+  it('fail their step, whose effect is undone', async () => {
+    const undone: unknown[] = [];
+    const book = (context: Context) => {
+      write(context);
+      return 'seat 7';
+    };
+    await offer(
+      workflow('book', (_, flow) => flow.step('book', () => book(flow.context), { undo: (seat) => undone.push(seat) })),
+    );
+    expect(await outcome(await start('book'))).toMatchObject(notSaved);
+    await world.advance(5000);
+    expect(undone).toEqual(['seat 7']);
+  });
+
+  it('fail their once()', async () => {
+    await offer(capability('write').handle((_, context) => context.once('write', () => write(context))));
+    expect(await outcome(await start('write'))).toMatchObject(notSaved);
+  });
+});
+
 describe('files that cannot be restored', () => {
   const lost = (why: RegExp) => ({
     status: 'dead',
@@ -241,14 +287,17 @@ describe('files that cannot be restored', () => {
     return start('clone');
   }
 
+  async function losingFilesBefore(use: (workspace: string) => unknown): Promise<string> {
+    const id = await waitingBefore(use);
+    for (const key of blobs().keys()) if (key.includes('/artifact')) blobs().delete(key);
+    return id;
+  }
+
   it.each<[string, (workspace: string) => unknown]>([
     ['reads', (workspace) => read(workspace, 'repo/big')],
     ['lists', (workspace) => fs.readdirSync(join(workspace, 'repo'))],
-  ])('fail a step that %s a directory above the limit', async (_, use) => {
-    configure({ MUSTER_MAX_WORKSPACE: 10_000 });
-    expect(await outcome(await waitingBefore(use))).toMatchObject(
-      lost(/'repo' in its workspace.*MUSTER_MAX_WORKSPACE/),
-    );
+  ])('fail a step that %s their directory', async (_, use) => {
+    expect(await outcome(await losingFilesBefore(use))).toMatchObject(lost(/'repo' in its workspace.*Blob/));
   });
 
   it('fail a step that ignores the error, if the file system records access times', async () => {
@@ -257,19 +306,17 @@ describe('files that cannot be restored', () => {
     fs.lutimesSync(link, 0, 0);
     fs.existsSync(link);
     const status = fs.lstatSync(link).atimeMs > 0 ? 'dead' : 'completed';
-    configure({ MUSTER_MAX_WORKSPACE: 10_000 });
-    const id = await waitingBefore((workspace) => fs.existsSync(join(workspace, 'repo/built')));
+    const id = await losingFilesBefore((workspace) => fs.existsSync(join(workspace, 'repo/built')));
     expect(await outcome(id)).toMatchObject({ status });
   });
 
-  it('do not affect a step that needs other files, or replaces them', async () => {
-    configure({ MUSTER_MAX_WORKSPACE: 10_000 });
-    const id = await waitingBefore((workspace) => {
+  it('do not affect a step that replaces them', async () => {
+    const id = await losingFilesBefore((workspace) => {
       fs.unlinkSync(join(workspace, 'repo'));
       fs.mkdirSync(join(workspace, 'repo'));
-      return read(workspace, 'report');
+      return fs.readdirSync(join(workspace, 'repo'));
     });
-    expect(await result(id)).toBe('small');
+    expect(await result(id)).toEqual([]);
   });
 
   it('fail the task if their blob is gone, until it is back', async () => {

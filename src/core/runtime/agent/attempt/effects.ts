@@ -124,7 +124,11 @@ export class Effects {
     const result = encode(value, `What once('${key}') of task '${id}' returned`);
     let stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
     const saving = workspace?.save(`${id}/${key}`, workspace.isNamedIn(result));
-    if (saving !== undefined) stored = withFiles(stored, await saving);
+    if (saving !== undefined) {
+      const { files, failure } = await saving;
+      if (failure !== undefined) throw failure;
+      stored = withFiles(stored, files);
+    }
     const after = await this.#callStore(key, stored);
     // Another key of this attempt reached the limit in the meantime.
     if (after.outcome === 'full')

@@ -193,6 +193,7 @@ export class CodeRunner {
     const attempts = tries.attempts + 1;
     const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
     let end: StepEnd;
+    let value: unknown;
     let run: StepRun | undefined;
     try {
       if (host.workGuard !== undefined) await host.workGuard.beforeWork();
@@ -205,7 +206,7 @@ export class CodeRunner {
           };
       const shown = isInternal(name) ? undefined : name;
       const traced = () => traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act, shown));
-      const value = await (host.files?.run(name, traced) ?? traced());
+      value = await (host.files?.run(name, traced) ?? traced());
       end = this.#endWith(step, value);
     } catch (error) {
       if (run?.returned !== undefined && (step.undo !== undefined || host.signal.aborted)) {
@@ -221,22 +222,29 @@ export class CodeRunner {
         if (host.signal.aborted)
           return this.#withdraw(step, isOutage(error) ? history.progress.waits.get(name) : interrupted);
         const next = await planRetry(instance, error, retry, tries);
-        if (next === undefined) return this.#finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+        if (next === undefined) return this.#fail(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
         await this.#deps.beforeRetry(name, error);
         const until = Math.ceil(now() + next.delayMs);
         await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
         return this.#deps.retryAt(name, until, () => this.start({ ...step, beganAt: undefined }));
       }
     }
+    const saving = host.files?.save(name);
+    const saved = saving && (await saving);
+    if (saved?.failure !== undefined && end.error === undefined) {
+      // The end of the process may have interrupted the save. As after a crash, the step stays in progress.
+      if (instance.ending.aborted) return;
+      end = this.#failedWithEffect(step, saved.failure, value);
+    }
     const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;
     // The step took effect. Only a final failure stays in the history, where compensation finds it.
     if (end.error !== undefined && end.undo) await history.append([encodeNote('steps', [name])]);
-    await this.#finish(step, Object.assign(about, end, emitted), beganAt);
+    await this.#deps.finish(step, Object.assign(about, end, emitted, saved && { files: saved.files }), beganAt);
   }
 
-  async #finish(step: CodeStep<unknown>, end: StepEnd, beganAt: number): Promise<void> {
+  async #fail(step: CodeStep<unknown>, end: StepEnd, beganAt: number): Promise<void> {
     const saving = this.#deps.host.files?.save(step.name);
-    await this.#deps.finish(step, saving === undefined ? end : { ...end, files: await saving }, beganAt);
+    await this.#deps.finish(step, saving === undefined ? end : { ...end, files: (await saving).files }, beganAt);
   }
 
   /** The step fails if its result cannot be stored. */

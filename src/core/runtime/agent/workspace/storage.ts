@@ -1,5 +1,5 @@
-// Stores the changes of a workspace in the blob store, and loads them. A failure never fails a step: it yields a change
-// that says why its files are missing.
+// Stores the changes of a workspace in the blob store, and loads them. A failure yields a change that says why its
+// files are missing.
 import { randomUUID } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { z } from 'zod';
@@ -15,8 +15,6 @@ import type { Written } from './tree.js';
 const MAX_INLINE_BYTES = 1_048_576;
 /** A longer list of changes goes to the blob store. */
 const MAX_LIST_BYTES = 4096;
-/** How long a finished step waits for an unavailable blob store before it is recorded without its files. */
-const OUTAGE_MS = 30_000;
 
 const isOutage = (error: unknown): boolean => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
 
@@ -121,18 +119,16 @@ export class Storage {
   }
 
   async #hasStore(): Promise<boolean> {
-    return (await this.#briefly(() => this.#instance.values.maxInStore())) !== undefined;
+    return (await this.#throughOutages(() => this.#instance.values.maxInStore())) !== undefined;
   }
 
   /** Under the prefix of artifacts, so that it cannot be read as a value. */
   #put(content: () => BlobContent): Promise<BlobRef> {
-    return this.#briefly(() => this.#instance.blobs.put(this.#task, content(), ARTIFACT_PREFIX));
+    return this.#throughOutages(() => this.#instance.blobs.put(this.#task, content(), ARTIFACT_PREFIX));
   }
 
-  #briefly<T>(call: () => Promise<T>): Promise<T> {
-    const { values, ports } = this.#instance;
-    const until = ports.clock.monotonic() + OUTAGE_MS;
-    return values.throughOutages(call, undefined, (error) => isOutage(error) && ports.clock.monotonic() < until);
+  #throughOutages<T>(call: () => Promise<T>): Promise<T> {
+    return this.#instance.values.throughOutages(call, undefined, isOutage);
   }
 }
 

@@ -2,13 +2,12 @@
 //
 // The record of a step includes what changed in the directory while its code ran. A later attempt begins with an empty
 // directory, and applies those changes when it receives the step's result. Code outside steps runs again and writes its
-// own files again, so it finds at every point what it found the first time.
+// own files again, so it finds at every point what it found the first time. A step whose files cannot be saved fails.
 import { basename } from 'node:path';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
-import type { Log } from '../../../../base/telemetry/handler-log.js';
 import type { Emitter } from '../../../emitter.js';
 import type { CoreInstance } from '../../../instance.js';
-import { WorkspaceLost } from '../../workflows/errors.js';
+import { WorkspaceLost, WorkspaceNotSaved } from '../../workflows/errors.js';
 import { byPlace, type Numbered, type StepEntry } from '../../workflows/history.js';
 import type { Progress } from '../../workflows/progress/progress.js';
 import type { FileChange, SavedFiles } from '../../workflows/saved-files.js';
@@ -20,7 +19,6 @@ import { compare, type Listing, list, withOpaque } from './tree.js';
 export interface WorkspaceHost {
   readonly id: string;
   readonly signal: AbortSignal;
-  readonly log: Log;
   readonly client: { readonly instance: CoreInstance };
 }
 
@@ -28,6 +26,12 @@ export interface WorkspaceHost {
 interface Prepared {
   readonly step: Numbered<StepEntry>;
   readonly changes: readonly Loaded[];
+}
+
+export interface Saved {
+  readonly files?: SavedFiles;
+  /** Set if the step must fail, because some of its files were not saved. */
+  readonly failure?: Error | undefined;
 }
 
 export class Workspace {
@@ -44,6 +48,8 @@ export class Workspace {
   #running = 0;
   /** The paths that could not be saved. The content of such a directory is not listed again. */
   readonly #unsaved = new Set<string>();
+  /** The top-level folders whose content need not be saved. */
+  readonly #dispensable = new Set<string>();
   /** Listings run one at a time. */
   #queue: Promise<void> = Promise.resolve();
   /** Set while a listing waits in the queue, so that steps which end together share it. */
@@ -71,9 +77,9 @@ export class Workspace {
     return this.#directory.isMade && text.includes(basename(this.#directory.path));
   }
 
-  /** Whether another agent would lack files that this one has. */
-  get hasUnsaved(): boolean {
-    return this.#unsaved.size > 0;
+  /** Steps succeed even if these top-level folders cannot be saved. */
+  dispenseWith(folders: readonly string[]): void {
+    for (const folder of folders) this.#dispensable.add(folder);
   }
 
   /** For code that can do without a folder of the workspace, but not with part of it. */
@@ -104,7 +110,7 @@ export class Workspace {
    * What to record with the end of a step. Returns undefined synchronously if the task has no workspace, and never
    * rejects. `keepsPath`: later attempts need this path even without files, since results or prompts may contain it.
    */
-  save(step: string, keepsPath = true): Promise<SavedFiles | undefined> | undefined {
+  save(step: string, keepsPath = true): Promise<Saved> | undefined {
     const since = this.#open.get(step);
     if (since !== undefined && this.#isTracked) return this.#save(step, since, keepsPath);
     this.#open.delete(step);
@@ -182,14 +188,27 @@ export class Workspace {
     return this.#storage;
   }
 
-  async #save(step: string, since: number, keepsPath: boolean): Promise<SavedFiles | undefined> {
+  async #save(step: string, since: number, keepsPath: boolean): Promise<Saved> {
     await this.#saveChanges();
     this.#open.delete(step);
     const changes = this.#changes.slice(since);
-    if (changes.length === 0 && (this.#isPathRecorded || !keepsPath)) return undefined;
+    if (changes.length === 0 && (this.#isPathRecorded || !keepsPath)) return {};
     this.#isPathRecorded = true;
     for (const { id } of changes) this.#applied.add(id);
-    return { path: this.#directory.path, changes: await this.#store.encode(changes) };
+    const encoded = await this.#store.encode(changes);
+    const failure = this.#failureOf(Array.isArray(encoded) ? encoded : changes);
+    return { files: { path: this.#directory.path, changes: encoded }, failure };
+  }
+
+  /** A path that has been removed or saved since does not count. */
+  #failureOf(changes: readonly FileChange[]): Error | undefined {
+    const isNeeded = (path: string): boolean =>
+      path === '.' || (this.#unsaved.has(path) && !this.#dispensable.has(path.split('/', 1)[0]!));
+    for (const { written, unsaved } of changes) {
+      const path = written.find(isNeeded);
+      if (unsaved !== undefined && path !== undefined) return WorkspaceNotSaved(this.#host.id, path, unsaved);
+    }
+    return undefined;
   }
 
   #saveChanges(): Promise<void> {
@@ -208,10 +227,8 @@ export class Workspace {
     return this.#nextSave;
   }
 
-  #leaveUnsaved({ written, unsaved }: FileChange): void {
+  #leaveUnsaved({ written }: FileChange): void {
     for (const path of written) this.#unsaved.add(path);
-    const paths = written.length === 1 ? `'${written[0]}'` : `'${written[0]}' and ${written.length - 1} more`;
-    this.#host.log.warn(`In the workspace, ${paths} will be missing after a wait or retry, because ${unsaved}`);
     this.#listing = withOpaque(this.#listing, this.#unsaved);
   }
 
