@@ -3,6 +3,7 @@
 import type { NamesOf } from '../base/redis/keys.js';
 import type { EventKind } from '../base/telemetry/define-event.js';
 import { generalEvents } from '../base/telemetry/events.js';
+import { retentionKeys } from './ports/retention/keys.js';
 import { tenantKeys } from './ports/tenants/keys.js';
 import { accessKeys } from './queue/access/keys.js';
 import { backlogKeys } from './queue/backlog/keys.js';
@@ -46,6 +47,7 @@ import { workflowKeys } from './runtime/workflows/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,
+  ...retentionKeys,
   ...limitKeys,
   ...scheduleKeys,
   ...registryKeys,

@@ -217,6 +217,7 @@ export abstract class CoreInstance {
       charges: ports.charges,
       journal: ports.journal,
       values: this.values,
+      blobs: this.blobs,
       history: historyRecorder(this),
       closeHandoffs: (task) =>
         modules.closeHandoffs(task).catch((error) => reportFailure(emitter, 'close handoffs', error)),

@@ -263,6 +263,7 @@ const SLOW_UNIT = [
   'modules/automation/releases/fairness.test.ts',
   'modules/automation/triggers/stored-deliveries.test.ts',
   'modules/automation/triggers/webhooks.test.ts',
+  'modules/storage/retention/needed.test.ts',
   'modules/tenancy/tenants/budgets.test.ts',
   'modules/tenancy/tenants/context.test.ts',
   'modules/tenancy/tenants/names.test.ts',

@@ -139,7 +139,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
-  const derived = { source: true, file: true, keepsAnswers: true, hasTraceSample: true };
+  const derived = { source: true, file: true, stated: true };
   checkOptions<object>('connect: settings', own, {
     ...settings.shape,
     ...derived,

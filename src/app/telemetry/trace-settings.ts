@@ -44,9 +44,11 @@ export function traceExport(config: Config): TraceExport {
 
 const isHttpUrl = (url: string): boolean => /^https?:\/\//i.test(url) && URL.canParse(url);
 
-/** MUSTER_TRACE_SAMPLE, unless it has its default by omission. loadConfig() sets `hasTraceSample`. */
-export const chosenSample = (config: Config & { readonly hasTraceSample?: boolean }): number | undefined =>
-  config.hasTraceSample === false && config.MUSTER_TRACE_SAMPLE === 1 ? undefined : config.MUSTER_TRACE_SAMPLE;
+/** MUSTER_TRACE_SAMPLE, unless it has its default by omission. loadConfig() sets `stated`. */
+export const chosenSample = (config: Config & { readonly stated?: readonly string[] }): number | undefined =>
+  config.stated?.includes('MUSTER_TRACE_SAMPLE') === false && config.MUSTER_TRACE_SAMPLE === 1
+    ? undefined
+    : config.MUSTER_TRACE_SAMPLE;
 
 export interface Sampling {
   /** The share of trace ids to record. */

@@ -219,7 +219,7 @@ export const settings = z.object({
   }),
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
     description:
-      'How long finished work is kept, and sessions after their last change. The longest value among the managers applies to all processes.',
+      'How long finished work is kept, and sessions after their last change. The longest value among the managers applies to all processes. A manager without it keeps a longer stored period.',
   }),
   MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
     description:
@@ -651,8 +651,8 @@ export function loadConfig(
 ): Config & {
   readonly source: 'environment' | 'file' | 'none';
   readonly file?: string;
-  readonly keepsAnswers: boolean;
-  readonly hasTraceSample: boolean;
+  /** The names of the settings that were given. */
+  readonly stated: readonly string[];
 } {
   const given: Record<string, string> = {};
   for (const name of Object.keys(settings.shape)) {
@@ -709,9 +709,8 @@ export function loadConfig(
       );
   }
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
-  const keepsAnswers = merged.MUSTER_STREAM_RETENTION_MS === undefined;
-  const hasTraceSample = merged.MUSTER_TRACE_SAMPLE !== undefined;
-  return Object.freeze({ ...config, source, file, keepsAnswers, hasTraceSample });
+  const stated = Object.keys(merged).filter((name) => merged[name] !== undefined);
+  return Object.freeze({ ...config, source, file, stated });
 }
 
 /** The settings of a world in memory. It has none of this process's, which may name real servers and collectors. */

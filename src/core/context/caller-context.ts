@@ -65,6 +65,11 @@ export class CallerContext {
     );
   }
 
+  /** The task whose handler calls. */
+  get task(): string | undefined {
+    return this.#origin?.parent ?? currentWork()?.tasks[0];
+  }
+
   /** The task for which the request was sent whose handler calls. */
   get payer(): string | undefined {
     if (this.#isBound) return this.#origin!.payer;

@@ -1,4 +1,6 @@
-// The store of the installation's retention policy.
+// The store of the installation's retention policy, and of the references that outlast it.
+//
+// Invariant: a subject is not deleted while it has a referrer. Managers remove the referrers that no longer need it.
 
 /** How long things are kept after they end, in ms. */
 export interface RetentionPolicy {
@@ -23,10 +25,23 @@ export interface Proposal extends RetentionPolicy {
 /** By manager. */
 export type Proposals = Readonly<Record<string, Proposal>>;
 
+/** The periods that a default could shorten. The others have the longest value by default. */
+export const SAVED_PERIODS = ['tasksMs', 'streamsMs', 'journalMs'] as const;
+export type SavedPeriod = (typeof SAVED_PERIODS)[number];
+
+/** What a task can refer to: the artifacts of a tree, a session or a thread. */
+export type Subject = `${'blobs' | 'session' | 'thread'}:${string}`;
+
+export interface Referred {
+  readonly subject: Subject;
+  /** Its oldest referrers, up to a limit. `ageMs`: the time since the task first referred to it. */
+  readonly referrers: readonly { readonly task: string; readonly ageMs: number }[];
+}
+
 /** Methods reject with STORE_UNAVAILABLE. */
 export interface RetentionStore {
   /**
-   * The policy in force: the longest periods that managers propose. While none is stored, the last one that this
+   * The policy in force: the longest periods that are proposed or saved. While none is stored, the last one that this
    * process read, or else its own settings.
    */
   policy(): Promise<RetentionPolicy>;
@@ -38,4 +53,13 @@ export interface RetentionStore {
   proposals(): Promise<Proposals>;
   /** Replaces the proposals. false: they are no longer those that the caller `read`. */
   swap(read: Proposals, proposals: Proposals): Promise<boolean>;
+  /** The periods that exceed their defaults. Unlike proposals, they survive a loss of Redis if there is a PostgreSQL. */
+  saved(): Promise<Partial<Record<SavedPeriod, number>>>;
+  save(period: SavedPeriod, ms: number | undefined): Promise<void>;
+  /** Resolves to whether the task is a new referrer of any subject. */
+  refer(task: string, subjects: readonly Subject[]): Promise<boolean>;
+  /** Pages of the subjects whose check is due, or of all. Each is due again within an hour. */
+  referred(which: 'due' | 'all'): AsyncIterable<readonly Referred[]>;
+  /** Removes referrers. Resolves to whether none is left; otherwise the subject is due again. */
+  release(subject: Subject, tasks: readonly string[]): Promise<boolean>;
 }

@@ -1,6 +1,7 @@
 // The blobs of an installation, as one process uses them: finds the store, verifies that it is the installation's, and
 // checks everything that it reads against its reference.
 import { createHash } from 'node:crypto';
+import { text } from 'node:stream/consumers';
 import type { Bytes } from '../../../base/bytes.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
@@ -9,7 +10,7 @@ import { isDenied } from '../../../base/redis/store-errors.js';
 import { randomName } from '../../../base/time/clock.js';
 import type { CoreStores } from '../../stores.js';
 import { chunksOf, gathered } from './content.js';
-import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
+import { type BlobContent, type BlobRef, blobRef, rootOfBlob, rootsOfArtifactsIn } from './contract.js';
 import {
   BlobCorrupt,
   BlobMissing,
@@ -19,24 +20,31 @@ import {
   NoBlobStore,
 } from './errors.js';
 import { openBlobStore } from './open.js';
+import { DISPUTED, generationOf, markerText, PROBATION_MS, standingOf } from './ownership.js';
 import type { BlobIndex, BlobLocation, BlobStore } from './store.js';
 
-const MARKER = 'This folder holds the blobs of a Muster installation. Keep this file with them.\n';
 const markerKey = (id: string): string => `${id}/store.txt`;
 
 /** A store that has the marker of the installation. */
 export interface VerifiedStore {
   readonly store: BlobStore;
   readonly location: BlobLocation;
+  /** The generation in the marker. */
+  readonly generation: number;
 }
+
+/** `retention` is absent in tools that run no tasks. */
+type BlobStores = Pick<CoreStores, 'blobIndex' | 'blobStore'> & Partial<Pick<CoreStores, 'retention'>>;
 
 export class Blobs {
   readonly #index: BlobIndex;
   readonly #config: Config;
+  readonly #retention: BlobStores['retention'];
   /** The store in memory, or that of MUSTER_BLOBS once it is opened. */
   #own: BlobStore | undefined;
 
-  constructor({ blobIndex, blobStore }: Pick<CoreStores, 'blobIndex' | 'blobStore'>, config: Config) {
+  constructor({ blobIndex, blobStore, retention }: BlobStores, config: Config) {
+    this.#retention = retention;
     this.#index = blobIndex;
     this.#own = blobStore;
     this.#config = config;
@@ -102,6 +110,41 @@ export class Blobs {
     throw BlobMissing(ref.blob, store.url);
   }
 
+  /** Keeps the artifacts to which this JSON refers for as long as the task. Returns undefined if there are none. */
+  keepFor(task: string, json: string): Promise<unknown> | undefined {
+    const subjects = rootsOfArtifactsIn(json).map((root) => `blobs:${root}` as const);
+    return subjects.length === 0 ? undefined : this.#retention?.refer(task, subjects);
+  }
+
+  /** The store, if the installation may delete from the folder of its location now. */
+  async owned(): Promise<VerifiedStore | undefined> {
+    const { standing, ...verified } = await this.#assess();
+    return standing === 'owner' ? verified : undefined;
+  }
+
+  /** For managers, at every sweep: see ownership.ts. */
+  async defendOwnership(): Promise<void> {
+    const { store, location, server, standing } = await this.#assess();
+    const { id, process, generation = 0 } = location;
+    if (standing === 'owner') {
+      await this.#index.setLocation({ ...location, process: server.process, generation: generation + 1 });
+      await store.put(markerKey(id), chunksOf(markerText(generation + 1)));
+    } else if (standing === 'probation') {
+      if (process === server.process) return;
+      await this.#index.setLocation({ ...location, process: server.process, ownsFrom: server.now + PROBATION_MS });
+    } else {
+      if (standing === 'ousted') await store.put(markerKey(id), chunksOf(markerText(DISPUTED)));
+      await this.#register(store, id);
+    }
+  }
+
+  async #assess() {
+    const verified = await this.verify();
+    const [latest, server] = await Promise.all([this.#index.location(), this.#index.server()]);
+    const location = latest?.id === verified.location.id ? latest : verified.location;
+    return { ...verified, location, server, standing: standingOf(verified.generation, location, server) };
+  }
+
   /** Deletes a blob of a tree whose reference was never passed on. */
   async discard(ref: BlobRef): Promise<void> {
     await (await this.verify()).store.delete(ref.blob);
@@ -127,7 +170,7 @@ export class Blobs {
 
   async #probe(store: BlobStore, folder: string): Promise<string> {
     const key = `${folder}/probe-${randomName(10)}.txt`;
-    await store.put(key, chunksOf(MARKER));
+    await store.put(key, chunksOf(markerText(0)));
     await store.delete(key);
     return store.url;
   }
@@ -146,15 +189,14 @@ export class Blobs {
         location.url,
         `${store.url}, as this process sees it, lacks the file ${this.#config.MUSTER_PREFIX}/${markerKey(location.id)}`,
       );
-    for await (const _ of marker);
-    return { store, location };
+    return { store, location, generation: generationOf(await text(marker)) };
   }
 
-  async #register(store: BlobStore | undefined): Promise<BlobLocation> {
+  async #register(store: BlobStore | undefined, replaces?: string): Promise<BlobLocation> {
     if (store === undefined) throw NoBlobStore();
     const id = randomName(10);
-    await store.put(markerKey(id), chunksOf(MARKER));
-    const location = await this.#index.setLocation({ url: store.url, id }).catch(async (error) => {
+    await store.put(markerKey(id), chunksOf(markerText(0)));
+    const location = await this.#index.setLocation({ url: store.url, id }, replaces).catch(async (error) => {
       if (!isDenied(error)) throw error;
       await store.delete(markerKey(id));
       throw BlobStoreNotChosen();

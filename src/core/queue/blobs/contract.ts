@@ -20,5 +20,13 @@ export type BlobContent = string | Uint8Array | AsyncIterable<string | Uint8Arra
 /** Begins the name of an artifact's blob, so that no reference can pass it off as a value. No random name has an 'i'. */
 export const ARTIFACT_PREFIX = 'artifact';
 
+const ARTIFACT_KEY = /"[a-z0-9]{1,32}\/([\w-]{1,64})\/artifact/g;
+
+/** The runs in the keys of the artifacts to which this JSON refers. */
+export function rootsOfArtifactsIn(json: string): string[] {
+  if (!json.includes(ARTIFACT_PREFIX)) return [];
+  return [...new Set(Array.from(json.matchAll(ARTIFACT_KEY), ([, root]) => root!))];
+}
+
 /** The run in the key of a blob. */
 export const rootOfBlob = ({ blob }: Pick<BlobRef, 'blob'>): string => blob.split('/')[1]!;

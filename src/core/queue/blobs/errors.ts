@@ -43,3 +43,9 @@ export const BlobStoreUnavailable = defineError(
   (where: string, why: string) =>
     `The blob store ${where} is unavailable: ${why}. Retrying is safe; 'muster doctor' checks the store.`,
 );
+export const BlobNotOwned = defineError(
+  'BLOB_STORE_MISMATCH',
+  { status: 503, retryable: true },
+  (key: string) =>
+    `Blob '${key}' was not deleted, because this Redis may be a copy of the installation that owns it. Next: after a restart or failover of Redis, retry once managers have run for 20 minutes. After a restore from a backup, delete the blob yourself.`,
+);

@@ -33,8 +33,15 @@ export class RedisBlobIndex implements BlobIndex {
     return text === null ? undefined : (JSON.parse(text) as BlobLocation);
   }
 
-  async setLocation(to: BlobLocation): Promise<BlobLocation> {
-    return JSON.parse((await runScript(this.#redis, locate, [this.#keys.prefix, JSON.stringify(to)])) as string);
+  async setLocation(to: BlobLocation, replaces = ''): Promise<BlobLocation> {
+    const args = [this.#keys.prefix, JSON.stringify(to), replaces];
+    return JSON.parse((await runScript(this.#redis, locate, args)) as string);
+  }
+
+  async server(): ReturnType<BlobIndex['server']> {
+    const read = () => Promise.all([this.#redis.info('server'), this.#redis.time()]);
+    const [info, [seconds]] = await withStoreErrors(read, 'blob store');
+    return { process: /^run_id:(\w+)/m.exec(info)?.[1] ?? '', now: this.#now?.() ?? Number(seconds) * 1000 };
   }
 
   async add(root: string, key: string): Promise<void> {

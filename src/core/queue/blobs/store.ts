@@ -26,6 +26,11 @@ export interface BlobLocation {
    * the same store as the others.
    */
   readonly id: string;
+  /** The run_id of the Redis process that managers last saw. This and the next fields are explained in ownership.ts. */
+  readonly process?: string;
+  /** The end of the probation of that process, in epoch ms. */
+  readonly ownsFrom?: number;
+  readonly generation?: number;
 }
 
 /** The time between two checks of a tree, and the minimum time for which a tree is gone before its blobs are deleted. */
@@ -51,14 +56,19 @@ export type TreeUse = 'used' | 'gone' | 'unknown';
  */
 export interface BlobIndex {
   location(): Promise<BlobLocation | undefined>;
-  /** Stores `to`, unless a location with another id is stored. Resolves with the stored location. */
-  setLocation(to: BlobLocation): Promise<BlobLocation>;
+  /**
+   * Stores `to`, unless the stored location has a higher generation, or an id that is neither its own nor `replaces`.
+   * Resolves with the stored location.
+   */
+  setLocation(to: BlobLocation, replaces?: string): Promise<BlobLocation>;
+  /** The run_id of the Redis process, and its time in epoch ms. */
+  server(): Promise<{ readonly process: string; readonly now: number }>;
   /** Counts as a use of the tree. */
   add(root: string, key: string): Promise<void>;
   /** The trees whose check is due, the longest overdue first. */
   due(limit: number): Promise<readonly DueTree[]>;
   /**
-   * Records a check, and schedules the next. If the tree has been 'gone' for CHECK_INTERVAL_MS, with no other result and
+   * Records a check, and schedules the next. A tree with referrers counts as 'used'. If the tree has been 'gone' for CHECK_INTERVAL_MS, with no other result and
    * no add() in between, resolves with keys to delete, and the tree stays due.
    */
   record(root: string, use: TreeUse): Promise<readonly string[]>;

@@ -8,8 +8,9 @@ import { splitTaskId } from '../../../base/names.js';
 import { isKnown, partitionOf } from '../../../base/partitions.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import { BLOB_KEY, rootOfBlob } from './contract.js';
-import type { BlobStore, DueTree, TreeUse } from './store.js';
+import type { VerifiedStore } from './blobs.js';
+import { BLOB_KEY, rootsOfArtifactsIn } from './contract.js';
+import type { DueTree, TreeUse } from './store.js';
 
 const INTERVAL_MS = 300_000;
 /** The number of trees that are checked concurrently. */
@@ -25,6 +26,8 @@ export function blobSweeper(instance: CoreInstance): Service {
   let announced = new Memoized(() => instance.blobs.announce());
   const iterate = async (signal: AbortSignal): Promise<void> => {
     if (isConfigured) await announced.get();
+    if ((await ports.blobIndex.location()) !== undefined && (await instance.blobs.available()))
+      await instance.blobs.defendOwnership();
     await sweepBlobs(instance, signal);
   };
   const loop = repeat('blobs', iterate, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
@@ -53,14 +56,15 @@ export function blobSweeper(instance: CoreInstance): Service {
 /** Checks all trees that are due. If any store fails to respond, it rejects without counting that tree as gone. */
 export async function sweepBlobs(deps: Deps, signal?: AbortSignal): Promise<void> {
   const { blobIndex, clock } = deps.ports;
-  const withLetters = recent(clock, () => rootsWithDeadLetters(deps));
+  const referredTo = recent(clock, () => rootsOfLettersAndSchedules(deps));
   for (let due = await blobIndex.due(BATCH); due.length > 0 && !signal?.aborted; due = await blobIndex.due(BATCH)) {
     // In the wrong store, deleting would succeed without effect, and the blobs would leave the index.
-    const { store } = await deps.blobs.verify();
+    const owned = await deps.blobs.owned();
+    if (owned === undefined) return;
     await waitForAll(
       due.map(async (tree) => {
-        const keys = await blobIndex.record(tree.root, await useOf(deps, tree, withLetters));
-        if (keys.length > 0) await deleteBlobs(deps, store, tree.root, keys);
+        const keys = await blobIndex.record(tree.root, await useOf(deps, tree, referredTo));
+        if (keys.length > 0) await deleteBlobs(deps, owned, tree.root, keys);
       }),
     );
   }
@@ -76,11 +80,7 @@ function recent<T>(clock: Clock, read: () => Promise<T>): () => Promise<T> {
   };
 }
 
-async function useOf(
-  { ports }: Deps,
-  tree: DueTree,
-  withLetters: () => Promise<ReadonlySet<string>>,
-): Promise<TreeUse> {
+async function useOf({ ports }: Deps, tree: DueTree, referredTo: () => Promise<ReadonlySet<string>>): Promise<TreeUse> {
   const { root, usedAt } = tree;
   if (!isKnown(root, ports.partitions)) return 'unknown';
   if (await ports.archives?.[partitionOf(root)]?.holds(root)) return 'used';
@@ -90,24 +90,30 @@ async function useOf(
   if ((await ports.tasks.find(root)) !== undefined || (await ports.tasks.findRun(root)) !== undefined) return 'used';
   // A history may have no task, or outlive it in PostgreSQL.
   if ((await ports.workflows.find(root)) !== undefined) return 'used';
-  if ((await withLetters()).has(root)) return 'used';
+  if ((await referredTo()).has(root)) return 'used';
   if ((await ports.recovery?.isComplete()) === false) return 'unknown';
   const mayBeLost = (await ports.tasks.lastDataLoss()) >= usedAt && ports.clock.now() < usedAt + LOST_TREE_MS;
   return mayBeLost ? 'unknown' : 'gone';
 }
 
-async function rootsWithDeadLetters({ ports }: Deps): Promise<ReadonlySet<string>> {
-  const roots = new Set<string>();
+async function rootsOfLettersAndSchedules({ ports }: Deps): Promise<ReadonlySet<string>> {
+  const roots = new Set(rootsOfArtifactsIn(JSON.stringify(await ports.schedules.list())));
   // A task message that an agent could not read has only a message id.
   for await (const letters of ports.letters.all())
     for (const { root, run, message_id = '' } of letters) roots.add(root ?? run ?? splitTaskId(message_id).run);
   return roots;
 }
 
-async function deleteBlobs(deps: Deps, store: BlobStore, root: string, keys: readonly string[]): Promise<void> {
+async function deleteBlobs(
+  deps: Deps,
+  { store, location }: VerifiedStore,
+  root: string,
+  keys: readonly string[],
+): Promise<void> {
   const { ports, emitter } = deps;
-  // Agents can write to the index, so an entry may name any file.
-  const own = keys.filter((blob) => BLOB_KEY.test(blob) && rootOfBlob({ blob }) === splitTaskId(root).run);
+  // Agents can write to the index, so an entry may name any file. A copy of an installation lists those of the original.
+  const folder = `${location.id}/${splitTaskId(root).run}/`;
+  const own = keys.filter((blob) => BLOB_KEY.test(blob) && blob.startsWith(folder));
   try {
     for (const key of own) await store.delete(key);
   } catch (error) {

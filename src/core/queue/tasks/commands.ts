@@ -7,6 +7,7 @@ import type { Bus } from '../../../base/bus/port.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { PRIORITIES, type Priority, toClass } from '../../../base/priority.js';
 import type { Emitter } from '../../emitter.js';
+import type { Blobs } from '../blobs/blobs.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { ChargeStore } from '../costs/store.js';
 import type { Journal } from '../journal/store.js';
@@ -52,6 +53,7 @@ export interface TaskCommandsDeps extends PlacementDeps {
   readonly charges?: ChargeStore | undefined;
   readonly journal: Journal;
   readonly values: Values;
+  readonly blobs: Pick<Blobs, 'keepFor'>;
   readonly watermark: Watermark;
   /** Ms since 1970 on the store's clock. */
   readonly storeTime: () => Promise<number>;

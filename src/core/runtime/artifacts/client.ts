@@ -1,7 +1,9 @@
 // client.artifacts: lists and reads the files that tasks have stored.
+
 import type { Bytes } from '../../../base/bytes.js';
 import { taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import { currentWork } from '../../context/running-work.js';
 import type { Blobs } from '../../queue/blobs/blobs.js';
 import type { BlobRef } from '../../queue/blobs/contract.js';
 import type { PendingTasks } from '../../queue/tasks/pending.js';
@@ -40,6 +42,7 @@ export class Artifacts {
     await this.#pending?.awaitAll([idOf(task)]);
     const found = await listArtifacts(this.#tasks, task);
     await this.#onRead?.([idOf(task)]);
+    await this.#keep(found);
     return found;
   }
 
@@ -53,6 +56,7 @@ export class Artifacts {
     const found = records.findLast((one) => one.name === name && one.sha256 === (sha256 ?? one.sha256));
     if (found === undefined) throw ArtifactNotFound(idOf(task), name);
     await this.#onRead?.([idOf(task)]);
+    await this.#keep(found);
     return found;
   }
 
@@ -60,12 +64,20 @@ export class Artifacts {
    * The content in chunks, for `pipeline()` or `for await`. Rejects with BLOB_MISSING once the tree has been deleted.
    * If the content is damaged, reading fails with BLOB_CORRUPT before the last chunk.
    */
-  read(artifact: BlobRef): Promise<AsyncIterable<Uint8Array>> {
+  async read(artifact: BlobRef): Promise<AsyncIterable<Uint8Array>> {
+    await this.#keep(artifact);
     return this.#blobs.stream(artifact);
   }
 
   /** Like read(), but returns the whole content in one buffer. */
-  bytes(artifact: BlobRef): Promise<Bytes> {
+  async bytes(artifact: BlobRef): Promise<Bytes> {
+    await this.#keep(artifact);
     return this.#blobs.read(artifact);
+  }
+
+  /** The running task may read these artifacts after a wait or retry. */
+  async #keep(artifacts: BlobRef | readonly BlobRef[]): Promise<void> {
+    const task = currentWork()?.tasks[0];
+    if (task !== undefined) await this.#blobs.keepFor(task, JSON.stringify(artifacts ?? null));
   }
 }

@@ -15,6 +15,8 @@ export async function writeOwn(
   change: Change,
 ): Promise<Written> {
   const { workflows } = instance.ports;
+  // An event or message may carry an artifact of another tree.
+  for (const entry of change.entries ?? []) await instance.blobs.keepFor(id, entry);
   for (;;) {
     const answer = await workflows.write(id, { ...change, owner: task.submittedAt });
     if (answer.outcome !== 'foreign') return answer;

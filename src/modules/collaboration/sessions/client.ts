@@ -198,9 +198,15 @@ export class Sessions {
     return { tenant };
   }
 
-  #storedId(id: string, owner: Owned = this.#callerContext): Promise<string> {
+  /** Every use of a session begins here. A task that uses it keeps it from expiring. */
+  async #storedId(id: string, owner: Owned = this.#callerContext): Promise<string> {
     validate(contract.sessionId, id, 'The session');
-    return storedName('session', id, owner, (stored) => this.#instance.ports.sessions.ownerOf(stored));
+    const { sessions, retention } = this.#instance.ports;
+    const stored = await storedName('session', id, owner, (name) => sessions.ownerOf(name));
+    const { task } = this.#callerContext;
+    if (task !== undefined && (await retention.refer(task, [`session:${stored}`])))
+      await sessions.applyRetention(stored);
+    return stored;
   }
 
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {

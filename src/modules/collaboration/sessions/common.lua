@@ -57,13 +57,25 @@ local function add_participant(focus)
   return known and 0 or 1
 end
 
+-- Whether a task still needs the session.
+local function is_referred() return redis.call('EXISTS', KEY.referrers('session:' .. id)) == 1 end
+
+local function expire_in(ms)
+  local is_needed = is_referred()
+  for _, key in ipairs(ALL) do
+    if is_needed then
+      redis.call('PERSIST', key)
+    else
+      redis.call('PEXPIRE', key, digits(ms))
+    end
+  end
+end
+
 -- Records the time of the change, and restarts the retention period of all of the session's keys.
 local function keep()
   redis.call('HSET', SESSION_KEY, SESSION.changed_at, digits(now))
   redis.call('ZADD', KEY.sessions, digits(now), id)
-  for _, key in ipairs(ALL) do
-    redis.call('PEXPIRE', key, retention_ms)
-  end
+  expire_in(retention_ms)
 end
 
 -- Adds the id and timestamp to the JSON of a new finding or action.

@@ -6,7 +6,7 @@ export const sessionKeys = {
   sessions: key('sessions', 'zset; session -> ms of its last change'),
   session: key(
     (session: string) => `session:${session}`,
-    'hash per session; topic, context and outcome; like all session keys, until the retention period after the last change',
+    'hash per session; topic, context and outcome; like all session keys, until the retention period after the last change, and while it has referrers',
   ),
   sessionMembers: key(
     (session: string) => `session-members:${session}`,

@@ -2,6 +2,7 @@
 
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { Journal } from '../../../core/queue/journal/store.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { SessionStore } from './store.js';
@@ -10,6 +11,7 @@ export interface SessionStores {
   readonly sessions: SessionStore;
   readonly tasks: TaskStore;
   readonly journal: Journal;
+  readonly retention: RetentionStore;
 }
 
 export interface SessionHost {

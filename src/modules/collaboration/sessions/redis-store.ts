@@ -9,7 +9,6 @@ import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import { EPOCH } from '../../../core/queue/tasks/keys.js';
 import { type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
@@ -249,11 +248,9 @@ export class RedisSessionStore implements SessionStore {
   async list(...[limit, before]: Parameters<SessionStore['list']>): Promise<readonly StoredSummary[]> {
     const key = this.#keys.sessions;
     const found: StoredSummary[] = [];
-    const published = await this.#read(() => this.#redis.hget(this.#keys.epoch, EPOCH.retention_ms.stored));
-    const oldest = (await this.#time()) - Number(published ?? this.#retentionMs);
     const upTo = before?.at ?? '+inf';
     for (let offset = 0; found.length < limit; ) {
-      const page = await this.#read(() => this.#redis.zrevrangebyscore(key, upTo, oldest, 'LIMIT', offset, limit));
+      const page = await this.#read(() => this.#redis.zrevrangebyscore(key, upTo, '-inf', 'LIMIT', offset, limit));
       if (page.length === 0) break;
       offset += page.length;
       const hashes = (await this.#all((all) => {
@@ -263,6 +260,10 @@ export class RedisSessionStore implements SessionStore {
       found.push(...sessions.filter((session) => before === undefined || isBefore(session, before)));
     }
     return found.slice(0, limit);
+  }
+
+  async applyRetention(id: string): Promise<void> {
+    await this.#run('review', id, '', ['', 0]);
   }
 
   async *review(purge?: Purge): AsyncGenerator<Reviewed> {

@@ -11,11 +11,9 @@ local session = HMGET(SESSION_KEY, SESSION.changed_at, SESSION.completed_at)
 local changed_at = tonumber(session.changed_at or '')
 if before and changed_at then
   if not session.completed_at then return 'open' end
-  if changed_at >= before then return 'kept' end
-elseif changed_at and changed_at + retention_ms > now then
-  for _, key in ipairs(ALL) do
-    redis.call('PEXPIRE', key, digits(changed_at + retention_ms - now))
-  end
+  if changed_at >= before or is_referred() then return 'kept' end
+elseif changed_at and (changed_at + retention_ms > now or is_referred()) then
+  expire_in(changed_at + retention_ms - now)
   return 'kept'
 end
 if not is_dry then

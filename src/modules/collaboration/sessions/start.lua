@@ -10,7 +10,6 @@
 local topic, context, digest, focus, policy, tenant, untrusted = unpack(ARGV, 6, 12)
 local session = HMGET(SESSION_KEY, SESSION.digest, SESSION.started_at)
 if session.started_at then return session.digest == digest and 'repeated' or 'exists' end
-redis.call('ZREMRANGEBYSCORE', KEY.sessions, '-inf', digits(now - retention_ms))
 redis.call(
   'HSET',
   SESSION_KEY,

@@ -231,6 +231,8 @@ export interface SessionStore {
     read: SessionRead & { readonly category?: Category | undefined },
   ): Promise<readonly Finding[] | undefined>;
   actions(id: string, read: SessionRead): Promise<readonly Action[] | undefined>;
+  /** Call after the referrers of a session have changed, since it has no expiry while it has any. */
+  applyRetention(id: string): Promise<void>;
   /** Applies the policy, or a purge, to every session. A purge deletes only completed ones. */
   review(purge?: Purge): AsyncIterable<Reviewed>;
 }

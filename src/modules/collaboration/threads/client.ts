@@ -154,6 +154,7 @@ export class Threads {
       ...marked(this.#deps.callerContext.mark),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
+    if (spec.task !== undefined) await ports.retention.refer(spec.task, [`thread:${id}`]);
     if (outcome === 'opened') {
       emitter.emit('thread.opened', { thread: id, participants });
       emitter.emit('agent.collab.started', { agent: by, session: id, thread: id });
@@ -264,8 +265,14 @@ export class Threads {
     });
   }
 
+  /** A task that uses a thread keeps it from being archived or deleted. */
   async #find(id: string): Promise<StoredThread | undefined> {
-    return requireOwn('thread', id, await this.#instance.ports.threads.find(id), this.#deps.callerContext);
+    const { threads, retention } = this.#instance.ports;
+    const { callerContext } = this.#deps;
+    const stored = requireOwn('thread', id, await threads.find(id), callerContext);
+    if (stored !== undefined && callerContext.task !== undefined)
+      await retention.refer(callerContext.task, [`thread:${id}`]);
+    return stored;
   }
 
   async #found(id: string): Promise<StoredThread> {

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Archives idle threads, and deletes threads whose retention period has ended.
+-- Archives idle threads, and deletes threads whose retention period has ended, unless a task still needs them.
 --
 -- ARGV[5]: maximum number of due threads | '' for a review
 -- ARGV[6..], for a review: purge what ended before this ms | '', 1 for a dry run | 0, the threads
@@ -29,20 +29,26 @@ local function delete(id, thread)
   redis.call('ZREM', KEY.threadTimes, id)
 end
 
+local NEEDED_CHECK_MS = math.min(RETENTION, IDLE_MS, 3600000)
 local archived, deleted, open = {}, 0, 0
 for _, id in ipairs(ids) do
   local key = KEY.thread(id)
   local thread =
     HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at, THREAD.ended_at)
+  local is_needed = thread.status and redis.call('EXISTS', KEY.referrers('thread:' .. id)) == 1
   if thread.status == 'open' then
     open = open + 1
-    if not is_review then
+    if not is_review and is_needed then
+      redis.call('ZADD', KEY.threadTimes, now + NEEDED_CHECK_MS, id)
+    elseif not is_review then
       redis.call('HSET', key, THREAD.status, 'archived', THREAD.ended_at, now)
       redis.call('ZADD', KEY.threadTimes, now + RETENTION, id)
       archived[#archived + 1] = id
     end
   elseif thread.ended_at and tonumber(thread.ended_at) > cutoff then
     if not before then redis.call('ZADD', KEY.threadTimes, thread.ended_at + RETENTION, id) end
+  elseif is_needed then
+    if not before then redis.call('ZADD', KEY.threadTimes, now + NEEDED_CHECK_MS, id) end
   else
     if thread.status then deleted = deleted + 1 end
     if not is_dry then delete(id, thread) end

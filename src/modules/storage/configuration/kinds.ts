@@ -34,6 +34,7 @@ export const KINDS = {
   cap: { keys: ['backlogCaps'], script: hash },
   breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker') },
   release: { keys: ['releases', 'releaseCapabilities'], script: script('release') },
+  retention: { keys: ['retentionPeriods'], script: hash },
 } as const satisfies Record<Kind, KindDeclaration>;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];

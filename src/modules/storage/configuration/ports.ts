@@ -4,6 +4,7 @@ import type { NamesOf } from '../../../base/redis/keys.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { TenantStore } from '../../../core/ports/tenants/store.js';
 import type { KeyStore } from '../../../core/queue/access/store.js';
 import type { BreakerStore } from '../../../core/queue/breakers/store.js';
@@ -32,6 +33,7 @@ export interface ConfigurationStores {
   readonly limits: LimitStore;
   readonly notifications: NotificationStore;
   readonly releases: ReleaseStore;
+  readonly retention: RetentionStore;
   readonly risks: RiskStore;
   readonly routing: RoutingStore;
   readonly schedules: ScheduleStore;

@@ -15,7 +15,8 @@ export type Kind =
   | 'pause'
   | 'cap'
   | 'breaker'
-  | 'release';
+  | 'release'
+  | 'retention';
 
 /** What managers and the recovery call. The stores of the features call the rest: see stores.ts. */
 export interface ConfigurationStore {

@@ -47,6 +47,9 @@ export function withConfiguration<All extends ConfigurationStores>(stores: All, 
       promote: (name, ...rest) => change('release', name, () => releases.promote(name, ...rest)),
       remove: (name) => change('release', name, () => releases.remove(name), isTrue),
     }),
+    retention: overlay(stores.retention, {
+      save: (period, ms) => change('retention', period, () => stores.retention.save(period, ms)),
+    }),
     risks: overlay(risks, {
       async change(step) {
         const isDone = await risks.change(step);

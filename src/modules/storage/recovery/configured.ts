@@ -53,6 +53,7 @@ export function withConfiguredReads<All extends RecoveryStores>(
     limits: after(ifPossible, stores.limits, 'find', 'list'),
     notifications: after(ifPossible, stores.notifications, 'find', 'list'),
     releases: after(ifPossible, stores.releases, 'all'),
+    retention: after(ifPossible, stores.retention, 'policy'),
     risks: after(ifPossible, stores.risks, 'rule', 'rules'),
     routing: after(ifPossible, stores.routing, 'modes'),
     tasks: after(ifPossible, stores.tasks, 'caps', 'capStates'),

@@ -1,10 +1,11 @@
 // Publishes a manager's retention settings. The longest proposal applies, so managers that disagree during a rolling
-// deployment delete nothing early.
+// deployment delete nothing early. For a setting that it omits, a manager proposes the period in force, so a period is
+// shortened only when all managers state a shorter one.
 
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
-import type { Proposal } from '../../../core/ports/retention/store.js';
+import { type Proposal, SAVED_PERIODS } from '../../../core/ports/retention/store.js';
 import type { RetentionHost } from './ports.js';
-import { policyOf } from './rules.js';
+import { atLeast, DEFAULT_POLICY, longest, policyOf } from './rules.js';
 
 const INTERVAL_MS = 5000;
 /**
@@ -26,16 +27,22 @@ export function retentionProposer({ id, ports, config, emitter }: RetentionHost)
   };
 
   const renew = async (): Promise<void> => {
-    const [live, stored] = await Promise.all([ports.agents.managers(), ports.retention.proposals()]);
+    const { agents, retention } = ports;
+    const [live, stored, saved] = await Promise.all([agents.managers(), retention.proposals(), retention.saved()]);
     const kept = Object.entries(stored).filter(
       ([manager, proposal]) => live.includes(manager) || renewals - seenAt(manager, proposal) < MAX_MISSED,
     );
-    if (renewals > 0 && Object.keys(stored).length === 0)
-      kept.push([BEFORE_LOSS, { ...(await ports.retention.policy()), renewals }]);
-    const proposals = { ...Object.fromEntries(kept), [id]: { ...policyOf(config), renewals } };
-    if (!(await ports.retention.swap(stored, proposals))) return renew();
+    if (renewals > 0 && Object.keys(stored).length === 0) kept.push([BEFORE_LOSS, { ...retention.known, renewals }]);
+    const inForce = longest([DEFAULT_POLICY, ...Object.values(stored), ...kept.map(([, proposal]) => proposal)])!;
+    const proposals = { ...Object.fromEntries(kept), [id]: { ...policyOf(config, atLeast(inForce, saved)), renewals } };
+    if (!(await retention.swap(stored, proposals))) return renew();
     seen = new Map(kept.map(([manager, one]) => [manager, { renewals: one.renewals, at: seenAt(manager, one) }]));
     renewals += 1;
+    const policy = longest(Object.values(proposals))!;
+    for (const period of SAVED_PERIODS) {
+      const ms = policy[period] > DEFAULT_POLICY[period] ? policy[period] : undefined;
+      if (ms !== saved[period]) await retention.save(period, ms);
+    }
   };
 
   const loop = repeat('retention policy', renew, {

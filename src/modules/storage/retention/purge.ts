@@ -9,6 +9,7 @@ import { purgeHistories, recordEnds } from '../../../core/runtime/workflows/expi
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
 import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
+import { releaseReferences } from './references.js';
 
 /**
  * A process that has assigned a task checks for up to 6 s that Redis has not lost it, and would store a purged task
@@ -68,6 +69,7 @@ async function* steps(instance: RetentionHost, terms: Purge): AsyncGenerator<Rev
   yield* ports.tasks.review(terms);
   // Afterwards, so that a tree that is archived in between is not missed.
   for (const archive of ports.archives ?? []) yield* archive.expire(terms);
+  yield* uncounted(releaseReferences(ports, 'all'));
   yield* ports.votes.review(terms);
   yield* ports.threads.review(terms);
   yield* ports.sessions.review(terms);

@@ -1,6 +1,6 @@
 // Pure rules of the retention policy.
 import type { Config } from '../../../base/process/config.js';
-import type { RetentionPolicy, RetentionStore } from '../../../core/ports/retention/store.js';
+import type { RetentionPolicy, RetentionStore, SavedPeriod } from '../../../core/ports/retention/store.js';
 
 export const DEFAULT_POLICY: RetentionPolicy = {
   tasksMs: 86_400_000,
@@ -10,14 +10,33 @@ export const DEFAULT_POLICY: RetentionPolicy = {
   journalMs: 34_560_000_000,
 };
 
-/** loadConfig() sets `keepsAnswers` unless MUSTER_STREAM_RETENTION_MS is given. */
-export const policyOf = (config: Config & { readonly keepsAnswers?: boolean }): RetentionPolicy => ({
-  tasksMs: config.MUSTER_RETENTION_MS,
-  streamsMs: config.MUSTER_STREAM_RETENTION_MS,
-  keepsAnswers: config.keepsAnswers === true,
-  lettersMs: config.MUSTER_DEAD_LETTER_RETENTION_MS,
-  journalMs: config.MUSTER_JOURNAL_RETENTION_MS,
-});
+/** loadConfig() lists the settings that were given in `stated`. */
+type StatedConfig = Config & { readonly stated?: readonly string[] };
+
+const SETTINGS = {
+  tasksMs: 'MUSTER_RETENTION_MS',
+  streamsMs: 'MUSTER_STREAM_RETENTION_MS',
+  journalMs: 'MUSTER_JOURNAL_RETENTION_MS',
+} as const satisfies Record<SavedPeriod, keyof Config>;
+
+type Periods = Partial<Record<SavedPeriod, number>>;
+
+/** The policy of a process. An omitted setting deletes nothing earlier than its default, or than the `stored` period. */
+export function policyOf(config: StatedConfig, stored: Periods = {}): RetentionPolicy {
+  const isOmitted = (period: SavedPeriod): boolean => config.stated?.includes(SETTINGS[period]) === false;
+  const own = (period: SavedPeriod): number =>
+    Math.max(config[SETTINGS[period]], isOmitted(period) ? (stored[period] ?? 0) : 0);
+  return {
+    tasksMs: own('tasksMs'),
+    streamsMs: own('streamsMs'),
+    keepsAnswers: isOmitted('streamsMs'),
+    lettersMs: config.MUSTER_DEAD_LETTER_RETENTION_MS,
+    journalMs: own('journalMs'),
+  };
+}
+
+export const atLeast = (policy: RetentionPolicy, periods: Periods): RetentionPolicy =>
+  longest([policy, { ...policy, ...periods }])!;
 
 /** The policy that deletes nothing earlier than any of these would. undefined: there are none. */
 export function longest(policies: readonly RetentionPolicy[]): RetentionPolicy | undefined {

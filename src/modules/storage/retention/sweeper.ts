@@ -9,14 +9,25 @@ import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js'
 import { DeadLetters } from '../../dead-letters/dead-letters.js';
 import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
+import { releaseReferences } from './references.js';
 import { isSamePolicy } from './rules.js';
 
 const INTERVAL_MS = 5000;
 const BATCH = 250;
 const LETTERS_INTERVAL_MS = 60_000;
+/** A sweep may read the whole index of dead letters. */
+const REFERENCES_INTERVAL_MS = 300_000;
 
 export function retentionSweepers(instance: RetentionHost): Service[] {
-  return [expirer(instance), reviewer(instance), letterExpirer(instance)];
+  return [expirer(instance), reviewer(instance), letterExpirer(instance), referenceExpirer(instance)];
+}
+
+function referenceExpirer({ ports, emitter }: RetentionHost): Service {
+  const sweep = async (signal: AbortSignal): Promise<number> => {
+    for await (const _ of releaseReferences(ports, 'due')) if (signal.aborted) break;
+    return Math.min(REFERENCES_INTERVAL_MS, ports.retention.known.tasksMs);
+  };
+  return repeat('references', sweep, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, startsWithWait: true });
 }
 
 function expirer({ ports, emitter }: RetentionHost): Service {

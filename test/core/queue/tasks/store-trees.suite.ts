@@ -1,4 +1,5 @@
 // TaskStore contract tests for trees and labels: lists by root, parent and label, and the lifetime of their indexes.
+import { partitionOf } from '../../../../src/base/partitions.js';
 import type { Labels } from '../../../../src/core/queue/tasks/contract.js';
 import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
 import type { PageFilter, TreeCursor, TreeTask } from '../../../../src/core/queue/tasks/store-types.js';
@@ -97,11 +98,21 @@ export async function playTrees(
 ) {
   const chance = new Chance(seed);
   let members: Member[] = [];
+  const ended = new Set<string>();
+  /** A run is kept while the task that has submitted it is unfinished, if both are in one partition. */
+  const isKept = (run: string): boolean => {
+    const own = members.filter((member) => member.run === run);
+    const parents = own[0]!.path.slice(-1).filter((parent) => partitionOf(parent) === partitionOf(run));
+    return [...own.map(({ id }) => id), ...parents].some((id) => !ended.has(id));
+  };
   const remove = async (runs: readonly string[]): Promise<void> => {
-    for (const { id, run } of members) if (runs.includes(run)) await store.cancel(id, CANCEL);
+    for (const { id } of members.filter(({ run }) => runs.includes(run))) {
+      await store.cancel(id, CANCEL);
+      ended.add(id);
+    }
     pass(RETENTION);
     while ((await store.expire(3)) > 0);
-    members = members.filter(({ run }) => !runs.includes(run));
+    members = members.filter(({ run }) => isKept(run));
   };
   const runs = (): string[] => [...new Set(members.map(({ run }) => run))];
   for (let round = 0; round < 3; round++) {

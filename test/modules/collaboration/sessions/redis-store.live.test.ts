@@ -38,6 +38,7 @@ it('every key of a session expires one retention period after its last change', 
   for (const key of kept) expect([key, await redis.pttl(key)]).toEqual([key, expect.any(Number)]);
   for (const key of kept) expect(await redis.pttl(key)).toBeGreaterThan(RETENTION_MS - 60_000);
   pass(RETENTION_MS + 1);
+  for await (const _ of store.review());
   expect(await store.list(9)).toEqual([]);
   await store.start('next', 'ann', { topic: 't', context: {}, digest: 'd' });
   expect(await redis.zrange(keys.sessions, 0, '-1')).toEqual(['next']);

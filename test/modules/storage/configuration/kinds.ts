@@ -22,6 +22,7 @@ interface Driver {
 const HOUR_MS = 3_600_000;
 const portsOf = ({ client }: Operator) => client.instance.ports;
 const numberOf = (text: string | undefined): number | undefined => (text === undefined ? undefined : Number(text));
+const periodOf = (name: string) => (name === 'a' ? 'tasksMs' : 'journalMs');
 const keyOf = (id: string, value: number): KeyRecord => ({
   id,
   label: String(value),
@@ -121,6 +122,14 @@ export const DRIVERS: Readonly<Record<Kind, Driver>> = {
     set: (by, name, value) => portsOf(by).agents.setPaused(name, true, { reason: String(value) }),
     remove: (by, name) => portsOf(by).agents.setPaused(name, false),
     read: async (by, name) => numberOf((await portsOf(by).agents.pauses()).get(name)?.reason),
+  },
+  retention: {
+    set: (by, name, value) => portsOf(by).retention.save(periodOf(name), value),
+    remove: (by, name) => portsOf(by).retention.save(periodOf(name), undefined),
+    async read(by, name) {
+      await portsOf(by).retention.policy();
+      return (await portsOf(by).retention.saved())[periodOf(name)];
+    },
   },
   release: {
     set: (by, name, value) => portsOf(by).releases.promote(name, 10, String(value)),

@@ -45,9 +45,9 @@ afterEach(async () => {
   world.broker.close();
 });
 
-async function manager(retentionMs: number, more: Record<string, number> = {}) {
+async function manager(retentionMs: number | undefined, more: Record<string, number> = {}) {
   const ports = portsOf(world);
-  const config = configOf({ MUSTER_RETENTION_MS: retentionMs, ...more });
+  const config = configOf({ ...(retentionMs !== undefined && { MUSTER_RETENTION_MS: retentionMs }), ...more });
   const started = await startManager(ports, config, 0, () => ports.close());
   stops.push(() => started.stop());
   return started;
@@ -120,4 +120,34 @@ it('reports dead letters that outlive the period, and discards them only if ever
   await keeping.stop();
   await pass(2 * MINUTE);
   expect(await letters.count()).toBe(0);
+});
+
+describe('a manager that omits the settings', () => {
+  const DAY = 86_400_000;
+  const LONG = { tasksMs: 30 * DAY, streamsMs: 7 * DAY, journalMs: 3650 * DAY };
+  const long = () =>
+    manager(LONG.tasksMs, { MUSTER_STREAM_RETENTION_MS: LONG.streamsMs, MUSTER_JOURNAL_RETENTION_MS: LONG.journalMs });
+  const policy = () => pass(40_000).then(() => client.instance.ports.retention.policy());
+
+  it('keeps the stored periods, until all managers state shorter ones', async () => {
+    await (await long()).stop();
+    const omitting = await manager(undefined);
+    expect(await policy()).toMatchObject(LONG);
+    await manager(DAY);
+    expect(await policy()).toMatchObject(LONG);
+    await omitting.stop();
+    expect(await policy()).toMatchObject({ ...LONG, tasksMs: DAY });
+  });
+
+  it('keeps the periods that a manager of release 0.6.0 has proposed', async () => {
+    await client.instance.ports.retention.swap({}, { earlier: { ...LONG, lettersMs: 0, renewals: 7 } });
+    await manager(undefined);
+    expect(await policy()).toMatchObject(LONG);
+  });
+
+  it('returns to the defaults if they are longer', async () => {
+    await (await manager(MINUTE, { MUSTER_DEAD_LETTER_RETENTION_MS: MINUTE })).stop();
+    await manager(undefined);
+    expect(await policy()).toMatchObject({ tasksMs: DAY, lettersMs: 0 });
+  });
 });

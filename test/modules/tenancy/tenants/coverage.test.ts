@@ -31,7 +31,7 @@ const REDIS = {
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports retiredTriggers notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
-    'relays relayQuestions relayAnswer erasedEvents replies',
+    'relays relayQuestions relayAnswer erasedEvents replies failedReplies referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
   ),
   expiringWithinAMinute: words('outageWait alarm'),
@@ -40,6 +40,7 @@ const REDIS = {
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
+    'retentionPeriods',
     'subscriptions subscriptionLeader memory unscraped addresses delivered backlogCaps backlogOverflows waitlists waitlist',
   ),
   /** docs/guides/tenants.md names these. */

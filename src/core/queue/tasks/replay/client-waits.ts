@@ -46,7 +46,12 @@ export async function recordWait(
   // Both tasks are retained while a failure has a dead letter, which may outlast the retention period.
   const isStored = (await tasks.missing([target])).length === 0 || (await tasks.findRun(target)) !== undefined;
   const reader = FAILURE_READER + (adopts ? `${target} ${id}` : target);
-  if (isStored) await tasks.taskTimes([id, target], { id: reader, instance: '' });
+  if (!isStored) return;
+  await Promise.all([
+    tasks.taskTimes([id, target], { id: reader, instance: '' }),
+    // A later attempt reads the result again.
+    tasks.taskTimes([target], { id, instance: '' }),
+  ]);
 }
 
 /** Does nothing if the task has never waited for the target through a client. */

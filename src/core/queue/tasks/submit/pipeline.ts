@@ -111,8 +111,8 @@ async function resolveTimes(deps: TaskCommandsDeps, placed: Placed): Promise<Pla
 }
 
 /**
- * Writes what must exist before the tasks: large inputs, recovered workflows that hold their ids or keys, and the
- * budget. Replaces the records whose input has moved to the blob store.
+ * Writes what must exist before the tasks: references to artifacts, large inputs, recovered workflows that hold their
+ * ids or keys, and the budget. Replaces the records whose input has moved to the blob store.
  */
 async function provision(
   deps: TaskCommandsDeps,
@@ -120,6 +120,8 @@ async function provision(
   { id, origin }: Placed,
   records: NewTask[],
 ): Promise<Entrance> {
+  const kept = records.flatMap((task) => deps.blobs.keepFor(task.id, task.body) ?? []);
+  if (kept.length > 0) await Promise.all(kept);
   for (let i = 0; i < records.length; i++)
     if (oversize(records[i]!, deps.limits) !== undefined)
       records[i] = await withInputOffloaded(deps, records[i]!, contextOf(deps, id, origin).root);

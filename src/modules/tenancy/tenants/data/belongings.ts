@@ -1,9 +1,11 @@
 // What is stored for a task outside its record: its workflow history, its graph checkpoints and its blobs.
+
 import { isUtf8 } from 'node:buffer';
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { BLOB_KEY, type BlobRef, blobRef, rootOfBlob } from '../../../../core/queue/blobs/contract.js';
+import { BlobNotOwned } from '../../../../core/queue/blobs/errors.js';
 import { givenName, tenantPrefix } from '../../../../integrations/langgraph/graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint } from '../../../../integrations/langgraph/graphs/store.js';
 import type { TenantHost } from '../ports.js';
@@ -137,9 +139,10 @@ export async function visitBlobs(
     const blobs = (await data[0].blobs(root)).filter((blob) => isBelow(blob, [root]) && isOwn(blob, root));
     if (blobs.length === 0) continue;
     const erase = async (): Promise<void> => {
-      const { store } = await instance.blobs.verify();
+      const owned = await instance.blobs.owned();
       for (const blob of blobs) {
-        await store.delete(blob);
+        if (owned === undefined || !blob.startsWith(`${owned.location.id}/`)) throw BlobNotOwned(blob);
+        await owned.store.delete(blob);
         await instance.ports.blobIndex.remove(root, [blob]);
       }
     };

@@ -23,7 +23,9 @@ local function kept_until(id, run)
   local waits = letter_check(id, run)
   if waits ~= false then return waits end
   if owes_reply[id] or has_stopping_task(id) then return now + math.min(RETENTION, LATER_MS) end
-  return needed_until(id) or false
+  -- A handler that has submitted a task may ask for its result at any later time.
+  local parent = redis.call('HGET', KEY.task(first_task(id, run)), TASK.parent)
+  return parent and reads_until(id, parent, now) or needed_until(id) or false
 end
 
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', retention, '-inf', now, 'LIMIT', 0, max)) do

@@ -1,0 +1,50 @@
+// Removes the references of tasks that no longer need a tree's artifacts, a session or a thread, so that retention
+// applies to those again.
+
+import type { Referred } from '../../../core/ports/retention/store.js';
+import { CHECK_INTERVAL_MS } from '../../../core/queue/blobs/store.js';
+import { survivorsOf } from '../../../core/queue/tasks/merged.js';
+import type { RetentionStores } from './ports.js';
+
+type TasksWithLetters = () => Promise<ReadonlySet<string>>;
+
+/** Yields after each page of subjects. */
+export async function* releaseReferences(ports: RetentionStores, which: 'due' | 'all'): AsyncGenerator<void> {
+  // A task that is missing now may yet be restored.
+  if ((await ports.recovery?.isComplete()) === false) return;
+  let read: ReturnType<TasksWithLetters> | undefined;
+  const withLetters = () => (read ??= tasksWithLetters(ports));
+  for await (const page of ports.retention.referred(which)) {
+    await Promise.all(page.map((referred) => release(ports, referred, withLetters)));
+    yield;
+  }
+}
+
+async function release(
+  ports: RetentionStores,
+  { subject, referrers }: Referred,
+  withLetters: TasksWithLetters,
+): Promise<void> {
+  const ids = await survivorsOf(
+    ports.tasks,
+    referrers.map(({ task }) => task),
+  );
+  const times = ids.length === 0 ? [] : await ports.tasks.taskTimes(ids);
+  const done: string[] = [];
+  for (const [i, { task, ageMs }] of referrers.entries()) {
+    const stored = times[i];
+    const isUnfinished = stored !== undefined && stored.finishedAt === undefined;
+    // A submission refers to an artifact before its task is stored, and a result may pass the artifact on.
+    const holdsArtifact = subject.startsWith('blobs:') && (stored !== undefined || ageMs < CHECK_INTERVAL_MS);
+    if (!isUnfinished && !holdsArtifact && !(await withLetters()).has(ids[i]!)) done.push(task);
+  }
+  if (done.length === 0 && referrers.length > 0) return;
+  const isFree = await ports.retention.release(subject, done);
+  if (isFree && subject.startsWith('session:')) await ports.sessions.applyRetention(subject.slice('session:'.length));
+}
+
+async function tasksWithLetters({ letters }: RetentionStores): Promise<ReadonlySet<string>> {
+  const tasks = new Set<string>();
+  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) tasks.add(task);
+  return tasks;
+}
