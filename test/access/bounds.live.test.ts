@@ -28,7 +28,7 @@ afterAll(async () => {
 function guarded(client: Client): Promise<Caller> {
   const { config, ports } = client.instance;
   const store = new RedisKeyStore(fleet.redis, keysFor(fleet.prefix));
-  return serving(client, { authenticator: openAccess(config, store, ports.clock, true) });
+  return serving(client, { authenticator: openAccess(config, store, ports.clock, 'always') });
 }
 const as = (key: string, body?: object): Asking => ({ body, headers: { authorization: `Bearer ${key}` } });
 const agentKey = async (agent: string, capabilities: string[]): Promise<string> =>

@@ -44,7 +44,11 @@ it('identifies its id, role, bound agent and allowed capabilities', async () => 
   const { key, record } = await desk.create(asked);
   expect(key).toMatch(/^mst_[0-9a-z]{10}_[A-Za-z0-9_-]{43}$/);
   const who = { id: record.id, kind: 'key', label: asked.label, roles: ['agent'], agent: 'reviewer' };
-  expect(await show(key)).toEqual({ ...who, capabilities: ['review'] });
+  expect(await show(key)).toEqual({
+    ...who,
+    capabilities: ['review'],
+    scope: { capabilities: ['review'], isImplied: true },
+  });
   const any = await desk.create({ ...asked, capabilities: ['*'] });
   expect(await show(any.key)).toEqual({ ...who, id: any.record.id });
 });

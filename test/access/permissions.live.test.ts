@@ -520,6 +520,11 @@ describe('outside its permissions', () => {
       () => async (channel) => channel.bindQueue(await mailbox(channel, 'ann'), exchange('dlx'), '#'),
     ],
     [
+      'listen to events without a grant',
+      'agent.ann',
+      () => async (channel) => channel.bindQueue(await mailbox(channel, 'ann'), exchange('event'), 'event.task.*'),
+    ],
+    [
       'has all reports copied',
       'agent.bus',
       () => async (channel) => channel.bindQueue(await mailbox(channel, 'bus'), exchange('result'), '#'),

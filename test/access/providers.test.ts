@@ -133,7 +133,7 @@ it('scopes a token to what its claims name, and to nothing if they are missing o
   const scopeOf = async (claims: Claims) => Object(await me({ roles: ['viewer'], ...claims })).scope;
   for (const bad of [undefined, null, '', [], {}, true, 1.5, 2 ** 53, '/acme', [['*']], { '*': false }, [{ id: 'a' }]])
     expect([bad, await scopeOf({ org: bad, may: bad })]).toEqual([bad, { tenants: [], capabilities: [] }]);
-  expect(await scopeOf({ org: 'Acme *', may: '*' })).toEqual({ tenants: [] });
+  expect(await scopeOf({ org: 'Acme *', may: '*' })).toEqual({ tenants: [], any_capability: true });
   expect(await scopeOf({ org: [17, 'a', 'a', 'no tenant'], may: 'read write' })).toEqual({
     tenants: ['17', 'a'],
     capabilities: ['read', 'write'],

@@ -38,7 +38,8 @@ beforeAll(async () => {
   for (const role of ['guest', 'viewer', 'operator', 'admin'] as const)
     keys[role] = (await desk.create({ role, label: role })).key;
   const agentKey = async (agent: string, offered: string) =>
-    (await desk.create({ role: 'agent', label: agent, agent, capabilities: [offered] })).key;
+    (await desk.create({ role: 'agent', label: agent, agent, capabilities: [offered], scope: { capabilities: ['*'] } }))
+      .key;
   keys.agent = await agentKey('ann', 'review');
   keys.stranger = await agentKey('eve', '*');
   keys.partner = await agentKey('pat', 'manual');
@@ -329,11 +330,8 @@ it('hides secrets in payloads from viewers, from commands and in saved runs', as
 });
 
 describe('MCP over HTTP', () => {
-  it.each([
-    ['auto', 200],
-    ['required', 401],
-  ])('with MUSTER_AUTH=%s admits the callers that the API would let act for its agent', async (MUSTER_AUTH, local) => {
-    const client = await fleet.connect('mcp', { MUSTER_AUTH });
+  it('admits the callers that the API would let act for its agent', async () => {
+    const client = await fleet.connect('mcp');
     const served = await serveMcp({
       client,
       agentId: 'ann',
@@ -352,7 +350,7 @@ describe('MCP over HTTP', () => {
         { 'x-forwarded-for': '127.0.0.1' },
         ...(['viewer', 'stranger', 'agent', 'operator'] as const).map(headersOf),
       ];
-      expect(await Promise.all(callers.map(statusWith))).toEqual([local, 401, 403, 403, 200, 200]);
+      expect(await Promise.all(callers.map(statusWith))).toEqual([401, 401, 403, 403, 200, 200]);
       await fleet.client.sessions.start('of-a-person');
       for (const revision of ['2025', '2026'] as const) {
         const ann = await callerOver(

@@ -27,12 +27,13 @@ import { requestFor } from './generated-requests.js';
 const MARKER = 'marker-of-acme';
 const KEYS = {
   fleet: { role: 'admin' },
-  acme: { role: 'operator', scope: { tenants: ['acme'] } },
-  bits: { role: 'admin', scope: { tenants: ['bits'] } },
-  backend: { role: 'agent', scope: { tenants: ['bits'] } },
-  both: { role: 'operator', scope: { tenants: ['acme', 'bits'] } },
+  acme: { role: 'operator', scope: { tenants: ['acme'], capabilities: ['*'] } },
+  bits: { role: 'admin', scope: { tenants: ['bits'], capabilities: ['*'] } },
+  backend: { role: 'agent', scope: { tenants: ['bits'], capabilities: ['*'] } },
+  both: { role: 'operator', scope: { tenants: ['acme', 'bits'], capabilities: ['*'] } },
   team: { role: 'admin', scope: { capabilities: ['echo', 'delegate'] } },
   eve: { role: 'agent', agent: 'eve', capabilities: ['page'], scope: { capabilities: ['page', 'echo'] } },
+  unscoped: { role: 'agent', agent: 'eve', capabilities: ['page'] },
   partner: { role: 'guest', scope: { tenants: ['bits'], capabilities: ['echo'] } },
 } satisfies Record<string, Omit<KeyRequest, 'label'>>;
 type Who = keyof typeof KEYS;
@@ -209,9 +210,11 @@ describe("another tenant's work", () => {
         if (route.path.startsWith('/api/v1/checkpoints/') && route.id !== 'findCheckpoint') saved += sent;
         // The stream of an unfinished task does not end.
         if (route.path.endsWith('/stream') && sent.includes(mine[0]!)) continue;
-        for (const who of ['bits', 'team', 'eve'] as const) {
+        for (const who of ['bits', 'team', 'eve', 'unscoped'] as const) {
+          // This key shares threads with all agents, and may wait for messages.
+          if (who === 'unscoped' && route.scope === undefined && route.method !== 'GET') continue;
           const { status, text } = await ask(who, what, body);
-          statuses.add(status);
+          if (who !== 'unscoped') statuses.add(status);
           const known = route.id === 'findCheckpoint' ? sent + saved : sent;
           const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !known.includes(one.split(':')[0]!));
           if (shown.length > 0 || status === 500) {
@@ -351,7 +354,7 @@ describe('one subject with a token for each of two tenants', () => {
       id: 'ann',
       kind: 'token',
       roles: ['agent'],
-      scope: { tenants: [tenant] },
+      scope: { tenants: [tenant], any_capability: true },
     });
     const submitAs = (tenant: string) =>
       fleet.client
@@ -486,13 +489,11 @@ describe('agents and guests', () => {
 });
 
 describe('keys', () => {
-  it('get their scope from the command line, and doctor names agent keys without one', async () => {
+  it('get their scope from the command line', async () => {
     const run = (line: string) => muster(line.split(' '), environmentOf(fleet));
     const made = await run('access keys create --role viewer --label shop --tenant acme --only echo');
     const me = await http.ask('GET /api/v1/me', { headers: { authorization: `Bearer ${made.out.trim()}` } });
     expect(me.body.scope).toEqual({ tenants: ['acme'], capabilities: ['echo'] });
-    const { record } = await desk.create({ role: 'agent', label: 'old', agent: 'old', capabilities: ['page'] });
-    expect((await run('doctor')).out).toContain(`1 agent key has no scope: ${record.id} (old)`);
   });
 
   it.each<[Partial<KeyRequest>, string]>([

@@ -50,6 +50,8 @@ describe('a valid token', () => {
       kind: 'token',
       roles: ['agent'],
       agent: 'reviewer',
+      capabilities: [],
+      scope: { capabilities: [], isImplied: true },
       expiresAt: expect.any(Number),
     });
   });
@@ -99,7 +101,7 @@ describe('a valid token', () => {
   });
 
   it.each([
-    ['nothing of capabilities', {}, undefined],
+    ['nothing of capabilities', {}, []],
     ['a list of them', { capabilities: ['mill', 'bake'] }, ['mill', 'bake']],
     ['a text with spaces', { capabilities: 'mill bake' }, ['mill', 'bake']],
     ['any', { capabilities: ['*'] }, undefined],

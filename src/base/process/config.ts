@@ -420,7 +420,7 @@ export const settings = z.object({
     }),
   MUSTER_AUTH: z.enum(['auto', 'required']).default('auto').meta({
     description:
-      'Authentication for the HTTP API and MCP over HTTP. auto: required except for loopback callers. required: required for every caller.',
+      'Authentication for the HTTP API and MCP over HTTP. auto: callers on loopback need no credentials, unless `NODE_ENV` is `production`, OIDC is configured, or an API key has ever been created. required: all callers need them.',
   }),
   MUSTER_OIDC_ISSUER: z
     .url()

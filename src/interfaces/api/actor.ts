@@ -7,7 +7,7 @@ import type { Config } from '../../base/process/config.js';
 import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/queue/access/contract.js';
-import { authorOf, isOnly, missingPermission, tenantWithin } from '../../core/queue/access/rules.js';
+import { authorOf, isOnly, missingPermission, statedScope, tenantWithin } from '../../core/queue/access/rules.js';
 import { currentActor } from '../../core/queue/journal/actor.js';
 import { readChain } from '../../core/queue/requests/chain.js';
 import type { Origin } from '../../core/queue/tasks/origin.js';
@@ -72,6 +72,6 @@ function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' |
   return {
     tenant: isKnown ? tenantWithin(scope, named, 'The muster-tenant header') : undefined,
     // Scoped credentials could otherwise spend the budget of a task outside their scope.
-    payer: scope === undefined ? read(taskId, 'muster-payer') : undefined,
+    payer: statedScope(scope) === undefined ? read(taskId, 'muster-payer') : undefined,
   };
 }

@@ -17,7 +17,7 @@ export function authorizeHead(
   // An invalid name is reported with the rest of the input.
   requirePermission(route, principal, route.ofAgent && agentName.safeParse(Object(params).agent_id).data);
   requireNamedAgent(route, principal, headers);
-  if (principal.scope !== undefined) scopingOf(route);
+  if (principal.scope !== undefined) scopingOf(route, principal.scope);
 }
 
 /** Throws FORBIDDEN unless the caller may act for the agent, and offer the capabilities, that its input names. */

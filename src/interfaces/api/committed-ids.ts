@@ -1,5 +1,7 @@
 // Lets every route accept the id of a task that the application has committed, but that is still in its outbox.
+
 import { propertyOf } from '../../base/errors/record.js';
+import { statedScope } from '../../core/queue/access/rules.js';
 import { isNotFound } from '../../core/queue/tasks/pending.js';
 import { longPoll } from './long-poll.js';
 import type { Call, Route, RouteResponse } from './route.js';
@@ -26,7 +28,8 @@ export async function handleOnceRelayed(route: Route, call: AnyCall, handle: Han
     const pending = PENDING[route.id];
     if (pending === undefined) {
       // A change of a workflow that has yet to start would fail again, and the journal would record both calls.
-      const isFinal = route.method !== 'GET' && scope === undefined && 'workflow_id' in Object(call.params);
+      const isFinal =
+        route.method !== 'GET' && statedScope(scope) === undefined && 'workflow_id' in Object(call.params);
       if (isFinal || !(await pendingTasks.hasArrived(id, scope))) throw error;
       return handle(call);
     }

@@ -33,7 +33,7 @@ export function whileAllowed(
   signal: AbortSignal,
 ): AbortSignal {
   const { clock } = deps;
-  const { kind, expiresAt = Number.POSITIVE_INFINITY } = caller.principal;
+  const { expiresAt = Number.POSITIVE_INFINITY } = caller.principal;
   const denied = new AbortController();
   let cancel = (): void => undefined;
   const schedule = (): void => {
@@ -45,8 +45,8 @@ export function whileAllowed(
     if (error !== undefined) denied.abort(error);
     else if (!signal.aborted) schedule();
   };
-  // Local callers have no credentials that could be revoked.
-  if (kind !== 'local' && !signal.aborted) {
+  // Local callers too, whose access ends with the first key.
+  if (!signal.aborted) {
     schedule();
     signal.addEventListener('abort', () => cancel(), { once: true });
   }

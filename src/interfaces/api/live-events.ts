@@ -12,7 +12,7 @@ import { agentName, eventId, isTopicPattern, name, runId, taskId } from '../../b
 import { KEEPALIVE_MS, sseBody } from '../../base/net/sse.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Principal } from '../../core/queue/access/contract.js';
-import { isOnly } from '../../core/queue/access/rules.js';
+import { isOnly, statedScope } from '../../core/queue/access/rules.js';
 import type { Authenticator } from '../../core/queue/access/store.js';
 import { FeedCollector } from '../../core/queue/events/collector.js';
 import type { StreamKind } from '../../core/queue/events/metrics.js';
@@ -137,7 +137,7 @@ export async function openLiveEvents(
       throw Overloaded('streams of this token', MAX_STREAMS_OF_TOKEN);
     const isGuest = isOnly(caller.principal, 'guest') && stream === undefined;
     // A tenant's backend may follow a stream for each of its users.
-    const share = isGuest ? MAX_STREAMS_OF_GUEST : scope === undefined ? undefined : Math.ceil(most / 4);
+    const share = isGuest ? MAX_STREAMS_OF_GUEST : statedScope(scope) === undefined ? undefined : Math.ceil(most / 4);
     if (share !== undefined && ofCallers.get(id) === share) throw Overloaded('streams of this caller', share);
     if (signal.aborted) return signal;
     const count = (change: 1 | -1): void => {

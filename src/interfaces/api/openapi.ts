@@ -56,7 +56,7 @@ export function openApi(routes: readonly Route[], version: string): Json {
           type: 'http',
           scheme: 'bearer',
           description:
-            'An API key or a signed token. Not required if the API listens on loopback only and no keys or tokens are configured.',
+            'An API key or a signed token. Not required if the API listens on loopback outside production, and the installation has neither keys nor OIDC.',
         },
       },
     },

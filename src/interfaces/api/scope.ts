@@ -1,11 +1,19 @@
 // Enforces the scope of credentials, by the declarations of src/interfaces/operations/scoping.ts.
 //
 // Invariant: a scoped caller neither sees nor changes work outside its scope, and cannot tell it from missing work.
+
 import type { z } from 'zod';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { splitTaskId } from '../../base/names.js';
+import { PROTOCOLS } from '../../core/ports/exposure/contract.js';
 import type { Scope } from '../../core/queue/access/contract.js';
-import { forbiddenCapability, tenantWithin } from '../../core/queue/access/rules.js';
+import {
+  forbiddenCapability,
+  forbiddenStart,
+  missingOwnership,
+  startsExposed,
+  tenantWithin,
+} from '../../core/queue/access/rules.js';
 import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import { findRefusal, taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
@@ -13,8 +21,10 @@ import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/t
 import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
 import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
+import { ownersOfWorkflow } from '../../core/runtime/workflows/owners.js';
 import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
-import type { Scoping, Work } from '../operations/scoping.js';
+import { listExposed } from '../../modules/tenancy/exposure/exposed.js';
+import { NO_WORK, type Scoping, SHARED_BY_AGENTS, type Work } from '../operations/scoping.js';
 import type { Call, Route, RouteResponse } from './route.js';
 
 type Tasks = TaskListing & TaskLookup;
@@ -32,26 +42,32 @@ const NOT_FOUND = {
 /** Calls `handle` with the filters of the caller's scope. Rejects with FORBIDDEN, INVALID_INPUT or a 404 error. */
 export async function handleInScope(
   route: Route,
-  call: AnyCall,
+  received: AnyCall,
   handle: (call: AnyCall) => Promise<RouteResponse>,
 ): Promise<RouteResponse> {
-  const { scope } = call.principal;
-  if (scope === undefined) return handle(call);
+  if (received.principal.scope === undefined) return handle(received);
+  const scope = await withExposed(route, received, received.principal.scope);
+  const call = { ...received, principal: { ...received.principal, scope } };
   const what = `'${route.id}'`;
-  const { work, filters, calls, refuses } = scopingOf(route);
+  const { work, filters, calls, refuses } = scopingOf(route, scope);
   const { tasks, letters, conversations } = call.client.instance.ports;
   const part = route.method === 'GET' ? 'query' : 'body';
   const input = (route.bodyType === undefined ? call[part] : undefined) as Fields | undefined;
   const given = { ...input, ...(call.params as Fields) } as never;
 
-  const called = calls?.(given).filter((name) => name !== undefined) ?? [];
-  const why = refuses?.(given, scope) ?? forbiddenCapability(scope.capabilities, called);
+  // An implied scope restricts tasks, and not the requests and handoffs between agents.
+  const called = scope.isImplied ? [] : (calls?.(given).filter((name) => name !== undefined) ?? []);
+  const why = refuses?.(given, scope) ?? forbiddenStart(scope, called);
   if (why !== undefined) throw Forbidden(what, why);
   for (const named of work?.(given) ?? [])
     if (named?.kind === 'conversation') {
       const found = await conversations.find(named.id);
       if (found === undefined || !covers(scope, found.tenant, found.chat)) throw ConversationNotFound(named.id);
-    } else if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
+    } else if (
+      named !== undefined &&
+      !(await isOwnLetter(letters, scope, named)) &&
+      !(await isSharedWorkflow(call, named))
+    )
       await requireWork(tasks, letters, scope, named, what);
   if (filters === undefined || filters.unless?.(given) === true) return handle(call);
 
@@ -72,10 +88,27 @@ export async function handleInScope(
   return { ...response, body: await pageInScope(tasks, scope, response.body as Page, item) };
 }
 
-/** Throws FORBIDDEN if the route is not for scoped credentials. */
-export function scopingOf({ id, scope }: Route): Scoping<never> {
-  if (scope !== undefined) return scope;
-  throw Forbidden(`'${id}'`, 'it concerns the whole installation, so it needs credentials without a scope');
+async function withExposed({ method, role }: Route, { client }: AnyCall, scope: Scope): Promise<Scope> {
+  if (method === 'GET' || role === 'guest' || !startsExposed(scope)) return scope;
+  const exposed = await Promise.all(PROTOCOLS.map((protocol) => listExposed(client.instance, protocol)));
+  return { ...scope, exposed: exposed.flat().map(({ name }) => name) };
+}
+
+/** Throws FORBIDDEN if the route is not for credentials with this scope. */
+export function scopingOf({ id, tag, scope: declared }: Route, scope: Scope): Scoping<never> {
+  if (declared !== undefined) return declared;
+  if (scope.isImplied && SHARED_BY_AGENTS.has(tag)) return NO_WORK;
+  const needed = scope.isImplied ? "a key with --only '*'" : 'credentials without a scope';
+  throw Forbidden(`'${id}'`, `it concerns the whole installation, so it needs ${needed}`);
+}
+
+/** An implied scope also has the workflows without a task, and those that its agent has started or takes part in. */
+async function isSharedWorkflow({ client, principal }: AnyCall, { id, kind, reach = 'self' }: Work): Promise<boolean> {
+  if (!principal.scope?.isImplied || kind !== 'workflow' || reach !== 'self') return false;
+  const { ports } = client.instance;
+  if ((await ports.workflows.find(id))?.hasTask === false) return true;
+  const owners = await ownersOfWorkflow(ports, { workflow_id: id });
+  return owners !== undefined && missingOwnership(principal, owners) === undefined;
 }
 
 /** For a stream of a tree: rejects a page if a task outside the scope has joined since the stream was opened. */

@@ -8,9 +8,14 @@ import { clientTls } from '../../base/net/tls.js';
 import { keyPrefix, openRedis } from '../../base/redis/client.js';
 import { bearerOf } from '../../core/queue/access/authenticator.js';
 import type { Principal, Role } from '../../core/queue/access/contract.js';
-import { openAccess } from '../../core/queue/access/open.js';
+import { mayBeOpen, openAccess } from '../../core/queue/access/open.js';
 import { RedisKeyStore } from '../../core/queue/access/redis-store.js';
-import { allowedCapabilities, forbiddenCapability, missingPermission } from '../../core/queue/access/rules.js';
+import {
+  allowedCapabilities,
+  forbiddenCapability,
+  missingPermission,
+  statedScope,
+} from '../../core/queue/access/rules.js';
 import { parseKey } from '../../core/queue/access/secret.js';
 import type { Credentials, KeyStore } from '../../core/queue/access/store.js';
 import { requireAccess } from '../../core/queue/permissions/permissions.js';
@@ -28,25 +33,27 @@ const NO_KEYS: KeyStore = { find: async () => undefined, list: async () => [], r
 export async function openMcpAccess({ instance }: Client, agentId: string, inMemory: boolean): Promise<McpAccess> {
   const { config, ports } = instance;
   const { MUSTER_PREFIX: prefix, REDIS_URL: url } = config;
-  const needsKeys = config.MUSTER_AUTH === 'required' && config.MUSTER_OIDC_ISSUER === undefined;
-  if (needsKeys) await requireAccess(ports, 'apiKeys', "'muster mcp --port' with MUSTER_AUTH=required");
+  const needsKeys = !mayBeOpen(config) && config.MUSTER_OIDC_ISSUER === undefined;
+  if (needsKeys) await requireAccess(ports, 'apiKeys', "'muster mcp --port' with required credentials");
   const redis =
     inMemory || url === undefined
       ? undefined
       : await openRedis({ url, tls: clientTls(config, 'redis'), prefix, name: 'muster-mcp-keys' });
   if (redis === undefined && needsKeys)
     throw InvalidConfig(
-      'MUSTER_AUTH is required, but API keys are stored in Redis; use SWARM_BACKEND=redis, or set MUSTER_OIDC_ISSUER',
+      'MUSTER_AUTH or NODE_ENV requires credentials, but API keys are stored in Redis; use SWARM_BACKEND=redis, or set MUSTER_OIDC_ISSUER',
     );
   const keys = redis === undefined ? NO_KEYS : new RedisKeyStore(redis, keysFor(keyPrefix(redis, prefix)));
   const authenticator = openAccess(config, durableKeys(keys, ports), ports.clock, true);
   return {
     async admit(credentials) {
-      if (parseKey(bearerOf(credentials) ?? '') !== undefined)
-        await requireAccess(ports, 'apiKeys', "Verifying a key in 'muster mcp --port'");
+      const bearer = bearerOf(credentials);
+      // A caller without credentials is admitted only if there are no keys.
+      if (bearer === undefined ? mayBeOpen(config) : parseKey(bearer) !== undefined)
+        await requireAccess(ports, 'apiKeys', "Reading the API keys in 'muster mcp --port'");
       const principal = await authenticator.authenticate(credentials);
       requirePermission(principal, 'Calling this MCP server', 'agent', { agent: agentId });
-      if (principal.scope !== undefined)
+      if (statedScope(principal.scope) !== undefined)
         throw Forbidden(
           'Calling this MCP server',
           "its tools reach the whole fleet; scoped credentials can use the API's /mcp",

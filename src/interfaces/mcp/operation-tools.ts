@@ -1,9 +1,11 @@
 // Creates MCP tools from operations, so that a model can be given any operation of the HTTP API or CLI.
+
 import { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
 import { storeReader } from '../../app/stores.js';
 import { tenantReader } from '../../app/tenant-reader.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { unknownName } from '../../base/validation/closest.js';
@@ -16,6 +18,7 @@ import { OF_EVENT } from '../api/routes/requests.js';
 import { ROUTES } from '../api/routes.js';
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { checked, type Operation, perform, type StoreQuery } from '../operations/operation.js';
+import { SHARED_BY_AGENTS } from '../operations/scoping.js';
 import { authorizeMarked, markOfRead, markShownIn } from '../operations/untrusted.js';
 import { requirePermission } from './access.js';
 import { MAX_WAIT_S, type Tool } from './tools.js';
@@ -68,6 +71,11 @@ function marking(client: Client, declared: Pick<Route, 'id' | 'role'>, tool: Too
   };
 }
 
+const isSharedByAgents = (operation: Operation | StoreQuery): boolean =>
+  operation.id !== 'subscribe' &&
+  operation.scope === undefined &&
+  FEATURES.some((feature) => SHARED_BY_AGENTS.has(feature.tag) && operationsOf(feature).includes(operation));
+
 function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
   const { id, summary, description, params, input } = operation;
   const shape = { ...(input as z.ZodObject | undefined)?.shape, ...params?.shape };
@@ -86,6 +94,9 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
           agent: operation.ofAgent?.(own),
           offers: operation.offers?.(own),
         });
+        // Unlike the API, this server does not restrict an operation to a scope.
+        if (principal.scope !== undefined && !isSharedByAgents(operation))
+          throw Forbidden(`'${id}'`, "it can reach the tasks of other agents, so it needs a key with --only '*'");
         await requireOwnership(operation, principal, client.instance.ports, own);
       }
       const origin = agent.origin();

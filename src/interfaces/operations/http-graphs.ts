@@ -5,7 +5,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { name, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
-import { tenantWithin } from '../../core/queue/access/rules.js';
+import { statedScope, tenantWithin } from '../../core/queue/access/rules.js';
 import { TaskNotFound } from '../../core/queue/tasks/errors.js';
 import { changeFields, foundCheckpoint, graphName, queryFields } from '../../integrations/langgraph/graphs/contract.js';
 import { httpThread } from '../../integrations/langgraph/graphs/names.js';
@@ -86,7 +86,7 @@ async function threadOf({ client, origin }: Caller, { thread, tenant, task: id }
   const own = task?.tenant;
   if (own !== undefined && tenant !== undefined && tenant !== own)
     throw InvalidInput(`The thread '${thread}'`, `task '${id}' belongs to the tenant '${own}', and not to '${tenant}'`);
-  const scope = origin?.scope;
+  const scope = statedScope(origin?.scope);
   return httpThread(
     tenantWithin(scope, own ?? tenant ?? origin?.tenant, `The thread '${thread}'`),
     scope?.capabilities,

@@ -5,16 +5,19 @@ import { z } from 'zod';
 import { eventRecord } from '../../app/contracts.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
 import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
 import { json } from '../../base/json/value.js';
 import { agentName, messageId, name, runId, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { errorInText } from '../../base/wire/agent-events.js';
 import { vote } from '../../core/ports/votes/contract.js';
+import { matchesTopic } from '../../core/queue/events/rules.js';
 import { responseEvent } from '../../core/queue/requests/contract.js';
 import { ACK_OUTCOMES } from '../../core/queue/requests/mailbox.js';
 import { eventRetryPolicy } from '../../core/queue/subscriptions/contract.js';
 import { judgeEvent } from '../../core/queue/subscriptions/rules.js';
+import { boundPatterns } from '../../core/queue/subscriptions/subscription-queue.js';
 import { failedWith } from '../../core/queue/tasks/attempts/settle.js';
 import { traceExtras } from '../../core/queue/tasks/contract.js';
 import { originOfParent, ownersOfParent } from '../../core/queue/tasks/parent.js';
@@ -143,8 +146,16 @@ const subscribe = operation({
   ),
   answer: 'Matching events are kept from now on.',
   errors: ['BROKER_UNAVAILABLE', 'TOPOLOGY_MISSING'],
-  run: ({ client }, { agent_id: agent, pattern, replace, ...rest }) =>
-    httpAgentsOf(client.instance).subscriptions.subscribe({ agent, ...rest }, pattern, replace),
+  run({ client: { instance }, origin }, { agent_id: agent, pattern, replace, ...rest }) {
+    const bound = origin?.scope === undefined ? [] : boundPatterns(instance, [pattern]);
+    const own = [...instance.modules.eventNames].find((event) => bound.some((each) => matchesTopic(each, event)));
+    if (own !== undefined)
+      throw Forbidden(
+        `Subscribing to '${pattern}'`,
+        `Muster's own events, such as '${own}', show the work of all agents, so it needs a key with --only '*'`,
+      );
+    return httpAgentsOf(instance).subscriptions.subscribe({ agent, ...rest }, pattern, replace);
+  },
 });
 
 const eventContext = z.strictObject({

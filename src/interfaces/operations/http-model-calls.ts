@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { agentName, limitKey, name, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
+import { statedScope } from '../../core/queue/access/rules.js';
 import { isInScope } from '../../core/queue/tasks/scope.js';
 import { begin, begun, end, ended } from '../../integrations/ai/remote-contract.js';
 import { beginCall, callingAttempt, callingRequest, endCall } from '../http-agents/model-calls.js';
@@ -25,10 +26,11 @@ const serving = z.strictObject({
 
 type Serving = z.output<typeof serving>;
 
-/** Nothing proves that a task has sent the request, so scoped credentials can charge only the tasks of their scope. */
+/** Nothing proves that a task has sent the request, so credentials with a stated scope can charge only the tasks of their scope. */
 async function callerOf({ client: { instance }, origin }: Caller, { instance: holder, request }: Serving) {
   const { payer } = request;
-  const mayCharge = !payer || !origin?.scope || (await isInScope(instance.ports.tasks, origin.scope, payer));
+  const scope = statedScope(origin?.scope);
+  const mayCharge = !payer || !scope || (await isInScope(instance.ports.tasks, scope, payer));
   return callingRequest(instance, holder, mayCharge ? request : { ...request, payer: undefined });
 }
 

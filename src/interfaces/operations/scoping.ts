@@ -38,6 +38,18 @@ export interface Scoping<In> {
   readonly refuses?: (given: In, scope: Scope) => string | undefined;
 }
 
+/** The features whose operations an implied scope admits without a declaration, since they return no task's data. */
+export const SHARED_BY_AGENTS: ReadonlySet<string> = new Set([
+  'agents',
+  'handoffs',
+  'limits',
+  'releases',
+  'sessions',
+  'threads',
+  'votes',
+  'workflows',
+]);
+
 interface OfTask {
   readonly task_id: string;
 }

@@ -75,7 +75,12 @@ afterAll(async () => {
 async function another(settings: Settings, isLocal = true): Promise<{ url: string; client: Client }> {
   const client = await fleet.connect('client', settings);
   const { config, ports } = client.instance;
-  const authenticator = openAccess(config, new RedisKeyStore(fleet.redis, keysFor(fleet.prefix)), ports.clock, isLocal);
+  const authenticator = openAccess(
+    config,
+    new RedisKeyStore(fleet.redis, keysFor(fleet.prefix)),
+    ports.clock,
+    isLocal && 'always',
+  );
   const caller = await serving(client, { authenticator });
   opened.push({ stop: () => caller.stop().then(() => client.close()) });
   return { url: caller.api.url, client };

@@ -28,7 +28,7 @@ async function startApi(): Promise<Caller> {
   const client = await fleet.connect('api', { MUSTER_CALLBACK_SECRET: SECRET, MUSTER_MAX_HOPS: 3 });
   const { config, ports } = client.instance;
   const store = new RedisKeyStore(fleet.redis, keysFor(fleet.prefix));
-  const api = await serving(client, { authenticator: openAccess(config, store, ports.clock, true) });
+  const api = await serving(client, { authenticator: openAccess(config, store, ports.clock, 'always') });
   return { ...api, stop: () => api.stop().then(() => client.close()) };
 }
 

@@ -51,7 +51,7 @@ export const settingsFor = (folder: string) => ({
 
 export async function serveApi(client: Client): Promise<{ url: string; stop(): Promise<void> }> {
   const { config, ports } = client.instance;
-  const authenticator = openAccess(config, ports.apiKeys, ports.clock, true);
+  const authenticator = openAccess(config, ports.apiKeys, ports.clock, 'always');
   const api = await startApi(client, { host: '127.0.0.1', port: 0, authenticator });
   return {
     url: api.url,

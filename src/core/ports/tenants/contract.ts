@@ -1,7 +1,7 @@
 // Schemas of tenants. A tenant needs a record only for a budget, limits or a key: without one it still owns its tasks.
 import { z } from 'zod';
 import { limitKey, name } from '../../../base/names.js';
-import { role } from '../../queue/access/contract.js';
+import { bound, role } from '../../queue/access/contract.js';
 import { amounts } from '../../queue/budgets/contract.js';
 import { limit, limitSpec } from '../../queue/limits/contract.js';
 
@@ -46,6 +46,10 @@ export const newTenant = z.strictObject({
   burst,
   role: role.exclude(['admin']).default('agent').meta({
     description: 'The role of its key. agent: submits and reads. operator: also cancels, replays and approves.',
+  }),
+  only: bound.optional().meta({
+    description:
+      "The capabilities whose tasks its key reaches, or ['*'] for all. Default: it starts only exposed ones.",
   }),
   expires_in_seconds: z
     .union([z.number().positive().max(1e10), z.literal('never')])

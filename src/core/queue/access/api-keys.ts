@@ -24,8 +24,8 @@ export interface KeyRequest {
    * cannot grant all of them, and not allowed for other roles.
    */
   readonly capabilities?: readonly string[] | undefined;
-  /** Restricts the key to the work of some tenants or capabilities. */
-  readonly scope?: Scope | undefined;
+  /** Restricts the key to the work of some tenants or capabilities. The capabilities may be ['*'] for any. */
+  readonly scope?: Pick<Scope, 'tenants' | 'capabilities'> | undefined;
   /** undefined: the key does not expire. */
   readonly expiresInMs?: number | undefined;
 }
@@ -169,14 +169,16 @@ export class ApiKeys {
 
 /** Throws INVALID_INPUT for a scope with which the key could do nothing, or not what its role is for. */
 function scopeOf({ scope: given, capabilities: offered = [] }: KeyRequest): Scope | undefined {
-  const scope = validate(scopeSchema, given ?? {}, 'The scope');
+  const isAny = given?.capabilities?.length === 1 && given.capabilities[0] === ANY;
+  const stated = isAny ? { tenants: given.tenants, any_capability: true } : given;
+  const scope = validate(scopeSchema, stated ?? {}, 'The scope');
   const { tenants, capabilities } = scope;
   if (tenants?.length === 0 || capabilities?.length === 0)
-    throw InvalidInput('The scope', 'an empty list allows nothing; omit it to allow everything');
+    throw InvalidInput('The scope', 'an empty list allows nothing; omit it');
   const beyond = offered.find((name) => capabilities?.includes(name) === false);
   if (beyond !== undefined)
     throw InvalidInput('The scope', `it must include every capability that the agent may offer, but lacks '${beyond}'`);
-  return tenants === undefined && capabilities === undefined ? undefined : scope;
+  return tenants === undefined && capabilities === undefined && !isAny ? undefined : scope;
 }
 
 export function viewOf({ digest: _, previous, ...record }: KeyRecord, now: number): KeyView {

@@ -1,11 +1,12 @@
 // Authenticates HTTP requests by an API key or token in 'Authorization: Bearer ...'. Requests without credentials are
-// accepted if the port is bound to loopback and the settings allow it.
+// accepted only on a development machine, and only until the installation has a key.
 
 import { isLoopback } from '../../../base/net/loopback.js';
 import type { Clock } from '../../../base/time/clock.js';
 import { viewOf } from './api-keys.js';
 import { ANY, type Principal } from './contract.js';
 import { TooManyFailures, Unauthenticated } from './errors.js';
+import { scopeOfCaller } from './rules.js';
 import { isSecretOf, parseKey } from './secret.js';
 import type { Authenticator, Credentials, KeyRecord, KeyStore } from './store.js';
 import { isStreamToken } from './stream-tokens.js';
@@ -17,8 +18,8 @@ export interface AuthenticatorDeps {
   /** undefined: no issuer is configured, and tokens are refused. */
   readonly tokens?: Tokens | undefined;
   readonly clock: Clock;
-  /** Whether requests without credentials count as the local operator's. Only for a port bound to loopback. */
-  readonly open: boolean;
+  /** Whether requests without credentials count as the local operator's. Unless 'always', that ends with the first key. */
+  readonly open: boolean | 'always';
 }
 
 /** How long a key's record is cached: a revoked key is refused everywhere after this time. */
@@ -40,6 +41,8 @@ interface CachedKey {
 export class Access implements Authenticator {
   readonly #deps: AuthenticatorDeps;
   readonly #throttle: Throttle;
+  /** Keys are never deleted, only revoked. */
+  #hasKeys = false;
   readonly #cache = new Map<string, CachedKey>();
 
   constructor(deps: AuthenticatorDeps) {
@@ -80,16 +83,8 @@ export class Access implements Authenticator {
     if (state !== 'valid') throw Unauthenticated(`the API key is ${state}`);
     const expiresAt = endOf(record, secret);
     const { role, agent, capabilities = [ANY], scope } = record;
-    return {
-      id,
-      kind: 'key',
-      label: record.label,
-      roles: [role],
-      agent,
-      expiresAt,
-      ...(capabilities.includes(ANY) ? {} : { capabilities }),
-      ...(scope && { scope }),
-    };
+    const rights = { roles: [role], ...(capabilities.includes(ANY) ? {} : { capabilities }) };
+    return { id, kind: 'key', label: record.label, agent, expiresAt, ...rights, ...scopeOfCaller(rights, scope) };
   }
 
   #record(id: string, isReread = false): Promise<KeyRecord | undefined> {
@@ -121,7 +116,7 @@ export class Access implements Authenticator {
    * Web pages in a local browser can also reach the port, and so can a proxy. A request is therefore not local if it is
    * for another host, from another origin, or forwarded.
    */
-  #local({ headers }: Credentials): Principal {
+  async #local({ headers }: Credentials): Promise<Principal> {
     if (!this.#deps.open) throw Unauthenticated('the request carries no credentials');
     const proxyHeader = Object.keys(headers).find((name) => PROXIED.test(name));
     if (proxyHeader !== undefined)
@@ -131,6 +126,13 @@ export class Access implements Authenticator {
     const origin = one(headers.origin);
     if (!isLocalHost(`http://${one(headers.host) ?? 'localhost'}`) || (origin !== undefined && !isLocalHost(origin)))
       throw Unauthenticated('without credentials, only requests from this machine are accepted');
+    if (this.#deps.open === 'always') return LOCAL;
+    // A proxy need not add a header. Nothing is cached, so that the first key closes the API immediately.
+    this.#hasKeys ||= (await this.#deps.keys.list()).length > 0;
+    if (this.#hasKeys)
+      throw Unauthenticated(
+        "the request carries no credentials, and this installation has API keys. To create one, run 'muster access keys create --role admin --label me'",
+      );
     return LOCAL;
   }
 }

@@ -1,8 +1,10 @@
 // Maps the claims of a verified token to roles and a scope. Pure functions. A claim that cannot be read grants nothing.
+
 import type { z } from 'zod';
 import { AGENT_PATTERN, limitKey, name } from '../../../base/names.js';
-import { ANY, type Principal, ROLES, type Role, type Scope, scope } from './contract.js';
+import { ANY, highestRole, type Principal, ROLES, type Role, type Scope, scope } from './contract.js';
 import { Unauthenticated } from './errors.js';
+import { scopeOfCaller } from './rules.js';
 
 export type Claims = Readonly<Record<string, unknown>>;
 
@@ -33,12 +35,13 @@ export function rightsOf(
   const values = roleValuesOf(claims, rules);
   const agent = at(claims, rules.agentClaim);
   const isUnscoped = rules.unscoped?.some((value) => values.includes(value)) === true;
-  const within = isUnscoped ? undefined : scopeOf(claims, rules);
+  const stated = isUnscoped ? { any_capability: true as const } : scopeOf(claims, rules);
+  const roles = ROLES.filter((role) => valuesFor(role, rules).some((value) => values.includes(value)));
+  const rights = { roles, ...(highestRole(roles) === 'agent' && offeredOf(at(claims, rules.capabilitiesClaim))) };
   return {
-    roles: ROLES.filter((role) => valuesFor(role, rules).some((value) => values.includes(value))),
+    ...rights,
     ...(typeof agent === 'string' && AGENT_PATTERN.test(agent) && { agent }),
-    ...offeredOf(at(claims, rules.capabilitiesClaim)),
-    ...(within && { scope: within }),
+    ...scopeOfCaller(rights, stated),
   };
 }
 
@@ -57,7 +60,7 @@ function roleValuesOf(claims: Claims, { rolesClaim, roleMap }: ClaimRules): read
   return valuesOf(claim, roleMap === undefined || SPACE_SEPARATED.includes(rolesClaim));
 }
 
-function scopeOf(claims: Claims, { tenantsClaim, scopeCapabilitiesClaim }: ClaimRules): Scope | undefined {
+function scopeOf(claims: Claims, { tenantsClaim, scopeCapabilitiesClaim }: ClaimRules): Scope {
   const allowed = (path: string | undefined, valid: z.ZodType<string>, splits: boolean): string[] | undefined => {
     if (path === undefined) return undefined;
     const values = valuesOf(at(claims, path), splits);
@@ -66,16 +69,20 @@ function scopeOf(claims: Claims, { tenantsClaim, scopeCapabilitiesClaim }: Claim
   // The organization 'Acme Corp' must not open the tenant 'Acme'.
   const tenants = allowed(tenantsClaim, limitKey, false);
   const capabilities = allowed(scopeCapabilitiesClaim, name, true);
-  if (tenants === undefined && capabilities === undefined) return undefined;
-  const checked = scope.safeParse({ ...(tenants && { tenants }), ...(capabilities && { capabilities }) });
+  const isAny = scopeCapabilitiesClaim !== undefined && capabilities === undefined;
+  const checked = scope.safeParse({
+    ...(tenants && { tenants }),
+    ...(capabilities && { capabilities }),
+    ...(isAny && { any_capability: true }),
+  });
   if (!checked.success) throw Unauthenticated('the token names more tenants or capabilities than a scope can hold');
   return checked.data;
 }
 
-/** Without the claim the agent may offer any capability; with an unreadable one, none. */
+/** Without a readable claim, the agent may offer no capability. */
 function offeredOf(claim: unknown): Pick<Principal, 'capabilities'> {
   const given = typeof claim === 'string' ? claim.split(' ') : Array.isArray(claim) ? claim : [];
-  if (claim === undefined || given.includes(ANY)) return {};
+  if (given.includes(ANY)) return {};
   return { capabilities: given.filter((one) => typeof one === 'string') };
 }
 

@@ -24,8 +24,17 @@ const MAX_TENANTS = 100;
 export const scope = z.strictObject({
   tenants: z.array(limitKey).max(MAX_TENANTS).readonly().optional(),
   capabilities: z.array(name).max(MAX_CAPABILITIES).readonly().optional(),
+  any_capability: z.literal(true).optional().meta({
+    description:
+      "Without this or `capabilities`, a tenant's credentials start only exposed capabilities, and an agent's reach only those that it may offer.",
+  }),
 });
-export type Scope = z.infer<typeof scope>;
+export type Scope = z.infer<typeof scope> & {
+  /** Nobody has stated this scope: it consists of the capabilities that an agent may offer. See scopeOfCaller(). */
+  readonly isImplied?: true;
+  /** For a tenant's request: the capabilities that are exposed at the moment. */
+  readonly exposed?: readonly string[];
+};
 
 /** An authenticated caller. */
 export interface Principal {

@@ -1,6 +1,6 @@
 // Creates the authenticator from the settings.
 
-import type { Config } from '../../../base/process/config.js';
+import { type Config, fromEnvironment } from '../../../base/process/config.js';
 import type { Clock } from '../../../base/time/clock.js';
 import { Access } from './authenticator.js';
 import type { ClaimRules } from './claims.js';
@@ -8,8 +8,11 @@ import { Issuer } from './issuer.js';
 import type { Authenticator, KeyStore } from './store.js';
 import { Tokens } from './tokens.js';
 
-/** `isLocal`: the port is bound to loopback. Otherwise every caller needs credentials, regardless of the settings. */
-export function openAccess(config: Config, keys: KeyStore, clock: Clock, isLocal: boolean): Authenticator {
+/**
+ * `isLocal`: the port is bound to loopback. Otherwise every caller needs credentials, regardless of the settings.
+ * 'always': a server for tests, which serves local callers even beside keys.
+ */
+export function openAccess(config: Config, keys: KeyStore, clock: Clock, isLocal: boolean | 'always'): Authenticator {
   const { MUSTER_OIDC_ISSUER: issuer, MUSTER_OIDC_AUDIENCE: audience } = config;
   const rules = {
     rolesClaim: config.MUSTER_OIDC_ROLES_CLAIM,
@@ -26,8 +29,14 @@ export function openAccess(config: Config, keys: KeyStore, clock: Clock, isLocal
     issuer === undefined || audience === undefined
       ? undefined
       : new Tokens({ issuer, audience, ...rules }, new Issuer({ issuer, clock, insecure }));
-  return new Access({ keys, tokens, clock, open: isLocal && config.MUSTER_AUTH === 'auto' });
+  return new Access({ keys, tokens, clock, open: isLocal === true ? mayBeOpen(config) : isLocal });
 }
+
+/** Whether the settings let local callers do without credentials, as long as the installation has no key. */
+export const mayBeOpen = (config: Config): boolean =>
+  config.MUSTER_AUTH === 'auto' &&
+  config.MUSTER_OIDC_ISSUER === undefined &&
+  fromEnvironment('NODE_ENV') !== 'production';
 
 /** Separated by semicolons, since the name of a group may have spaces, commas and equals signs. */
 const entriesOf = (text: string | undefined): string[] | undefined =>

@@ -2,7 +2,7 @@
 // itself, and offer only the capabilities it was granted.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
-import { type Owners, type Principal, ROLES, type Role, type Scope } from './contract.js';
+import { highestRole, type Owners, type Principal, ROLES, type Role, type Scope } from './contract.js';
 
 /** The permission that the caller lacks, or undefined. `agent`: the agent to act for, if the action concerns one. */
 export function missingPermission(principal: Principal, needed: Role, agent?: string): string | undefined {
@@ -21,6 +21,35 @@ export function missingPermission(principal: Principal, needed: Role, agent?: st
 
 /** Whether the caller's highest role is this one. */
 export const isOnly = (principal: Principal, role: Role): boolean => rankOf(principal) === ROLES.indexOf(role);
+
+/**
+ * The scope that applies to a caller, given the one that its credentials state. An agent without one reaches only the
+ * tasks of the capabilities that it may offer, and their descendants.
+ */
+export function scopeOfCaller(
+  { roles, capabilities }: Pick<Principal, 'roles' | 'capabilities'>,
+  stated: Scope = {},
+): Pick<Principal, 'scope'> {
+  if ((stated.tenants ?? stated.capabilities) !== undefined) return { scope: stated };
+  const isBound = highestRole(roles) === 'agent' && capabilities !== undefined && stated.any_capability !== true;
+  return isBound ? { scope: { capabilities, isImplied: true } } : {};
+}
+
+/** The scope, unless it is only implied. */
+export const statedScope = (scope: Scope | undefined): Scope | undefined => (scope?.isImplied ? undefined : scope);
+
+/** Whether the capabilities that a scope may start are the exposed ones. */
+export const startsExposed = ({ tenants, capabilities, any_capability: isAny }: Scope): boolean =>
+  tenants !== undefined && capabilities === undefined && isAny !== true;
+
+/** Why a caller with this scope may not start one of these capabilities, or undefined if it may start all. */
+export function forbiddenStart(scope: Scope, capabilities: readonly string[]): string | undefined {
+  const isOfTenant = startsExposed(scope);
+  const why = forbiddenCapability(isOfTenant ? (scope.exposed ?? []) : scope.capabilities, capabilities);
+  if (why === undefined || !(isOfTenant || scope.isImplied)) return why;
+  if (scope.isImplied) return `${why}. Submit it as a subtask, or create a key with --only '*'`;
+  return "a tenant's credentials start only the capabilities that are exposed, or that --only has named when the key was created";
+}
 
 /** The name of an authenticated caller in sessions, votes, threads and workflows. */
 export const authorOf = ({ kind, id, agent }: Principal): string => agent ?? `${kind}:${id}`;

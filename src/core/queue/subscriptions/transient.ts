@@ -1,12 +1,15 @@
 // A subscription without a name. Its queue goes with the connection, and a failed event is not retried.
 //
 // Invariant: an event that reached the process is handled, or `message.dropped` reports it. So does a lost connection.
+
 import { Backlog } from '../../../base/async/backlog.js';
 import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { reportFailure } from '../../../base/async/service.js';
+import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
 import type { IncomingMessage, Subscription, Topology } from '../../../base/bus/port.js';
 import { transientSubscriptionTopology } from '../../../base/bus/topology.js';
 import { Closed } from '../../../base/errors/errors.js';
+import { Forbidden } from '../../../base/errors/http-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Loss } from '../events/events.js';
@@ -16,6 +19,8 @@ import { Repeats } from './repeats.js';
 import { boundPatterns, declareSubscription } from './subscription-queue.js';
 
 const MAX_WAITING = { maxItems: 100_000, maxBytes: 64 * 1024 * 1024 };
+const NEEDS_GRANT =
+  "this login has no grant for it. Add 'events: true' to its entry in the roster, and run 'muster access apply'";
 /** Events that one call of the filter decides. */
 const FILTER_BATCH = 1000;
 
@@ -68,8 +73,10 @@ export class TransientSubscriber implements Listener {
       if (wasLost && state === 'ready') this.#drop('disconnected');
       wasLost = state === 'connecting' || (wasLost && state === 'blocked');
     });
-    this.#starting = declareSubscription(this.#instance, this.#topology).then(() =>
-      bus.consume(this.#queue, { prefetch: 0, noAck: true }, ({ message }) => this.#receive(message)),
+    this.#starting = declareSubscription(this.#instance, this.#topology).then(
+      () => bus.consume(this.#queue, { prefetch: 0, noAck: true }, ({ message }) => this.#receive(message)),
+      (cause) =>
+        Promise.reject(isBrokerDenial(cause) ? Forbidden('Subscribing to events', NEEDS_GRANT, { cause }) : cause),
     );
     await this.#starting;
   }

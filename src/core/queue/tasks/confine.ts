@@ -1,11 +1,13 @@
 // What scoped credentials may submit. Submissions passes every task through confine().
+
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Scope } from '../access/contract.js';
-import { forbiddenCapability, tenantWithin } from '../access/rules.js';
+import { forbiddenStart, statedScope, tenantWithin } from '../access/rules.js';
 import { readResource } from '../locks/contract.js';
 import { orderKey, type SingleTaskSpec, uniqueness } from './contract.js';
+import type { Origin } from './origin.js';
 import { RUN_PATTERN } from './rules/of-pattern.js';
 import { undoneBy } from './rules/of-workflow.js';
 
@@ -39,10 +41,17 @@ export function withKeysOf<Spec extends Keyed>(tenant: string, spec: Spec): Spec
 export function confine<Spec extends SingleTaskSpec>(spec: Spec, scope: Scope | undefined): Spec {
   if (scope === undefined) return spec;
   const tenant = scope.tenants && tenantWithin(scope, spec.tenant, WHAT);
-  const why = forbiddenCapability(scope.capabilities, [spec.capability]) ?? (tenant && sharedUse(spec, tenant, scope));
+  const why = forbiddenStart(scope, [spec.capability]) ?? (tenant && sharedUse(spec, tenant, scope));
   if (why !== undefined) throw Forbidden(WHAT, why);
   return tenant === undefined ? spec : withKeysOf(tenant, { ...spec, tenant });
 }
+
+/**
+ * The scope that a submission must stay in. The subtasks of an agent's own task are within an implied scope, whatever
+ * their capability. That is not so for the children of a payer, which the agent only names.
+ */
+export const scopeOfSubmission = ({ scope, parent, payer }: Origin): Scope | undefined =>
+  parent === undefined || parent === payer ? scope : statedScope(scope);
 
 /** How the task would reach something that all tenants share, or undefined if it does not. */
 function sharedUse(

@@ -26,7 +26,11 @@ export const showCaller = route({
       role: highestRole(roles),
       agent,
       capabilities,
-      scope,
+      scope: scope && {
+        tenants: scope.tenants,
+        capabilities: scope.capabilities,
+        any_capability: scope.any_capability,
+      },
       expires_at: expiresAt === undefined ? undefined : new Date(expiresAt).toISOString(),
       open: await isOpen(authenticator, { ...headers, authorization: undefined }, address),
     });

@@ -151,7 +151,7 @@ async function startProcesses(
   const startApi = async (): Promise<void> => {
     for (let starts = 1; ; starts++) {
       if (starts > 1) apiPort = await chooseApiPort(log);
-      const env = { ...common, MUSTER_API_HOST: LOOPBACK, MUSTER_API_PORT: `${apiPort}` };
+      const env = { ...common, NODE_ENV: 'development', MUSTER_API_HOST: LOOPBACK, MUSTER_API_PORT: `${apiPort}` };
       const api = new FleetProcess(guard, 'api', ['api.js'], env, log);
       try {
         await api.start();

@@ -67,7 +67,7 @@ export async function serveWorld(onFailure: (message: string) => void): Promise<
   honourFakes(ports.agents, fakes);
   const instance = await Instance.open(ports, config, 'api');
   const client = new Client(instance, () => instance.close());
-  const authenticator = openAccess(config, ports.apiKeys, clock, true);
+  const authenticator = openAccess(config, ports.apiKeys, clock, 'always');
   const api = await startApi(client, { host: '127.0.0.1', port: 0, authenticator });
 
   const crash = async (task: string): Promise<void> => {

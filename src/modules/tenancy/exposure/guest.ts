@@ -10,7 +10,7 @@ import { storeFull } from '../../../base/redis/memory.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { CALLER_LABEL, PROTOCOL_LABEL, type Protocol } from '../../../core/ports/exposure/contract.js';
 import type { Principal, Scope } from '../../../core/queue/access/contract.js';
-import { tenantWithin } from '../../../core/queue/access/rules.js';
+import { statedScope, tenantWithin } from '../../../core/queue/access/rules.js';
 import { guestProjection, type Projection } from '../../../core/queue/output/projections.js';
 import { submitTask, toSpec } from '../../../core/queue/tasks/client.js';
 import type { Labels, Task } from '../../../core/queue/tasks/contract.js';
@@ -60,7 +60,7 @@ export class Guest {
     this.#protocol = protocol;
     this.#traceparent = traceparent;
     this.#traceExtras = extrasIn(headers);
-    this.#scope = principal.scope;
+    this.#scope = statedScope(principal.scope);
     this.name = `${principal.kind}:${principal.id}`;
     this.labels = { [CALLER_LABEL]: this.name, [PROTOCOL_LABEL]: protocol };
   }

@@ -91,7 +91,7 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
       own,
       inbox(prefix, id),
       taskQueues(prefix, capabilities),
-      exchanges(prefix, 'request', 'reply', 'event', 'assigned'),
+      exchanges(prefix, 'request', 'reply', 'assigned', ...eventsFor(agent)),
     ),
     topics: [
       topic(prefix, 'task', `^task\\.${targets}\\.p[0-3]$`, NOTHING),
@@ -174,7 +174,7 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
         name,
         configure: whole(own, ...replies),
         write: whole(own, exchanges(prefix, 'task', 'agent', 'assigned', 'request', 'event', 'broadcast', 'submit')),
-        read: whole(own, ...replies, exchanges(prefix, 'request', 'reply', 'event')),
+        read: whole(own, ...replies, exchanges(prefix, 'request', 'reply', ...eventsFor(user))),
         topics: [
           topic(prefix, 'task', `^task\\.${NAME}\\.p[0-3]$`, NOTHING),
           topic(prefix, 'assigned', `^${ID}$`, NOTHING),
@@ -186,6 +186,10 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
     }
   }
 }
+
+/** The exchange of events, if the user may bind queues to it. */
+const eventsFor = ({ events, subscriptions = [] }: Grants): 'event'[] =>
+  events === true || subscriptions.length > 0 ? ['event'] : [];
 
 /** Lets a user declare and read its durable subscriptions, and retry and dead-letter their events. */
 function withSubscriptions(prefix: string, user: BrokerUser, { subscriptions = [] }: Grants): BrokerUser {

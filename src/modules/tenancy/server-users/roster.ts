@@ -22,6 +22,8 @@ const nameOrPrefix = z.string().refine((entry) => NAME_PATTERN.test(isPrefix(ent
 
 /** What an application may manage without an operator's login. */
 const grants = {
+  /** It may subscribe to events, which show the work of all tenants. `subscriptions` includes this. */
+  events: z.boolean().optional(),
   /** The durable subscriptions that it may declare and read. */
   subscriptions: z.array(nameOrPrefix).max(200).optional(),
   /** The names of its schedules. A final `*` matches any ending. */
@@ -119,6 +121,12 @@ export function readRoster(document: unknown): Roster {
     throw InvalidInput('The roster', `'replies' is only for publishers; remove it from '${withReplies.name}'`);
   for (const agent of agents) if (agent.kind === 'bus') refuseGrants(agent.id, agent);
   for (const user of users) if (user.role !== 'publisher' || user.redis === false) refuseGrants(user.name, user);
+  const listener = agents.find(({ kind, events }) => kind === 'bus' && events === true);
+  if (listener !== undefined)
+    throw InvalidInput(
+      'The roster',
+      `an agent without Redis cannot subscribe to events; remove 'events' from '${listener.id}'`,
+    );
   // Users of agents are called '<prefix>.agent.<id>', and no other user may get such a name.
   if (users.some((user) => user.name === 'agent')) throw InvalidInput('The roster', "no user may be called 'agent'");
   return { agents, users };

@@ -162,11 +162,16 @@ export class Tenants {
   }
 
   /** undefined: a concurrent call has created it. */
-  async #createFirstKey({ name, role, expires_in_seconds: seconds }: z.output<typeof newTenant>, actor: string) {
+  async #createFirstKey({ name, role, only, expires_in_seconds: seconds }: z.output<typeof newTenant>, actor: string) {
     const { apiKeys: store, journal, clock, names } = this.#instance.ports;
     const keys = new ApiKeys({ store, journal, clock, names, actor });
     const expiresInMs = seconds === 'never' ? undefined : seconds * 1000;
-    const created = await keys.create({ role, label: `tenant ${name}`, scope: { tenants: [name] }, expiresInMs });
+    const created = await keys.create({
+      role,
+      label: `tenant ${name}`,
+      scope: { tenants: [name], capabilities: only },
+      expiresInMs,
+    });
     const { id } = created.record;
     if ((await this.#change(name, (record) => ({ ...record, key: record.key ?? id }))).key === id) return created;
     await keys.revoke(id, 'a concurrent call has created the tenant');

@@ -158,7 +158,9 @@ it('over HTTP, the credentials determine the sender', async () => {
   const key = async (agent: string) =>
     (await desk.create({ label: 'test', role: 'agent', agent, capabilities: ['*'] })).key;
   const [ann, bob] = await Promise.all([key('ann'), key('bob')]);
-  const http = await serving(w.client, { authenticator: new Access({ keys: store, clock: ports.clock, open: true }) });
+  const http = await serving(w.client, {
+    authenticator: new Access({ keys: store, clock: ports.clock, open: 'always' }),
+  });
   const root = '/api/v1/collaboration';
   const as = (who: string, what: string, body?: unknown, headers = {}) => {
     const [method, path] = what.split(' ');

@@ -124,7 +124,7 @@ it('over HTTP, the credentials determine the voter', async () => {
     desk.create({ label: 'test', role: 'operator' }),
   ]);
   const http = await serving(w.client, {
-    authenticator: new Access({ keys: store, clock: ports.clock, open: true }),
+    authenticator: new Access({ keys: store, clock: ports.clock, open: 'always' }),
   });
   const as = (key: string) => ({ authorization: `Bearer ${key}` });
   const operator = `key:${ops.record.id}`;

@@ -9,7 +9,7 @@ import { backlogFull } from '../../backlog/caps.js';
 import type { BudgetTerms } from '../../budgets/contract.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../../budgets/open.js';
 import type { TaskCommandsDeps } from '../commands.js';
-import { confine, refuseChosenId } from '../confine.js';
+import { confine, refuseChosenId, scopeOfSubmission } from '../confine.js';
 import type { SingleTaskSpec } from '../contract.js';
 import { withInputOffloaded } from '../large-input.js';
 import { withDefaults } from '../lineage.js';
@@ -89,7 +89,7 @@ function checkAccepting({ bus }: TaskCommandsDeps): void {
 async function place(deps: TaskCommandsDeps, request: SubmitRequest, origin: Origin): Promise<Placed> {
   if (request.message === 'restored') return { id: request.id!, origin, tasks: request.tasks };
   refuseChosenId(origin.scope, request.id);
-  const tasks = request.tasks.map((task) => confine(withDefaults(task, origin), origin.scope));
+  const tasks = request.tasks.map((task) => confine(withDefaults(task, origin), scopeOfSubmission(origin)));
   const { key } = request;
   const given = request.appendTo ?? request.id;
   // A key must always map to the same partition, even if partitions are added.

@@ -21,7 +21,11 @@ export function registerAccess(program: Command): void {
         collect,
       )
       .option('--tenant <name>', 'restrict the key to the work of this tenant; may be repeated', collect)
-      .option('--only <capability>', 'restrict the key to the tasks of this capability; may be repeated', collect)
+      .option(
+        '--only <capability>',
+        "the key reaches the tasks of this capability, or '*' for all; may be repeated",
+        collect,
+      )
       .option('--expires <duration>', "validity period, or 'never' (default: 90d)"),
     async () => (await module()).keysCreate,
   );

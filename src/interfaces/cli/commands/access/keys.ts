@@ -18,19 +18,24 @@ import { withRedis } from '../../runtime/connections.js';
 const DEFAULT_EXPIRES = '90d';
 const DEFAULT_GRACE = '24h';
 
+export const FIRST_KEY =
+  "This is the first key of the installation, so the API and the dashboard now require credentials from this machine too. For your own, run 'muster access keys create --role admin --label me'.";
+
 export async function keysCreate(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
   const expires = text(options, 'expires') ?? DEFAULT_EXPIRES;
-  const created = await withKeys(output, (keys) =>
-    keys.create({
+  await withKeys(output, async (keys) => {
+    const isFirst = (await keys.list()).length === 0;
+    const created = await keys.create({
       role: readRole(text(options, 'role') ?? ''),
       label: text(options, 'label') ?? '',
       agent: text(options, 'agent'),
       capabilities: options.capability as string[] | undefined,
       scope: { tenants: options.tenant as string[] | undefined, capabilities: options.only as string[] | undefined },
       expiresInMs: expires === 'never' ? undefined : readDuration(expires, '--expires'),
-    }),
-  );
-  printKey(output, created);
+    });
+    printKey(output, created);
+    if (isFirst) output.note(FIRST_KEY);
+  });
   return undefined;
 }
 
@@ -76,6 +81,7 @@ function row({ id, role, agent, capabilities = [], scope, state, expires_at, cre
   const limits = [
     scope?.tenants && `tenant ${some(scope.tenants)}`,
     scope?.capabilities && `only ${some(scope.capabilities)}`,
+    scope?.any_capability && 'any capability',
   ];
   const within = limits.filter((limit) => limit !== undefined).join(', ');
   const shown = state === 'valid' ? paint.green(state) : paint.dim(state);

@@ -19,7 +19,6 @@ import { type Config, loadConfig } from '../../../../base/process/config.js';
 import { redactUrl } from '../../../../base/redis/address.js';
 import { keyPrefix, openRedis, shardOf } from '../../../../base/redis/client.js';
 import { isOfPool } from '../../../../core/queue/access/identity.js';
-import { RedisKeyStore } from '../../../../core/queue/access/redis-store.js';
 import { type AgentRecord, areAllLazy } from '../../../../core/queue/registry/contract.js';
 import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
 import { namedCapabilities, type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
@@ -45,7 +44,6 @@ import {
   partitionFindings,
   storeFindings,
 } from './findings.js';
-import { keyFindings } from './keys.js';
 import { negotiatedFindings } from './limit-findings.js';
 import { checkBrokerSettings, loginFindings } from './management.js';
 import { messageSizeFindings } from './message-size.js';
@@ -150,7 +148,7 @@ async function inspectInstallation(
   bus: Bus | undefined,
   report: Report,
 ): Promise<void> {
-  const { stores, redis } = store;
+  const { stores } = store;
   report.record('blobs', ...(await inspectBlobs(stores, config)));
   report.record(
     'fleet',
@@ -159,7 +157,6 @@ async function inspectInstallation(
     ...(await notificationFindings(stores)),
     ...(await unlessDenied('retention', retentionFindings(stores))),
     ...(await budgetFindings(stores, Date.now())),
-    ...(await keyFindings(new RedisKeyStore(redis, keysFor(keyPrefix(redis, config.MUSTER_PREFIX))), Date.now())),
   );
   if (bus !== undefined) report.record('queues');
 }

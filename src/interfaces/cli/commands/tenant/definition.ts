@@ -25,6 +25,7 @@ export function registerTenants(program: Command): void {
         '--role <role>',
         'the role of its key: agent (default) submits and reads; operator also approves; viewer; guest',
       )
+      .option('--only <capability>', "a capability that its key may start, or '*' for all; may be repeated", collect)
       .option('--expires <duration>', "the lifetime of its key, such as 30d, or 'never'; default: 90d"),
     async () => (await module()).tenantCreate,
   );

@@ -1,5 +1,6 @@
 // `muster tenant create|set|list|show`. Without --json, a new key is the only output on stdout, so that scripts can
 // capture it.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { Tenant } from '../../../../core/ports/tenants/contract.js';
 import type { Amounts } from '../../../../core/queue/budgets/contract.js';
@@ -12,15 +13,23 @@ import { type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
+import { FIRST_KEY } from '../access/keys.js';
 
 type Args = readonly (string | undefined)[];
 
 export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<undefined> {
   const expires = text(options, 'expires');
   const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
-  const key = { role: text(options, 'role'), expires_in_seconds: seconds };
+  const key = { role: text(options, 'role'), only: options.only, expires_in_seconds: seconds };
   const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
-  const tenant = await withClient((client) => perform(createTenant, cliCaller(client), given));
+  const [isFirst, tenant] = await withClient(
+    async (client) =>
+      [
+        (await client.instance.ports.apiKeys.list()).length === 0,
+        await perform(createTenant, cliCaller(client), given),
+      ] as const,
+  );
+  if (isFirst) output.note(FIRST_KEY);
   if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
   if (output.json) return undefined;
   output.note(
@@ -28,6 +37,8 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
       ? `The tenant '${name}' exists with these settings. For another key, run 'muster access keys create --tenant ${name}'.`
       : `Created '${name}': ${summaryOf(tenant)}. Save its ${given.role} key now: it is not shown again.`,
   );
+  if (tenant.key !== undefined && given.only === undefined)
+    output.note('The key starts only exposed capabilities. To name others, create a key with --only.');
   return undefined;
 }
 
