@@ -13,6 +13,7 @@ const exchange = (...args: string[]) => runPython(['exchanges.py', ...args], { a
 
 beforeAll(async () => {
   fleet = await world();
+  await fleet.manager();
   http = await serving(await fleet.connect('api'));
 });
 afterAll(async () => {
