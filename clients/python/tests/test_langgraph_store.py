@@ -4,6 +4,7 @@ import random
 import uuid
 from typing import Any, TypedDict
 
+import pytest
 from langgraph.graph import START, StateGraph
 from langgraph.runtime import Runtime
 from langgraph.store.base import BaseStore
@@ -45,19 +46,23 @@ class Notes(TypedDict):
     words: list[str]
 
 
-def test_it_uses_the_tenant_of_the_task_that_runs_the_graph() -> None:
+@pytest.mark.parametrize("is_wrapped", [True, False])
+def test_it_uses_the_tenant_of_the_task_that_runs_the_graph(is_wrapped: bool) -> None:
     def remember(state: Notes, runtime: Runtime[None]) -> Notes:
         assert runtime.store is not None
         runtime.store.put(("notes",), state["words"][0], {})
         return {"words": [item.key for item in runtime.store.search(())]}
 
     name, shared = f"notes-{uuid.uuid4().hex[:8]}", InMemoryStore()
-    graph = StateGraph(Notes).add_node(remember).add_edge(START, "remember").compile(store=TenantStore(shared))
+    store = TenantStore(shared) if is_wrapped else shared
+    graph = StateGraph(Notes).add_node(remember).add_edge(START, "remember").compile(store=store)
     agent = Agent(name)
     graph_capability(agent, name, graph)
     with agent, Client() as client:
         calls = [("Ann.1", "a"), ("bob", "b"), ("Ann.1", "c")]
         seen = [client.result(client.submit(name, {"words": [word]}, tenant=tenant)) for tenant, word in calls]
-    assert [each["words"] for each in seen] == [["a"], ["b"], ["a", "c"]]
+        seen.append(client.result(client.submit(name, {"words": ["d"]})))
+    assert [each["words"] for each in seen] == [["a"], ["b"], ["a", "c"], ["d"]]
     # TypeScript stores the same labels.
-    assert shared.list_namespaces(max_depth=1) == [("tenant(bob)",), ("tenant(~41nn~2e1)",)]
+    other = "tenant()" if is_wrapped else "notes"
+    assert shared.list_namespaces(max_depth=1) == [(other,), ("tenant(bob)",), ("tenant(~41nn~2e1)",)]

@@ -13,8 +13,8 @@ import type { Price } from '../ai/prices.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { ModelMeter } from './meter.js';
-import { separateCaches } from './node-cache.js';
 import { GraphRun } from './run.js';
+import { separateTenants } from './separate-tenants.js';
 import { resultOf } from './values.js';
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
@@ -74,7 +74,7 @@ export function graphCapability<
         `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
         'Call interrupt() in a node instead',
       );
-  for (const each of [graph, config]) separateCaches(each);
+  for (const each of [graph, config]) separateTenants(each);
   const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     return asGraph(context, () => new GraphRun(run, context).run(input));

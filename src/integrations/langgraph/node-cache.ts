@@ -2,11 +2,6 @@
 import { BaseCache, type CacheFullKey, type CacheNamespace } from '@langchain/langgraph-checkpoint';
 import { currentWork } from '../../core/context/running-work.js';
 
-interface Cached {
-  cache?: BaseCache | undefined;
-  getSubgraphs?(namespace: undefined, recurse: true): Iterable<readonly [string, Cached]>;
-}
-
 /** No tenant's name has a slash. */
 function currentPrefix(): string {
   const tenant = currentWork()?.tenant;
@@ -39,11 +34,4 @@ export class TenantCache extends BaseCache {
   clear(namespaces: CacheNamespace[]): Promise<void> {
     return this.#shared.clear(namespaces);
   }
-}
-
-/** Replaces the `cache` of a graph and its subgraphs, or of a config. */
-export function separateCaches(owner: object): void {
-  const subgraphs = [...((owner as Cached).getSubgraphs?.(undefined, true) ?? [])].map(([, graph]) => graph);
-  for (const each of [owner as Cached, ...subgraphs])
-    if (each.cache && !(each.cache instanceof TenantCache)) each.cache = new TenantCache(each.cache);
 }

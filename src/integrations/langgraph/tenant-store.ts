@@ -53,6 +53,30 @@ export class TenantStore extends BaseStore {
   }
 }
 
+/**
+ * The store of a graph capability. A tenant's work has the namespaces of a TenantStore. Other work keeps those of the
+ * store itself, and finds no entry of a tenant.
+ */
+export class GraphStore extends TenantStore {
+  readonly #shared: BaseStore;
+
+  constructor(shared: BaseStore) {
+    super(shared);
+    this.#shared = shared;
+  }
+
+  override async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
+    if (currentWork()?.tenant !== undefined) return super.batch(operations);
+    const reserved = operations.find((operation) => 'namespace' in operation && isOfTenant(operation.namespace));
+    if (reserved !== undefined) throw InvalidInput('The namespace', 'it belongs to a tenant; use a TenantStore');
+    const results: unknown[] = await this.#shared.batch(operations);
+    const isVisible = (found: Item | string[]): boolean => !isOfTenant(Array.isArray(found) ? found : found.namespace);
+    return results.map((result) => (Array.isArray(result) ? result.filter(isVisible) : result)) as OperationResults<Op>;
+  }
+}
+
+const isOfTenant = ([label = '']: readonly string[]): boolean => /^tenant\(.+\)/i.test(label);
+
 function within(label: string, operation: Operation): Operation {
   if ('namespace' in operation) return { ...operation, namespace: [label, ...operation.namespace] };
   if ('namespacePrefix' in operation) return { ...operation, namespacePrefix: [label, ...operation.namespacePrefix] };

@@ -38,7 +38,7 @@ it('behaves like one store per tenant', async () => {
   await fc.assert(property, { numRuns: 50 });
 });
 
-it('uses the tenant of the task that runs the graph', async () => {
+it.each([true, false])('uses the tenant of the task that runs the graph (wrapped: %s)', async (isWrapped) => {
   const stage = await Stage.open();
   const shared = new InMemoryStore();
   const graph = new StateGraph(State)
@@ -47,15 +47,17 @@ it('uses the tenant of the task that runs the graph', async () => {
       return { log: (await store!.search([])).map(({ key }) => key) };
     })
     .addEdge(START, 'remember')
-    .compile({ store: new TenantStore(shared) });
+    .compile({ store: isWrapped ? new TenantStore(shared) : shared });
   await stage.start(graphCapability('note', graph));
-  const note = async (tenant: string, word: string) =>
+  const note = async (tenant: string | undefined, word: string) =>
     stage.client.result(await stage.client.submit('note', { log: [word] }, { tenant }));
   try {
     await Promise.all([note('Ann.1', 'a'), note('bob', 'b')]);
     expect(await note('Ann.1', 'c')).toEqual({ log: ['c', 'a'] });
     // Python stores the same labels.
     expect(await shared.listNamespaces({ maxDepth: 1 })).toEqual([['tenant(~41nn~2e1)'], ['tenant(bob)']]);
+    await shared.put(['notes'], 'earlier', {});
+    expect(await note(undefined, 'd')).toEqual({ log: isWrapped ? ['d'] : ['d', 'earlier'] });
   } finally {
     await stage.close();
   }

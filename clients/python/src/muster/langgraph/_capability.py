@@ -26,8 +26,8 @@ from .._time import Duration
 from .._waits import optional_seconds
 from ..errors import InvalidInput
 from ._hooks import install
-from ._node_cache import separate_caches
 from ._run import GraphRun, Spec
+from ._separate_tenants import separate_tenants
 from ._values import Values
 
 
@@ -73,7 +73,7 @@ def graph_capability(
             f"Graph '{name}' has its own checkpointer, which a task neither reads nor writes",
             "compile it without one, and name a conversation with `thread=lambda input: ...`",
         )
-    separate_caches(compiled)
+    separate_tenants(compiled)
     values = Values([input, output, *_roots_of(compiled)])
     timeout = optional_seconds(approval_timeout)
     spec = Spec(

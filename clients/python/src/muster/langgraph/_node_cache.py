@@ -4,7 +4,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from langgraph.cache.base import BaseCache, FullKey, Namespace
-from langgraph.pregel import Pregel
 
 from .._untrusted import current_work
 
@@ -42,10 +41,3 @@ class TenantCache(BaseCache[Any]):
 
     async def aclear(self, namespaces: Sequence[Namespace] | None = None) -> None:
         await self._shared.aclear(namespaces)
-
-
-def separate_caches(graph: Pregel[Any, Any, Any, Any]) -> None:
-    """Replaces the cache of the graph and of its subgraphs."""
-    for each in (graph, *(subgraph for _, subgraph in graph.get_subgraphs(recurse=True))):
-        if isinstance(each, Pregel) and each.cache is not None and not isinstance(each.cache, TenantCache):
-            each.cache = TenantCache(each.cache)

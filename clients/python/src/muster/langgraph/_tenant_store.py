@@ -10,6 +10,8 @@ from langgraph.store.base import BaseStore, Item, ListNamespacesOp, MatchConditi
 from .._untrusted import current_work
 from ..errors import InvalidInput
 
+_NO_TENANT = "tenant()"
+
 
 class TenantStore(BaseStore):
     """Wraps a store, so that a task reaches only the entries of its own tenant. Work without a tenant has its own too.
@@ -41,6 +43,37 @@ class TenantStore(BaseStore):
             raise InvalidInput(f"A task of the tenant '{tenant}' cannot use the store of the tenant '{self._tenant}'.")
         escaped = re.sub(r"[^a-z0-9-]", lambda char: f"~{ord(char[0]):x}", tenant or "")
         return f"tenant({escaped})"
+
+
+class GraphStore(TenantStore):
+    """The store of a graph capability. Work without a tenant keeps its namespaces, and finds no entry of a tenant."""
+
+    def batch(self, ops: Iterable[Op]) -> list[Result]:
+        if self._label() != _NO_TENANT:
+            return super().batch(ops)
+        return [_without_tenants(each) for each in self._shared.batch(_outside_tenants(ops))]
+
+    async def abatch(self, ops: Iterable[Op]) -> list[Result]:
+        if self._label() != _NO_TENANT:
+            return await super().abatch(ops)
+        return [_without_tenants(each) for each in await self._shared.abatch(_outside_tenants(ops))]
+
+
+def _is_of_tenant(namespace: tuple[str, ...]) -> bool:
+    return bool(namespace and re.match(r"(?i)tenant\(.+\)", namespace[0]))
+
+
+def _outside_tenants(ops: Iterable[Op]) -> list[Op]:
+    given = list(ops)
+    if any(_is_of_tenant(getattr(op, "namespace", ())) for op in given):
+        raise InvalidInput("The namespace belongs to a tenant. Next: use a TenantStore.")
+    return given
+
+
+def _without_tenants(result: Any) -> Any:
+    if not isinstance(result, list):
+        return result
+    return [each for each in result if not _is_of_tenant(each if isinstance(each, tuple) else each.namespace)]
 
 
 def _within(label: str, op: Op) -> Op:
