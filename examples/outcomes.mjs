@@ -4,7 +4,7 @@ import { agent, capability, connect, describeOutcomes } from 'muster';
 
 const announce = capability('announce').handle(async ({ draft }, context) => {
   // Add this block to the prompt of your model.
-  const lessons = describeOutcomes(await context.recentOutcomes({ limit: 5 }));
+  const lessons = describeOutcomes(await context.recentOutcomes({ limit: 5, comments: true }));
   if (draft) await context.approval('send', { question: `Send "${draft}"?` });
   return lessons;
 });

@@ -96,7 +96,8 @@ describe('within its permissions', () => {
         thread?: string;
         lock?: string;
       };
-      if ('learn' in (input as object)) return context.approval('go').then(() => context.recentOutcomes());
+      if ('learn' in (input as object))
+        return context.approval('go').then(() => context.recentOutcomes({ comments: true }));
       if (lock !== undefined) return context.lock(lock, ({ token }) => typeof token);
       if (vote !== undefined) await context.client.votes.cast(vote, { choice: 'yes' });
       if (thread !== undefined) await context.client.threads.send(thread, 'Voted.');

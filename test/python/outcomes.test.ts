@@ -49,7 +49,8 @@ it('describes outcomes like the TypeScript SDK, and marks only a reader that ask
   expect((await call('describe', { untrusted: false }, 'acme')).output).toEqual({ block: '', source: null });
   const refused = await client.submit('work', { end: 'refused', text: 'ship' }, { tenant: 'acme' });
   await eventually(() => client.refuse(refused, { reason: 'Not on Fridays' }), Boolean);
-  const outcomes = (await call('work', { read: { untrusted: true } }, 'acme')).output as RecentOutcome[];
+  const outcomes = (await call('work', { read: { untrusted: true, comments: true } }, 'acme'))
+    .output as RecentOutcome[];
   expect(outcomes).toHaveLength(2);
   expect(await call('describe', { untrusted: true }, 'acme')).toMatchObject({
     output: { block: describeOutcomes(outcomes), source: 'web' },

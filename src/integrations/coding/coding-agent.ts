@@ -121,7 +121,8 @@ class Work {
     });
     this.#position = { base, finished: base, latest: base };
     this.#branch = branch;
-    const options = { capabilities: this.#options.learnFrom, limit: MAX_OUTCOMES };
+    const { learnFrom: capabilities, learnFromComments: comments } = this.#options;
+    const options = { capabilities, comments, limit: MAX_OUTCOMES };
     const lessons = await lessonsOf(this.#context, options, async (outcomes) =>
       // The history of an earlier version has no `places`, and its prompt must stay as it was.
       places === undefined

@@ -78,10 +78,12 @@ export interface CodingAgentOptions
   /** A longer turn is interrupted, and continued in another. Default: 30 min. */
   readonly turnTimeoutMs?: number;
   /**
-   * The capabilities whose recent failures and refusals the first prompt includes, except for other repositories.
+   * The capabilities whose recent failures the first prompt includes, except for other repositories.
    * Default: this one.
    */
   readonly learnFrom?: readonly string[];
+  /** The prompt also includes the questions and comments of their approvals, even those of other users. Default: false. */
+  readonly learnFromComments?: boolean;
   /** By name. */
   readonly mcpServers?: Readonly<Record<string, McpServer>>;
   /** The id of one of the program's session modes. */
@@ -118,6 +120,7 @@ export const programOptions = z.strictObject({
   maxTurns: z.int().min(1).max(1000).default(10),
   turnTimeoutMs: z.number().positive().max(DAY_MS).default(1_800_000),
   learnFrom: z.array(name).max(10).optional(),
+  learnFromComments: z.boolean().optional(),
   mcpServers: z
     .record(
       z.string().min(1),

@@ -32,6 +32,8 @@ import { questionOf, stepsText } from './text.js';
 export interface PlannerOptions extends ModelChoice {
   /** The only capabilities that plans may use. Default: all that are offered. */
   readonly capabilities?: readonly string[];
+  /** Shows the model the questions and comments of earlier approvals, even those of other users. Default: false. */
+  readonly learnFromComments?: boolean;
 }
 
 const MAX_REPAIRS = 2;
@@ -46,11 +48,17 @@ const contract = capability(PLAN_AND_RUN, {
 });
 
 export function plannerWorkflow(options: PlannerOptions) {
-  checkOptions('planner', options, { model: true, modelOptions: true, maxOutputTokens: true, capabilities: true });
+  checkOptions('planner', options, {
+    model: true,
+    modelOptions: true,
+    maxOutputTokens: true,
+    capabilities: true,
+    learnFromComments: true,
+  });
   validate(z.int().min(1).optional(), options.maxOutputTokens, 'The maxOutputTokens of the planner');
   const permitted = validate(z.array(name).optional(), options.capabilities, 'The capabilities of the planner');
   const code = (rules: Rules) => (input: PlanRequest, flow: Flow) =>
-    new Request(input, flow, askerOf(flow, options), permitted, rules).run();
+    new Request(input, flow, askerOf(flow, options), permitted, rules).run(options.learnFromComments);
   return workflow(contract, code(RULES), { version: '2', previous: [workflow(contract, code(VERSION_1))] });
 }
 
@@ -73,8 +81,8 @@ class Request {
     this.#permitted = permitted;
   }
 
-  async run(): Promise<PlanResult> {
-    const outcomes = this.#flow.patched('recent outcomes') ? await lessonsOf(this.#flow.context) : '';
+  async run(comments: boolean | undefined): Promise<PlanResult> {
+    const outcomes = this.#flow.patched('recent outcomes') ? await lessonsOf(this.#flow.context, { comments }) : '';
     for (let number = 1; ; number++) {
       const plan = await this.#propose(number, outcomes);
       if (typeof plan === 'string') return this.#end(number === 1 ? 'no_plan' : 'failed', this.#withSteps(plan));

@@ -24,7 +24,7 @@ async def workflow(flow: Flow) -> list[list[str]]:
 
 @agent.capability
 def describe(untrusted: bool, context: SyncContext) -> dict[str, str | None]:
-    outcomes = context.recent_outcomes(capabilities=["work"], untrusted=untrusted)
+    outcomes = context.recent_outcomes(capabilities=["work"], comments=True, untrusted=untrusted)
     return {"block": describe_outcomes(outcomes), "source": context.untrusted and context.untrusted["source"]}
 
 

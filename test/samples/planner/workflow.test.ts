@@ -190,7 +190,16 @@ async function refusedRequest(reason: string, options: SubmitOptions = {}, from 
   await client.result(task);
 }
 
-it('shows the comment of a refusal to the next request of its tenant, unless it answered untrusted work', async () => {
+it("keeps the question and comment of a refusal from the next user's prompt", async () => {
+  await refusedRequest('Ann earns 91,000');
+  server.next(plan({ a: tests(42) }));
+  await client.result(await submit({ dry_run: true }));
+  expect(sent(1)).not.toMatch(/91,000|recent_outcomes/);
+});
+
+it('on request, shows the comment of a refusal to the next request of its tenant, unless it answered untrusted work', async () => {
+  await agents.pop()!.stop();
+  await startPlanner({ learnFromComments: true });
   const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
   await refusedRequest('Always test first', { tenant: 'acme' });
   await refusedRequest('Of another tenant', { tenant: 'bits' });
@@ -219,7 +228,7 @@ it('plans without outcomes, and logs why, if they cannot be read', async () => {
   const damaging = await agent('damaging', damage).start(client);
   await client.result(await client.submit('plan-and-run', {}));
   await damaging.stop();
-  await startPlanner();
+  await startPlanner({ learnFromComments: true });
   server.next(plan({ a: tests(42) }));
   const task = await submit();
   await approve(task, 1);

@@ -37,7 +37,9 @@ export const workflowChanges: Scenario[] = [
   {
     name: 'a refusal that a later task reads as an outcome',
     async handler(context) {
-      const outcomes = await context.recentOutcomes();
+      const outcomes = await context.recentOutcomes(
+        context.labels.reads === 'comments' ? { comments: true } : undefined,
+      );
       return outcomes.length > 0 ? outcomes : context.approval('send', { question: 'Send it?' });
     },
     async arrange(s) {
@@ -46,7 +48,8 @@ export const workflowChanges: Scenario[] = [
       await s.untilStatus('completed');
     },
     async check(s) {
-      const { id } = await s.client.submit('handler', { scenario: s.scenario }, { tenant: 'learner' });
+      const options = { tenant: 'learner', labels: { reads: 'comments' } };
+      const { id } = await s.client.submit('handler', { scenario: s.scenario }, options);
       expect(await s.result(id)).toMatchObject([{ kind: 'refused', question: 'Send it?', text: 'Too long' }]);
     },
   },

@@ -173,17 +173,23 @@ class Durable:
         return await self._steps.readings.reader(returns, key)(self._steps.output_of(completion))
 
     async def recent_outcomes(
-        self, *, capabilities: Sequence[str] | None = None, limit: int | None = None, untrusted: bool | None = None
+        self,
+        *,
+        capabilities: Sequence[str] | None = None,
+        limit: int | None = None,
+        comments: bool | None = None,
+        untrusted: bool | None = None,
     ) -> list[RecentOutcome]:
-        """The recent failures, refusals and approval comments of this capability, newest first. Empty in a request.
+        """The recent failures of this capability, newest first. Empty in a request.
 
+        `comments=True` adds refusals and approvals, with their questions and comments, which may be another user's.
         `untrusted=True` includes those of untrusted tasks, and marks this task if it receives one. Outside a step or
         once(), the list is recorded, so a replay gets the same one.
         """
         steps = self._steps
         if steps.attempt.requester is not None:
             return []
-        options = present(capabilities=capabilities, limit=limit, untrusted=untrusted)
+        options = present(capabilities=capabilities, limit=limit, comments=comments, untrusted=untrusted)
         # A replay skips the code of a step, so its calls must not be counted.
         if idempotency_key.get() is not None:
             return outcomes_of(await read_outcomes(steps.attempt, options))

@@ -19,6 +19,9 @@ export const outcomeOptions = z.object({
     .max(MAX_OUTCOMES)
     .optional()
     .meta({ description: `Default: ${DEFAULT_OUTCOMES}.` }),
+  comments: z.boolean().optional().meta({
+    description: "Include refusals and approvals, with their questions and comments, which may be another user's.",
+  }),
   untrusted: z.boolean().optional().meta({
     description:
       "true: include the outcomes of untrusted tasks, which marks the reader. false: exclude them. Default: include those whose mark has the source of the reader's mark.",
@@ -30,6 +33,8 @@ export interface OutcomeOptions {
   readonly capabilities?: readonly string[] | undefined;
   /** At most 25. Default: 10. */
   readonly limit?: number | undefined;
+  /** Includes refusals and approvals, with their questions and comments, which may be another user's. Default: false. */
+  readonly comments?: boolean | undefined;
   /**
    * true: includes the outcomes of untrusted tasks, and marks the reader if it receives one. false: excludes them.
    * Default: includes those whose mark has the same source as the reader's mark, so it never marks the reader.

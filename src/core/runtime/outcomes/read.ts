@@ -48,7 +48,7 @@ export function checkedOptions(options: OutcomeOptions = {}): OutcomeOptions {
 export async function readOutcomes(
   tasks: Tasks,
   reader: Reader,
-  { capabilities = [reader.capability], limit = DEFAULT_OUTCOMES, untrusted }: OutcomeOptions,
+  { capabilities = [reader.capability], limit = DEFAULT_OUTCOMES, comments = false, untrusted }: OutcomeOptions,
   onUntrusted: (mark: Untrusted) => Promise<void>,
 ): Promise<RecentOutcome[]> {
   const isVisible = (task: Task): boolean => mayRead(reader, task, untrusted);
@@ -59,7 +59,9 @@ export async function readOutcomes(
   const unique = [...new Map(found.flat().map((task) => [task.id, task])).values()];
   const candidates: Candidate[] = [];
   for (let first = 0; first < unique.length; first += GROUP) {
-    const group = await Promise.all(unique.slice(first, first + GROUP).map((task) => candidatesOf(tasks, task)));
+    const group = await Promise.all(
+      unique.slice(first, first + GROUP).map((task) => candidatesOf(tasks, task, comments)),
+    );
     candidates.push(...group.flatMap((ofTask) => ofTask.sort(byNewest).slice(0, limit)));
   }
   const outcomes: RecentOutcome[] = [];
@@ -69,7 +71,7 @@ export async function readOutcomes(
     const task = await tasks.find(listed.id);
     if (task?.submitted_at !== listed.submitted_at || !isVisible(task)) continue;
     const lesson = answer ?? lessonOfEnd(task);
-    if (lesson === undefined) continue;
+    if (lesson === undefined || (lesson.kind !== 'failed' && !comments)) continue;
     const mark = markOfResult(task);
     const at = new Date(lesson.at).toISOString();
     outcomes.push({ ...lesson, at, task: task.id, capability: listed.capability, ...(mark && { untrusted: mark }) });
@@ -109,8 +111,9 @@ async function scan(tasks: Tasks, filter: PageFilter, isVisible: (task: Task) =>
   return { found, next };
 }
 
-async function candidatesOf(tasks: Tasks, task: Task): Promise<Candidate[]> {
+async function candidatesOf(tasks: Tasks, task: Task, comments: boolean): Promise<Candidate[]> {
   const candidates: Candidate[] = hasEndedBadly(task) ? [{ task, at: Date.parse(task.finished_at!) }] : [];
+  if (!comments) return candidates;
   const keys = (await tasks.answerKeys(task.id)).filter(isAskedByHandler).slice(-MAX_ANSWERS);
   if (keys.length === 0) return candidates;
   const seen = await tasks.observe({ id: task.id, keys });

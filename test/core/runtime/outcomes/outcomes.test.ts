@@ -72,7 +72,7 @@ it('omits tasks that failed because of a dependency, and approvals that expired'
     ],
   });
   await client.outcome('pair.review');
-  expect(await read({ capabilities: ['review', 'impatient', 'work'] })).toMatchObject([
+  expect(await read({ capabilities: ['review', 'impatient', 'work'], comments: true })).toMatchObject([
     { kind: 'failed', task: 'pair.work', text: 'broken' },
   ]);
 });
@@ -82,7 +82,7 @@ it('redacts and truncates errors, comments and questions', async () => {
   await fail(text);
   const task = await client.submit('work', { end: 'refused', text });
   await eventually(() => client.refuse(task, { reason: text.slice(0, 900) }), Boolean);
-  const all = (await read()).flatMap(({ text, question }) => [text, question ?? []].flat());
+  const all = (await read({ comments: true })).flatMap(({ text, question }) => [text, question ?? []].flat());
   expect(all.map(({ length }) => length)).toEqual([600, 600, 600]);
   expect(all.join()).not.toContain('hunter2');
 });

@@ -90,6 +90,7 @@ export async function checkReaders(client: Client, chance: Chance, planted: read
   for (let n = 0; n < count; n++) {
     const reader = partyOf(chance);
     const read = {
+      comments: chance.one([undefined, true, true]),
       capabilities: chance.one([undefined, CAPABILITIES]),
       limit: chance.one([undefined, 2, 25]),
       untrusted: chance.one([undefined, undefined, true, false]),
@@ -97,7 +98,8 @@ export async function checkReaders(client: Client, chance: Chance, planted: read
     const task = await submit(client, reader, { read });
     const outcomes = (await client.result(task)) as RecentOutcome[];
     const allowed = planted.filter(
-      ({ capability, tenant, labels, source }) =>
+      ({ kind, capability, tenant, labels, source }) =>
+        (kind === 'failed' || read.comments === true) &&
         (read.capabilities ?? [reader.capability]).includes(capability) &&
         tenant === reader.tenant &&
         JSON.stringify(labels) === JSON.stringify(reader.labels) &&
