@@ -13,6 +13,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   'client.tasks()': /\.tasks, parameters, limit, default was/,
   renew_keys: /parameters, renew_keys, default was/,
   'tree=False': /\.cancel, parameters, tree, default was/,
+  'tenant=None': /\.(tasks|approvals|list), parameters, (tenant|labels|run|root|parent), default was "None"/,
   'waiting-votes': /waiting-votes.*limit is undefined by default/,
   hasRival: /ModelRecord\.prompt\.hasRival is gone/,
   'agent.schema_unenforced': /agent\.schema_unenforced/,

@@ -1,6 +1,7 @@
 """The methods and options with which a program operates a fleet."""
 
 from datetime import timedelta
+from typing import Any
 
 import pytest
 
@@ -68,6 +69,13 @@ def test_lists_span_pages(client: Client) -> None:
     assert {task["id"] for task in client.tasks(labels={"team": "a"}, limit=None)} == set(tasks)
     assert client.tasks(status=["running", "dead"]) == client.tasks(status=[]) == []
     assert client.why(other).reason == "blocked_on_approval"
+    nobody: Any = None
+    with pytest.raises(InvalidInput, match="'tenant' is None"):
+        client.approvals(tenant=nobody)
+    with pytest.raises(InvalidInput, match="'root' is None"):
+        client.tasks(root=nobody)
+    with pytest.raises(InvalidInput, match="'tenant' is None"):
+        client.schedules.list(tenant=nobody)
     [asked] = client.approvals(tenant="acme")
     assert asked.kind == "start" and client.approve(asked.task, key=asked.key)
     client.result(other)

@@ -13,7 +13,7 @@ import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '.
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { readList } from '../../base/read-list.js';
 import { currentExtras, currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
-import { checkOptions } from '../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Await, WaitOptions } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
@@ -736,6 +736,7 @@ export class Client {
     options: { readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WaitingApproval[]> {
     checkOptions('approvals', options, { tenant: true, limit: true });
+    checkFilter('approvals', options);
     const { tasks } = this.#instance.ports;
     const { listApprovals } =
       require('../../modules/views/tasks/approvals.js') as typeof import('../../modules/views/tasks/approvals.js');
@@ -752,6 +753,7 @@ export class Client {
   async costs(query: CostQuery = {}): Promise<CostReport> {
     const { queryCosts } =
       require('../../core/queue/costs/client.js') as typeof import('../../core/queue/costs/client.js');
+    checkFilter('costs', query);
     await this.#awaitRelay([query.root]);
     return queryCosts(this.#instance, query);
   }
@@ -784,6 +786,7 @@ export class Client {
       since: true,
       until: true,
     });
+    checkFilter('tasks', filter);
     await this.#awaitRelay([filter.run, filter.root]);
     const found = await listTasks(this.#instance.ports.tasks, filter);
     await this.callerContext.read(found.map(markOfResult).find(Boolean));
@@ -796,6 +799,7 @@ export class Client {
    */
   async getReadyTasks(options: { limit?: number; labels?: LabelFilter } = {}): Promise<readonly ReadyForWork[]> {
     checkOptions('getReadyTasks', options, { limit: true, labels: true });
+    checkFilter('getReadyTasks', options);
     return readyForWork(this.#instance, options.limit, options.labels);
   }
 

@@ -24,6 +24,19 @@ export function checkOptions<T extends object>(
   throw InvalidInput(`The options of ${of}`, unknown.map((name) => unknownName(name, known, alternatives)).join('; '));
 }
 
+/** The filters that tell the work of one user or tenant from that of another. */
+const OWNER_FILTERS = ['tenant', 'owner', 'label', 'labels', 'root', 'run', 'parent', 'task', 'ticket', 'ids'];
+
+/** Throws INVALID_INPUT if such a filter is undefined, as the field of a visitor's session is: it would match everything. */
+export function checkFilter(of: string, filter: object): void {
+  const unset = OWNER_FILTERS.find((name) => name in Object(filter) && Reflect.get(filter, name) === undefined);
+  if (unset !== undefined)
+    throw InvalidInput(
+      `The filter of ${of}`,
+      `'${unset}' is undefined; give it a value, or omit it to match everything`,
+    );
+}
+
 /** For an argument behind the last parameter. Array methods pass further arguments too, so only an object literal counts. */
 export function refuseOptions(of: string, argument: unknown): void {
   const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];

@@ -4,7 +4,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { readList } from '../../base/read-list.js';
-import { checkOptions } from '../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
@@ -260,6 +260,7 @@ export class HttpClient {
     options: { readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WaitingApproval[]> {
     checkOptions('approvals', options, { tenant: true, limit: true });
+    checkFilter('approvals', options);
     return readList(options.limit, (limit, cursor?: string) =>
       this.#api.call<{ items: WaitingApproval[]; next?: string }>({
         path: '/approvals',

@@ -26,7 +26,9 @@ export const listConversations = operation({
   output: page('ConversationPage', gives('ChatConversation', conversation)),
   answer: 'A page of conversations.',
   errors: [],
-  run: ({ client }, query) => client.conversations.list(query),
+  // The CLI passes an omitted option as undefined.
+  run: ({ client }, { tenant, owner, ...query }) =>
+    client.conversations.list({ ...query, ...(tenant && { tenant }), ...(owner && { owner }) }),
 });
 
 export const showConversation = operation({

@@ -2,7 +2,7 @@
 // share their validation and their journal entries.
 import type { z } from 'zod';
 import type { Page } from '../../base/paging.js';
-import { checkOptions } from '../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -115,6 +115,7 @@ export class Backlog {
 
 /** Keeps unknown fields, so that the operation rejects a misspelled filter. */
 function toSelection(filter: BacklogFilter): object {
+  checkFilter('backlog', filter);
   validate(listOptions, filter, 'The filter');
   const { states, labels, assignedTo, since, until, ...rest } = filter;
   return {
@@ -140,6 +141,7 @@ export class DeadLetterQueue {
   async list(
     filter: Omit<DeadLetterFilter, 'ids' | 'all'> & { limit?: number; cursor?: string } = {},
   ): Promise<Page<DeadLetter>> {
+    checkFilter('deadLetters.list', filter);
     const page = await call(this.#client, listDeadLetters, { ...filter, unreadable: filter.unreadable?.toString() });
     await this.#client.callerContext.readTasks(page.items.flatMap(({ task }) => task ?? []));
     return page;
@@ -147,6 +149,7 @@ export class DeadLetterQueue {
 
   /** Runs the tasks again under their ids. Safe to repeat: nothing is replayed twice. */
   async replay(filter: DeadLetterFilter, options: DeadLetterReplayOptions = {}): Promise<DeadLetterReplay> {
+    checkFilter('deadLetters.replay', filter);
     const { signal, ...rest } = options;
     const report = await call(this.#client, replayDeadLetters, { ...rest, select: filter }, { signal });
     return { ...report, refused: [...report.refused] };
@@ -157,6 +160,7 @@ export class DeadLetterQueue {
     filter: DeadLetterFilter,
     options: { reason: string; limit?: number },
   ): Promise<{ discarded: readonly string[]; coming: number }> {
+    checkFilter('deadLetters.discard', filter);
     return call(this.#client, discardDeadLetters, { ...options, select: filter });
   }
 }

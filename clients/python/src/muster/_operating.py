@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
+from ._filters import ALL, filter_of
 from ._paging import list_all
 from ._time import instant, parse_instant
 from ._transport import segment
@@ -83,11 +84,11 @@ class Operating:
         *,
         status: Status | Sequence[Status] | None = None,
         capability: str | None = None,
-        labels: Mapping[str, str] | None = None,
-        tenant: str | None = None,
-        run: str | None = None,
-        root: str | None = None,
-        parent: str | None = None,
+        labels: Mapping[str, str] = ALL,
+        tenant: str = ALL,
+        run: str = ALL,
+        root: str = ALL,
+        parent: str = ALL,
         since: datetime | None = None,
         until: datetime | None = None,
         limit: int | None = None,
@@ -102,18 +103,18 @@ class Operating:
             limit,
             state=status if status is None or isinstance(status, str) else list(status),
             capability=capability,
-            label=[f"{name}={value}" for name, value in (labels or {}).items()],
-            tenant=tenant,
-            run=run,
-            root=root,
-            parent=parent,
+            label=[f"{name}={value}" for name, value in (filter_of("labels", labels) or {}).items()],
+            tenant=filter_of("tenant", tenant),
+            run=filter_of("run", run),
+            root=filter_of("root", root),
+            parent=filter_of("parent", parent),
             since=since and instant(since),
             until=until and instant(until),
         )
 
-    async def approvals(self, *, tenant: str | None = None) -> list[Approval]:
+    async def approvals(self, *, tenant: str = ALL) -> list[Approval]:
         """The decisions that tasks wait for, longest waiting first."""
-        items = await list_all(self._transport, "/api/v1/approvals/inbox", tenant=tenant)
+        items = await list_all(self._transport, "/api/v1/approvals/inbox", tenant=filter_of("tenant", tenant))
         return [_approval_of(item, each) for item in items if item["type"] == "task" for each in item["questions"]]
 
     async def why(self, task: str) -> Explanation:

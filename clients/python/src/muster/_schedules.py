@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._blocking import Blocking, blocking
+from ._filters import ALL, filter_of
 from ._json import present
 from ._options import RecurringOptions, optional_ms, task_body
 from ._paging import list_all
@@ -81,9 +82,10 @@ class Schedules:
     async def get(self, name: str) -> Schedule:
         return _schedule_of(await self._transport.call("GET", f"{_PATH}/{segment(name)}"))
 
-    async def list(self, *, tenant: str | None = None) -> list[Schedule]:
+    async def list(self, *, tenant: str = ALL) -> list[Schedule]:
         """The schedules, in the order of their names."""
-        return [_schedule_of(record) for record in await list_all(self._transport, _PATH, tenant=tenant)]
+        records = await list_all(self._transport, _PATH, tenant=filter_of("tenant", tenant))
+        return [_schedule_of(record) for record in records]
 
     async def pause(self, name: str) -> Schedule:
         return _schedule_of(await self._transport.call("POST", f"{_PATH}/{segment(name)}/pause"))

@@ -25,7 +25,7 @@ export class DirectoryBlobStore implements BlobStore {
 
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     const path = join(this.#directory, key);
-    const { file, created } = await this.#io(() => create(path + PARTIAL));
+    const { file, created } = await this.#io(() => create(path + PARTIAL, this.#directory));
     try {
       try {
         for await (const chunk of content) await this.#io(() => file.writeFile(chunk));
@@ -81,14 +81,22 @@ export class DirectoryBlobStore implements BlobStore {
   }
 }
 
+/** Blobs are private to their owner, unless an operator has let a group write to the store's directory. */
+const isSharedWithGroup = (root: string): Promise<boolean> =>
+  stat(root).then(
+    ({ mode }) => (mode & 0o020) !== 0,
+    (error) => (hasCode(error, 'ENOENT') ? false : Promise.reject(error)),
+  );
+
 /** Opens a new file. `created` is the topmost directory that had to be created. */
-async function create(path: string): Promise<{ file: FileHandle; created: string | undefined }> {
+async function create(path: string, root: string): Promise<{ file: FileHandle; created: string | undefined }> {
+  const allowed = (await isSharedWithGroup(root)) ? 0o770 : 0o700;
   let created: string | undefined;
   for (let attempt = 1; ; attempt++) {
     try {
-      const made = await mkdir(dirname(path), { recursive: true });
+      const made = await mkdir(dirname(path), { recursive: true, mode: allowed });
       created ??= made;
-      return { file: await open(path, 'w'), created };
+      return { file: await open(path, 'w', allowed & 0o666), created };
     } catch (error) {
       // A concurrent delete() removed the empty directory: after mkdir(), or while mkdir() was checking that it exists.
       if (!hasCode(error, 'ENOENT') || attempt === MAX_CREATE_ATTEMPTS) throw error;

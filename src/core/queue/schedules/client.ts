@@ -4,7 +4,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { checkJson } from '../../../base/json/encode.js';
 import { listTenant } from '../../../base/paging.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
-import { checkOptions } from '../../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import type { CoreInstance } from '../../instance.js';
 import { backlogFull } from '../backlog/caps.js';
 import type { RecordChange } from '../journal/changes.js';
@@ -100,6 +100,7 @@ export class Schedules {
   /** All schedules that this login may access, or those whose tasks belong to `tenant`, sorted by name. */
   async list(options: { readonly tenant?: string } = {}): Promise<readonly Schedule[]> {
     checkOptions('schedules.list', options, { tenant: true });
+    checkFilter('schedules.list', options);
     await requireAccess(this.#instance.ports, 'schedules', "'schedules.list'");
     const all = await schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
     return all.filter(({ task }) => !isForeign(task, this.#caller));

@@ -10,7 +10,7 @@ import type { Participant } from '../../../base/participant.js';
 import type { OutboxOptions, Transaction } from '../../../base/postgres/application.js';
 import { readList } from '../../../base/read-list.js';
 import { sleep } from '../../../base/time/clock.js';
-import { checkOptions } from '../../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
@@ -156,6 +156,7 @@ export class Workflows {
     options: { readonly type?: string; readonly tenant?: string; readonly limit?: number } = {},
   ): Promise<readonly WorkflowState[]> {
     checkOptions('workflows.list', options, { type: true, tenant: true, limit: true });
+    checkFilter('workflows.list', options);
     const { type } = options;
     const { ports } = this.#instance;
     const tenant = listTenant(options.tenant);

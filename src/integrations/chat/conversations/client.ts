@@ -1,6 +1,7 @@
 // client.conversations: lists, reads and deletes the conversations of chats.
 
 import type { Page } from '../../../base/paging.js';
+import { checkFilter } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
@@ -15,9 +16,9 @@ export interface ConversationListOptions {
   /** The name of the chat. */
   readonly chat?: string | undefined;
   /** The tenant of the end user. */
-  readonly tenant?: string | undefined;
+  readonly tenant?: string;
   /** The end user or group that the conversations belong to. */
-  readonly owner?: string | undefined;
+  readonly owner?: string;
   /** The page size. Default: 50. */
   readonly limit?: number | undefined;
   /** The `next` value of the previous page. */
@@ -44,8 +45,9 @@ export class Conversations {
     this.#callerContext = callerContext;
   }
 
-  /** Lists conversations, most recently changed first. A filter that is not set matches every conversation. */
+  /** Lists conversations, most recently changed first. An omitted filter matches every conversation. */
   async list(options: ConversationListOptions = {}): Promise<Page<ChatConversation>> {
+    checkFilter('conversations.list', options);
     const page = await this.#deps.conversations.list(validate(conversationQuery, options, 'The query'));
     await this.#markReader(page.items[0]);
     return page;

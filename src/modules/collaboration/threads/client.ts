@@ -7,7 +7,7 @@ import { asJson } from '../../../base/json/encode.js';
 import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
 import { MAX_PARTICIPANTS, readMessageId, toMessageId } from '../../../base/names.js';
 import { readList } from '../../../base/read-list.js';
-import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
@@ -171,6 +171,7 @@ export class Threads {
   /** Lists threads, newest first. */
   async list(filter: ThreadFilter = {}): Promise<readonly Thread[]> {
     checkOptions('threads.list', filter, FILTER);
+    checkFilter('threads.list', filter);
     const found = await readList(filter.limit, async (limit, after?: ThreadCursor) => {
       const { threads, next } = await this.#instance.ports.threads.list({ ...filter, after, limit });
       return { items: this.#deps.callerContext.visible(threads), next };

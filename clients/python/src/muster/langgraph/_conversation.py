@@ -24,6 +24,7 @@ from langgraph.constants import START
 from langgraph.pregel import Pregel
 
 from .._context import Context
+from .._filters import ALL
 from .._step_code import not_supported
 from .._waits import sleep
 from ..errors import InvalidInput, NonRetryable, TaskNotFound
@@ -103,7 +104,7 @@ class TurnSaver(TaskSaver):
             if ancestor == owner:
                 what = f"Task '{owner}' is a turn of thread '{self.thread}', so its subtask cannot be one too"
                 raise not_supported(what, "give the subtask's graph another thread")
-        return not any(each.task == owner for each in await client.approvals(tenant=self._context.tenant))
+        return not any(each.task == owner for each in await client.approvals(tenant=self._context.tenant or ALL))
 
     def _has_ended(self, checkpoint: Checkpoint) -> bool:
         updated = checkpoint.get("updated_channels") or ()

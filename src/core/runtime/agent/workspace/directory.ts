@@ -9,6 +9,9 @@ import { basename, join, resolve } from 'node:path';
 import { reportFailure } from '../../../../base/async/service.js';
 import type { Emitter } from '../../../emitter.js';
 
+/** Other users of the machine cannot enter a workspace, whatever the modes of its files are. */
+export const PRIVATE = { recursive: true, mode: 0o700 } as const;
+
 /** No id contains '@', so these names cannot be those of another workspace. */
 const ownerFile = (path: string): string => `${path}@owner`;
 
@@ -35,7 +38,7 @@ export class Directory {
     // After Redis has lost data, an attempt can have the number of an earlier one.
     if (!this.isMade && exists(this.#path)) this.takeOver(basename(this.#path));
     if (!this.isMade) {
-      mkdirSync(this.#path, { recursive: true });
+      mkdirSync(this.#path, PRIVATE);
       this.isMade = true;
       this.#owned.set(this.#path, undefined);
     }
@@ -45,7 +48,7 @@ export class Directory {
   /** A new path on the same file system. What is stored there is removed with the directory. */
   scratchPath(): string {
     this.#scratch ??= `${this.#path}@${randomUUID()}`;
-    mkdirSync(this.#scratch, { recursive: true, mode: 0o700 });
+    mkdirSync(this.#scratch, PRIVATE);
     return join(this.#scratch, randomUUID());
   }
 
@@ -60,7 +63,7 @@ export class Directory {
     if (exists(path)) renameSync(path, leftover);
     if (this.isMade) symlinkSync(resolve(this.#path), path, 'junction');
     else {
-      mkdirSync(path);
+      mkdirSync(path, PRIVATE);
       this.#path = path;
       this.isMade = true;
     }

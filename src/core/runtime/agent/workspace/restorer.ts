@@ -1,5 +1,6 @@
 // Applies saved changes to a workspace. A path that cannot be restored becomes a link to itself: code that uses it fails,
 // instead of taking it for absent, and all other code continues.
+
 import {
   chmodSync,
   lstatSync,
@@ -16,6 +17,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import type { FileChange } from '../../workflows/saved-files.js';
 import type { Unpacked } from './archive.js';
+import { PRIVATE } from './directory.js';
 import { hasVanished } from './tree.js';
 
 /** A change whose archive has been unpacked. */
@@ -109,7 +111,7 @@ export class Restorer {
       chmodSync(entry.content, entry.mode);
       renameSync(entry.content, full);
     } else {
-      mkdirSync(full, { recursive: true });
+      mkdirSync(full, entry.path === '.' ? PRIVATE : { recursive: true });
       directories.add(entry.path);
     }
   }
@@ -130,7 +132,7 @@ export class Restorer {
   #clear(path: string): void {
     const full = this.#locate(path, new Set(['.']));
     if (full !== undefined) erase(full);
-    if (path === '.') mkdirSync(this.#root);
+    if (path === '.') mkdirSync(this.#root, PRIVATE);
   }
 
   /**

@@ -42,7 +42,7 @@ function list(output: Output, id: string, artifacts: readonly Artifact[]): void 
 
 /** Never overwrites a file, and leaves none behind if the download fails. */
 async function save(chunks: AsyncIterable<Uint8Array>, path: string): Promise<void> {
-  const file: FileHandle = await open(path, 'wx').catch((error) => {
+  const file: FileHandle = await open(path, 'wx', 0o600).catch((error) => {
     const problem = error.code === 'EEXIST' ? 'it exists' : errorMessage(error);
     throw InvalidInput(`The file '${path}'`, `${problem}; choose another with --output`);
   });
