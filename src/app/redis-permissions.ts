@@ -1,7 +1,7 @@
 // Asks Redis what a login may access. Its name would not tell, and administrators may write their own rules.
 import type { Redis } from 'ioredis';
 import { type Command, mayRun } from '../base/redis/commands.js';
-import type { Permissions, Protected } from '../core/queue/permissions/permissions.js';
+import { approvalsGrant, type Permissions, type Protected } from '../core/queue/permissions/permissions.js';
 import type { Keys } from './catalog.js';
 
 export function redisPermissions(redis: Redis, keys: Keys): Permissions {
@@ -12,6 +12,7 @@ export function redisPermissions(redis: Redis, keys: Keys): Permissions {
     triggers: ['HGETALL', keys.triggers],
     notifications: ['HGETALL', keys.notifications],
     autonomy: ['HGETALL', keys.riskRules],
+    approvals: ['GET', approvalsGrant(keys.prefix)],
     schedules: ['ZRANGE', keys.schedules, 0, 0],
   };
   return {

@@ -104,7 +104,7 @@ it('the chat tells its model about a failed tool and a failed sub-agent', async 
     return request.toolResults.length === 0 ? { toolCalls } : JSON.stringify(request.toolResults);
   });
   await w.join('helpdesk', createHelpdesk(model).offers);
-  const route = chatHandler('support', { client, authorize: () => ({ user: 'ann' }) });
+  const route = chatHandler('support', { client, authorize: () => ({ user: 'ann', mayDecide: () => true }) });
   const transport = chatTransport({
     id: 'talk',
     api: 'http://localhost/',

@@ -17,7 +17,7 @@ import type { Settings } from './world.js';
 export const USERS = [
   { name: 'manager', role: 'manager' },
   { name: 'operator', role: 'operator' },
-  { name: 'publisher', role: 'publisher', postgres: true, events: true },
+  { name: 'publisher', role: 'publisher', postgres: true, approvals: true, events: true },
 ];
 const ADDRESSES = ['AMQP_URL', 'REDIS_URL', 'MUSTER_POSTGRES_URL'];
 

@@ -30,6 +30,7 @@ envFrom: []
 #   command, args        As in Kubernetes.
 #   kind                 sdk (default): connects to the servers. http: connects only to the API, as Python agents do.
 #   login                Of an SDK pool: { password } or { existingSecret, passwordKey }. Default: generated.
+#   approvals            Of an SDK pool: true if it approves or refuses outside its handlers.
 #   events               Of an SDK pool: true if it subscribes to events without a durable name.
 #   subscriptions        Of an SDK pool: the names of its durable subscriptions.
 #   schedules            Of an SDK pool: the names of the schedules that it manages. A final * matches any ending.
@@ -57,8 +58,8 @@ pools:
     capabilities: [greet]
 
 # Applications that submit tasks through RabbitMQ: { name, login, sdk, instances }. The user is PREFIX.NAME.
-# `sdk: true` also admits it to Redis and PostgreSQL, where it can read, change and approve every task. It may then have
-# `subscriptions` and `schedules`, like a pool. `instances` lists the names that it passes to connect(), if any.
+# `sdk: true` also admits it to Redis and PostgreSQL, where it can read and change every task. It may then have
+# `approvals`, `subscriptions` and `schedules`, like a pool. `instances` lists the names that it passes to connect(), if any.
 # `replies: true` lets it receive the outcomes of its tasks in a reply queue, and `events: true` lets it subscribe to all events.
 publishers: []
 

@@ -42,6 +42,7 @@ import { REQUEST_OPTIONS, type RequestOptions, type SentOptions } from '../../co
 import type { Schedules } from '../../core/queue/schedules/client.js';
 import type { Subscribed, SubscribeOptions } from '../../core/queue/subscriptions/subscribe.js';
 import { checkData, type Topic, type TypedEvent } from '../../core/queue/subscriptions/topic.js';
+import { requireDecider } from '../../core/queue/tasks/approvals/deciders.js';
 import type { Budgets } from '../../core/queue/tasks/budget/client.js';
 import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
 import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
@@ -366,7 +367,7 @@ export class Client {
     if (this.#budgets === undefined) {
       const { Budgets } =
         require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
-      this.#budgets = forOperators('budgets', new Budgets(this.#instance, this.identity), this.callerContext, ['get']);
+      this.#budgets = new Budgets(this.#instance, this.identity, this.callerContext);
     }
     return withCheckedArguments('budgets', this.#budgets);
   }
@@ -694,7 +695,7 @@ export class Client {
    * false if the task was not waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
-    requireTrusted(this.callerContext.mark, 'approve');
+    await requireDecider(this.#instance.ports, this.callerContext, 'approve');
     checkOptions('approve', options, {
       key: true,
       note: true,
@@ -723,7 +724,7 @@ export class Client {
    * false if the task was not waiting for approval.
    */
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
-    requireTrusted(this.callerContext.mark, 'refuse');
+    await requireDecider(this.#instance.ports, this.callerContext, 'refuse');
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
     const { taskCommands } = this.#instance;
     return this.#withTask(String(task), (id) =>

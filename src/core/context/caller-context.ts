@@ -32,6 +32,11 @@ export class CallerContext {
     return this.#origin?.untrusted ?? currentWork()?.untrusted;
   }
 
+  /** undefined: the caller is no handler, so its login decides. */
+  get mayDecide(): boolean | undefined {
+    return this.#origin?.mayDecide ?? currentWork()?.mayDecide;
+  }
+
   /** The client is that of a handler or tenant, whichever work is running. */
   get #isBound(): boolean {
     return (this.#origin?.tenant ?? this.#origin?.parent ?? this.#origin?.isResponder) !== undefined;

@@ -17,6 +17,8 @@ export interface RunningWork {
   readonly tenant?: string | undefined;
   /** The root of its task has a budget. */
   readonly isBudgeted?: boolean;
+  /** Set in a handler: whether its capability lets it decide approvals. */
+  readonly mayDecide?: boolean;
   /** In a request: the task for which it was sent. */
   readonly payer?: string | undefined;
   /** Runs a wait of a client other than `context.client`. Unset if the work has no slots to lend. */

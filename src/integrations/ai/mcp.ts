@@ -2,9 +2,12 @@
 //
 // Invariant: only the code of a step reaches the server. The list of tools is a step too, so a replay, a check and a
 // rehearsal need no server, and see the tools that the model saw.
+
+import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
 import type { Steps } from '../../core/runtime/adapter/index.js';
 import { type McpClient, McpConnection } from './mcp-connection.js';
 import { McpCallFailed } from './models/errors.js';
@@ -15,6 +18,8 @@ import { type CallOptions, RETRY, type Tool } from './tool-run.js';
 export interface McpOptions {
   /** If true, the server's descriptions and results do not mark the task as untrusted. */
   readonly trusted?: boolean;
+  /** The tools that run without an approval. All others need one, including those that the server adds later. */
+  readonly allow?: readonly string[];
 }
 
 interface Listed {
@@ -37,7 +42,8 @@ export async function mcpTools(
   connect: () => PromiseLike<McpClient>,
   options: McpOptions,
 ): Promise<Record<string, Tool>> {
-  checkOptions('ai.mcpTools', options, { trusted: true });
+  checkOptions('ai.mcpTools', options, { trusted: true, allow: true });
+  const allowed = validate(z.array(z.string()).default([]), options.allow, "The option 'allow' of ai.mcpTools()");
   if (typeof server !== 'string' || !/^[\w.-]{1,64}$/.test(server) || typeof connect !== 'function')
     throw InvalidInput(
       'The call of ai.mcpTools()',
@@ -59,6 +65,7 @@ export async function mcpTools(
       {
         ...described,
         type: 'dynamic',
+        needsApproval: !allowed.includes(name),
         inputSchema: sdkSchema(schema),
         execute: async (input: unknown, options: CallOptions) => call(await offered(), name, input, options),
         toModelOutput: ({ output }: { readonly output: unknown }) => modelOutputOf(output as CallResult),

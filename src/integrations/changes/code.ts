@@ -55,6 +55,7 @@ function inSandbox(offer: Offer, sandbox: Sandbox): Offer {
     timeoutMs: undefined,
     breaker: false,
     chunk: offer.chunk,
+    mayDecide: offer.mayDecide === true,
     async invoke(input, context) {
       const trial = sandbox.cases.get(context.id);
       await sandbox.restoreCalls(context.id, context.token);

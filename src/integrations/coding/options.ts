@@ -141,6 +141,7 @@ const any = z.unknown().optional();
 export const passedOn = {
   description: any,
   costEstimate: any,
+  mayDecide: any,
   routeBy: any,
   tags: any,
   timeoutMs: any,

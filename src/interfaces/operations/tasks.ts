@@ -365,7 +365,7 @@ export const approveTask = operation({
   }),
   output: approved,
   answer: 'Whether the task was approved, and its state.',
-  errors: ['TASK_NOT_FOUND'],
+  errors: ['TASK_NOT_FOUND', 'APPROVAL_AMBIGUOUS'],
   changes: (given) => decided('task.approve', 'approved', given, given.note),
   async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
     return { id, approved: await client.approve(id, { ...how, by, byLabel }), status: await statusOf(client, id) };
@@ -389,7 +389,7 @@ export const refuseTask = operation({
   }),
   output: refused,
   answer: 'Whether the approval was refused, and the state of the task.',
-  errors: ['TASK_NOT_FOUND'],
+  errors: ['TASK_NOT_FOUND', 'APPROVAL_AMBIGUOUS'],
   changes: (given) => decided('task.refuse', 'refused', given, given.reason),
   async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
     return { id, refused: await client.refuse(id, { ...how, by, byLabel }), status: await statusOf(client, id) };

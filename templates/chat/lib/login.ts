@@ -3,7 +3,8 @@
 import type { ChatAccess } from 'muster/chat';
 
 export function authorize(_request: Request): ChatAccess | Response {
-  if (process.env.NODE_ENV === 'development') return { user: 'ann', tenant: 'acme' };
+  // `mayDecide` lets Ann approve her own refunds, so that you can try the chat alone. Without it, your staff decide.
+  if (process.env.NODE_ENV === 'development') return { user: 'ann', tenant: 'acme', mayDecide: () => true };
   const message = 'This chat has no login yet. Replace the placeholder in lib/login.ts.';
   return Response.json({ code: 'NO_LOGIN', message }, { status: 403 });
 }

@@ -16,7 +16,7 @@ async function ask(t: TestContext, model: ScriptedModel, user: string, text: str
     // Fails on a forgotten `await`.
     assert.deepEqual(world.warnings, []);
   });
-  const route = chatHandler('support', { client: world.client, authorize: () => ({ user }) });
+  const route = chatHandler('support', { client: world.client, authorize: () => ({ user, mayDecide: () => true }) });
   const id = 'conversation';
   const transport = chatTransport({
     id,

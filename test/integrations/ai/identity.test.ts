@@ -311,7 +311,10 @@ it("gives a chat's key to its answer, and not to a call that is added before it"
       return streamText(loop(context, 'ann', { asks: true, note: `Try ${++ticks}` }));
     });
   await deploy(release(false));
-  const route = chatHandler('desk', { client: world.client, authorize: () => ({ user: 'ann' }) });
+  const route = chatHandler('desk', {
+    client: world.client,
+    authorize: () => ({ user: 'ann', mayDecide: () => true }),
+  });
   const message = { id: 'm', role: 'user', parts: [{ type: 'text', text: 'Hello' }] };
   const body = JSON.stringify({ id: 'c', action: 'send', kind: 'new', request: 'm', message });
   const request = new Request('http://desk.test/', {

@@ -65,7 +65,7 @@ async function open({ client: given, maxSteps = 9 }: Options = {}) {
   const desk = agent('desk', travel);
   let running = await desk.start(client);
   if (given === undefined) closers.push(() => running.stop());
-  const handler = chatHandler(travel, { client, authorize: () => ({ user: 'ann' }) });
+  const handler = chatHandler(travel, { client, authorize: () => ({ user: 'ann', mayDecide: () => true }) });
   function tab(options: TabOptions = {}, route: Handler = handler) {
     const page = openTab(route, {
       sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,

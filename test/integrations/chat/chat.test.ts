@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-const asHeader = (request: Request) => ({ user: request.headers.get('x-user')! });
+const asHeader = (request: Request) => ({ user: request.headers.get('x-user')!, mayDecide: () => true });
 
 async function open(route: Partial<ChatHandlerOptions> = {}, options: ShopOptions = {}) {
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_DRAIN_MS: 1 } });
@@ -240,7 +240,7 @@ describe('approvals', () => {
   });
 
   it('wait for the staff if the user may not decide', async () => {
-    const { tab, client } = await open({ authorize: () => ({ user: 'ann', mayDecide: () => false }) });
+    const { tab, client } = await open({ authorize: () => ({ user: 'ann' }) });
     const page = tab();
     void page.say('refund A1');
     const approval = await page.asked();
@@ -381,7 +381,7 @@ describe('failures', () => {
 
   describe("of a tenant's budget", () => {
     async function refused() {
-      const opened = await open({ authorize: () => ({ user: 'ann', tenant: 'acme' }) });
+      const opened = await open({ authorize: () => ({ user: 'ann', tenant: 'acme', mayDecide: () => true }) });
       const { client } = opened;
       await client.tenants.create({ name: 'acme', budget: { tokens: 1 }, per: 'month' });
       const page = opened.tab();

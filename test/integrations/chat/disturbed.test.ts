@@ -23,7 +23,7 @@ it('shows the stored conversation and repeats no tool, whatever users and operat
       .start(client);
   let running = await start();
   const place: Shop = {
-    handler: chatHandler('support', { client, authorize: () => ({ user: 'ann' }) }),
+    handler: chatHandler('support', { client, authorize: () => ({ user: 'ann', mayDecide: () => true }) }),
     effects: () => effects,
     async kill() {
       for (const context of attempts.splice(0)) interrupt(context);

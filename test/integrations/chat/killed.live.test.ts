@@ -37,7 +37,7 @@ async function check(settings: Settings): Promise<void> {
     await once(child, 'message');
   }
   const shop: Shop = {
-    handler: chatHandler('support', { client: w.client, authorize: () => ({ user: 'ann' }) }),
+    handler: chatHandler('support', { client: w.client, authorize: () => ({ user: 'ann', mayDecide: () => true }) }),
     effects: () =>
       readFileSync(log, 'utf8')
         .split('\n')

@@ -10,7 +10,7 @@ async function open(offers: Offer[]) {
   const { client } = world;
   const start = (offered: Offer[]) => agent('desk', offered, { concurrency: 1 }).start(client);
   let running = await start(offers);
-  const handler = chatHandler('desk', { client, authorize: () => ({ user: 'ann' }) });
+  const handler = chatHandler('desk', { client, authorize: () => ({ user: 'ann', mayDecide: () => true }) });
   return {
     world,
     handler,

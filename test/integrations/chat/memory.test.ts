@@ -49,7 +49,10 @@ async function checkRequests(client: Client, id: string, requests: readonly Requ
   });
   const running = await agent.start(client);
   const received: string[] = [];
-  const handler = recording(chatHandler('travel', { client, authorize: () => ({ user: 'ann' }) }), received);
+  const handler = recording(
+    chatHandler('travel', { client, authorize: () => ({ user: 'ann', mayDecide: () => true }) }),
+    received,
+  );
   const tabs = [0, 1].map(() => {
     const tab = openTab(handler, {
       id,

@@ -31,6 +31,7 @@ import { fromGitHub, GITHUB, useSecrets } from '../../modules/automation/trigger
 import { Documented, type Given } from '../../support/documented.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
+import { postgresUrl } from '../../support/postgres.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { type Settings, type World, world } from '../../support/world.js';
 
@@ -1687,6 +1688,23 @@ describe('every error', () => {
     await call('cancelTask', { path: { task_id: body.id } });
     await call('cancelRun', { path: { run_id: run.id } });
   });
+});
+
+it('a decision that could mean several questions', async () => {
+  const asks = workflow('asks', (_, flow) => Promise.all([flow.approval('first'), flow.approval('second')]));
+  await fleet.join('asker', [asks]);
+  const { id } = await fleet.client.submit(asks, {});
+  await fleet.until('task.suspended', { task: id });
+  expect((await call('approveTask', { path: { task_id: id }, body: {} })).body.code).toBe('APPROVAL_AMBIGUOUS');
+});
+
+it('a checkpoint after PostgreSQL has lost the previous one', async () => {
+  const { url, client } = await another({ MUSTER_POSTGRES_URL: await postgresUrl() });
+  const body = { thread: 'lagging', namespace: '', id: '1', checkpoint: { text: 'spun', uses: [] } };
+  await document.call(url, 'saveCheckpoint', { body });
+  const { query, schema } = client.instance.ports.postgres!;
+  await query(`DELETE FROM ${schema}.graph_checkpoints`);
+  expect((await document.call(url, 'saveCheckpoint', { body })).body.code).toBe('COMMITS_LOST');
 });
 
 it('called every operation successfully, and saw every error code', () => {

@@ -53,7 +53,10 @@ describeInBrowser('conversations on the dashboard', () => {
 
   /** Resolves when the turn has ended. An earlier `id` edits that message. */
   async function say(user: string, tenant: string, text: string, { id = randomUUID() as string, kind = 'new' } = {}) {
-    const handler = chatHandler(support, { client: fleet.client, authorize: () => ({ user, tenant }) });
+    const handler = chatHandler(support, {
+      client: fleet.client,
+      authorize: () => ({ user, tenant, mayDecide: () => true }),
+    });
     const message = { id, role: 'user', parts: [{ type: 'text', text }] };
     const body = JSON.stringify({ id: 'help', action: 'send', request: randomUUID(), kind, message });
     const headers = { 'content-type': 'application/json' };

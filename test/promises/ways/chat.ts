@@ -27,7 +27,10 @@ export const conversation: Way = {
 
   // Both customers have the same user name and conversation ids.
   open(client, { customer, name: id, text, budget }) {
-    const route = chatHandler('desk', { client, authorize: () => ({ user: 'ann', tenant: customer, budget }) });
+    const route = chatHandler('desk', {
+      client,
+      authorize: () => ({ user: 'ann', tenant: customer, budget, mayDecide: () => true }),
+    });
     async function request(command?: object): Promise<Response> {
       const headers = { 'content-type': 'application/json' };
       const init = command && { method: 'POST', headers, body: JSON.stringify({ id, ...command }) };

@@ -11,7 +11,7 @@ import type { Stage } from './stage.js';
 const CHAT = 'browser-chat';
 
 const tabOf = ({ client, scenario }: Stage) =>
-  openTab(chatHandler(CHAT, { client, authorize: () => ({ user: 'ann', data: scenario }) }));
+  openTab(chatHandler(CHAT, { client, authorize: () => ({ user: 'ann', data: scenario, mayDecide: () => true }) }));
 
 export const browserTool: Scenario = {
   name: 'a chat that waits for a tool of the browser',

@@ -50,7 +50,7 @@ export const chatOffer = (scriptOf: (scenario: string) => Script): Offer =>
 
 /** All scenarios use the same conversation id, each as its own user. */
 const routeOf = ({ client, scenario }: Stage, tenant = 'shop') =>
-  chatHandler('chat', { client, authorize: () => ({ user: scenario, tenant, data: scenario }) });
+  chatHandler('chat', { client, authorize: () => ({ user: scenario, tenant, data: scenario, mayDecide: () => true }) });
 
 const inTab =
   <S extends Stage>(visit: (s: S, tab: Tab) => Promise<unknown>) =>

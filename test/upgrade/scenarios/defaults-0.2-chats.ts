@@ -40,7 +40,7 @@ const offers: Scenario['offers'] = (scriptOf) => [
 ];
 
 const routeOf = ({ client, scenario }: Stage) =>
-  chatHandler(CHAT, { client, authorize: () => ({ user: scenario, data: scenario }) });
+  chatHandler(CHAT, { client, authorize: () => ({ user: scenario, data: scenario, mayDecide: () => true }) });
 
 const untilClosed = (s: Stage) =>
   eventually(

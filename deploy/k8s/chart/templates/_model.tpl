@@ -196,9 +196,9 @@ per release, the current one first.
     {{- end }}
     {{- $_ := set $workload "login" $login }}
     {{- $logins = append $logins $login }}
-    {{- $agents = append $agents (merge (dict "id" $id "pool" true "capabilities" $workload.capabilities) (pick . "events" "subscriptions" "schedules")) }}
-  {{- else if or .events .subscriptions .schedules }}
-    {{- fail (printf "The HTTP pool '%s' has no login at the servers: its API key decides what it may do. Remove its events, subscriptions and schedules." .name) }}
+    {{- $agents = append $agents (merge (dict "id" $id "pool" true "capabilities" $workload.capabilities) (pick . "approvals" "events" "subscriptions" "schedules")) }}
+  {{- else if or .approvals .events .subscriptions .schedules }}
+    {{- fail (printf "The HTTP pool '%s' has no login at the servers: its API key decides what it may do. Remove its approvals, events, subscriptions and schedules." .name) }}
   {{- end }}
   {{- if .autoscaling }}
     {{- range concat .capabilities (.autoscaling.capabilities | default list) }}
@@ -215,7 +215,7 @@ per release, the current one first.
   {{- $login := dict "user" (printf "%s.%s" $model.prefix .name) }}
   {{- include "muster.model.password" (dict "root" $ "into" $login "given" .login "key" (include "muster.variable" (print "muster." .name))) }}
   {{- $publishers = append $publishers $login }}
-  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (pick . "events" "subscriptions" "schedules" "replies") (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
+  {{- $users = append $users (merge (dict "name" .name "role" "publisher" "instances" (.instances | default (list .name))) (pick . "approvals" "events" "subscriptions" "schedules" "replies") (.sdk | default false | ternary (dict "postgres" true) (dict "redis" false))) }}
 {{- end }}
 {{- $_ := set $model "image" $image }}
 {{- $_ := set $model "manager" $manager }}

@@ -13,7 +13,11 @@ const PROTECTED = {
   notifications: 'notification rules',
   autonomy: 'the autonomy settings',
   schedules: 'schedules',
+  approvals: 'approvals',
 } as const;
+
+/** No such key is stored. A Redis user may decide approvals if it may read the key. */
+export const approvalsGrant = (prefix: string): string => `${prefix}:grant:approvals`;
 
 export type Protected = keyof typeof PROTECTED;
 export type Resource = Protected | { readonly schedule: string };

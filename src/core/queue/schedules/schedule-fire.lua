@@ -35,14 +35,8 @@
 local name, revision, kind, decided_on, moment, next_at, skipped, overlap, busy = unpack(ARGV, 4, 12)
 local terms, watermark, id = unpack(ARGV, 13, 15)
 local key = KEY.schedule(name)
-local schedule = HMGET(
-  key,
-  SCHEDULE.revision,
-  SCHEDULE.paused,
-  SCHEDULE.next_at,
-  SCHEDULE.last_task,
-  SCHEDULE.earlier_tasks
-)
+local schedule =
+  HMGET(key, SCHEDULE.revision, SCHEDULE.paused, SCHEDULE.next_at, SCHEDULE.last_task, SCHEDULE.earlier_tasks)
 if schedule.revision ~= revision then return { 'stale' } end
 local held = held_of(key)
 if kind ~= 'by_hand' then

@@ -44,6 +44,8 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
    * agent offers the capability (docs/guides/limits.md).
    */
   readonly limits?: readonly NamedLimit[];
+  /** Lets the handler approve and refuse, and raise budgets. Default: false, since those decisions are for people. */
+  readonly mayDecide?: boolean;
   /** A label of its tasks, such as 'language'. Learned routing compares agents separately for each value. */
   readonly routeBy?: string;
 }

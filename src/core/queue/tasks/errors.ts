@@ -57,6 +57,13 @@ export const Interrupted = defineError(
     `${what} was interrupted, and has max_attempts: 1, so it did not run again. Check whether it took effect, and if not, run 'muster dlq replay ${task}'.`,
 );
 
+export const ApprovalAmbiguous = defineError(
+  'APPROVAL_AMBIGUOUS',
+  { status: 409, retryable: false },
+  (id: string, open: string) =>
+    `Task '${id}' has asked more than one question, so the decision must name its key. Nothing was decided. It waits for ${open}. Next: pass the key, as in 'muster task approve ${id} --key KEY'.`,
+);
+
 export const BacklogFull = defineError(
   'BACKLOG_FULL',
   { status: 429, retryable: true },

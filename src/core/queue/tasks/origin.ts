@@ -34,6 +34,8 @@ export interface Origin {
   readonly isAgent?: boolean;
   /** The scope of an HTTP caller, which restricts what it may submit. */
   readonly scope?: Scope | undefined;
+  /** See approvals/deciders.ts. Unset: that depends on the running work. */
+  readonly mayDecide?: boolean;
   /** It is the origin of a request's handler, whose tenant applies even if it has none. */
   readonly isResponder?: boolean;
   /** The task whose handler makes the call. */

@@ -440,6 +440,8 @@ export type Verdict =
       readonly reads?: readonly string[];
       /** The task keeps its `locks` until it finishes: while suspended, and across retries and lost agents. */
       readonly keepsLocks?: boolean;
+      /** The attempt has requested the approvals among the targets. If the store has lost one, the task resumes. */
+      readonly hasRequested?: true;
       /** The holder keeps the code in memory, and gets the first chance to resume it. See TaskStore.resumeCached. */
       readonly cached?: true;
       /** With `cached` and `any`, after resumeCached(): `for` has only the targets that are new since then. */
@@ -848,7 +850,9 @@ export interface ApprovalAnswer {
 export interface ApprovalAnswered {
   /** The handler's approvals that were answered, each with its stored JSON. */
   readonly answers?: readonly { readonly key: string; readonly text: string }[];
-  readonly outcome: 'approved' | 'refused' | 'not_waiting' | 'unknown';
+  /** For 'ambiguous': the approvals that the decision could mean. */
+  readonly open?: readonly { readonly key: string; readonly question?: string | undefined }[];
+  readonly outcome: 'approved' | 'refused' | 'ambiguous' | 'not_waiting' | 'unknown';
   readonly ready: readonly ReadyTask[];
   /** The task's capability, or '' if the task is unknown. */
   readonly capability: string;

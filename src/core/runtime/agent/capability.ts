@@ -38,6 +38,7 @@ export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>
   expose: true,
   untrusted: true,
   limits: true,
+  mayDecide: true,
   routeBy: true,
 };
 
@@ -63,6 +64,8 @@ export interface Offer {
   readonly breaker?: false | BreakerLimits;
   /** The schema of the chunks that the handler emits. */
   readonly chunk?: z.ZodType | undefined;
+  /** Whether the handler may decide approvals. */
+  readonly mayDecide?: boolean;
   /** @internal Whether the input matches its schema. */
   readonly accepts?: (input: unknown) => boolean;
   /**
@@ -139,6 +142,7 @@ function offer(
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,
     chunk: options.chunk,
+    mayDecide: options.mayDecide === true,
     accepts(value) {
       try {
         return input?.safeParse(withDates === undefined ? value : withDates(value)).success ?? true;

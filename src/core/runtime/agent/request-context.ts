@@ -52,6 +52,10 @@ class RequestWork implements RunningWork {
     return this.#context.untrusted;
   }
 
+  get mayDecide(): boolean {
+    return this.#context.mayDecide;
+  }
+
   get context(): RequestContext {
     return this.#context;
   }
@@ -120,6 +124,10 @@ export class RequestContext implements Context {
     this.#deadline = deps.clock.now() + timeoutMs;
     this.#traceparent = currentTraceparent() ?? (typeof given === 'string' ? given : undefined);
     this.#traceExtras = extrasIn(message.headers);
+  }
+
+  get mayDecide(): boolean {
+    return this.#offer.mayDecide === true;
   }
 
   /** The span that serves the request. Without an SDK: the caller's span, or else a new trace for the handler's calls. */

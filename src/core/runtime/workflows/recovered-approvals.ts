@@ -2,6 +2,7 @@
 // again. Until then, decisions are written directly to the history.
 
 import type { CoreInstance } from '../../instance.js';
+import { approvalAmbiguous } from '../../queue/tasks/approvals/command.js';
 import type { StoredAnswer } from '../../queue/tasks/rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
@@ -23,8 +24,17 @@ export async function answerInHistory(instance: CoreInstance, id: string, how: A
   if ((history.firstOwner ?? history.owner ?? seen.submittedAt) === seen.submittedAt) return false;
   const progress = await readProgress(ports.workflows, history);
   let isAnswered = false;
-  for (const wait of progress.waits.values()) {
-    if (wait.for !== 'approval' || hasAnswer(progress, wait) || !isMeant(wait, how)) continue;
+  const meant = [...progress.waits.values()].filter(
+    (wait) => wait.for === 'approval' && !hasAnswer(progress, wait) && isMeant(wait, how),
+  );
+  // Redis no longer knows what the task has asked before.
+  const hasAskedBefore = history.isApproved === true || progress.messages.answers.size > 0;
+  if (meant.length > 1 || (meant.length === 1 && (how.key ?? how.question) === undefined && hasAskedBefore))
+    throw approvalAmbiguous(
+      id,
+      meant.map(({ target, asked }) => ({ key: target!, question: questionOf(asked) })),
+    );
+  for (const wait of meant) {
     const key = wait.target!;
     const task = await ports.tasks.observe({ id, keys: [`${APPROVAL}:${key}`, `${REFUSAL}:${key}`] });
     if (task.outcome !== 'seen' || task.values.some((value) => value !== undefined)) continue;

@@ -23,7 +23,7 @@ export interface ChatAccess extends Pick<SubmitOptions, 'tenant' | 'labels' | 'b
   readonly owner?: string;
   /** JSON for the agent's code in this turn. */
   readonly data?: unknown;
-  /** Whether this user may approve or refuse a tool call. Default: all of the conversation's. */
+  /** Whether this user may approve or refuse a tool call. Default: no, so an operator decides. */
   readonly mayDecide?: (approval: ChatApproval) => boolean | Promise<boolean>;
 }
 

@@ -17,11 +17,13 @@ async function approvalsOf({ deps, conversation }: Visit, turn: Turn): Promise<C
 }
 
 const mayDecide = async ({ access }: Visit, approval: ChatApproval): Promise<boolean> =>
-  access.mayDecide === undefined || (await access.mayDecide(approval)) === true;
+  (await access.mayDecide?.(approval)) === true;
 
 /** Repeating a decision succeeds. Rejects with FORBIDDEN or APPROVAL_CLOSED. */
 export async function decide(visit: Visit, { task, key, approved, reason }: Omit<Deciding, 'id' | 'action'>) {
-  const { client, deps, conversation, access } = visit;
+  const { deps, conversation, access } = visit;
+  // The route's `mayDecide` is the grant.
+  const client = visit.client.onBehalfOf({ traceparent: '', mayDecide: true });
   const { conversations, clock } = deps;
   const find = async (): Promise<ChatApproval | undefined> => {
     const [running] = await conversations.openTurns(conversation.id);

@@ -33,3 +33,35 @@ const resultsReadIn = (value: unknown): (readonly string[])[] =>
     .flatMap((text) => parseExpression(text)?.paths ?? [])
     .filter(([first]) => first === 'steps')
     .map((path) => path.slice(1));
+
+const isRefusal = ({ approval, vote }: PatternStep, result: unknown): boolean =>
+  approval === undefined
+    ? vote !== undefined && result !== null && Object(result).decision !== 'approved'
+    : result === false;
+
+/** Whether a step is a refused approval or vote, or a loop whose last round had one. */
+function hasRefusal(step: PatternStep, result: unknown): boolean {
+  const inner = Object.entries(step.repeat?.steps ?? {});
+  return isRefusal(step, result) || inner.some(([name, one]) => isRefusal(one, Object(result)[name] ?? null));
+}
+
+const hasEffect = (step: PatternStep): boolean =>
+  isDecision(step) || [step.task, step.session, step.repeat].some((kind) => kind !== undefined);
+
+/**
+ * The refusal that stops a step: one among its dependencies that its `when` does not test, directly or through steps
+ * that only compute a value. `results`: those of its dependencies.
+ */
+export function untestedRefusal(
+  step: PatternStep,
+  steps: Steps,
+  results: Readonly<Record<string, unknown>>,
+): string | undefined {
+  if (!hasEffect(step)) return undefined;
+  const namesIn = (value: unknown): string[] => resultsReadIn(value).map(([name]) => name!);
+  const tested = new Set(namesIn(step.when));
+  for (const name of tested)
+    if (Object.hasOwn(steps, name) && !hasEffect(steps[name]!))
+      for (const read of namesIn(steps[name])) tested.add(read);
+  return Object.keys(results).find((name) => !tested.has(name) && hasRefusal(steps[name]!, results[name]));
+}

@@ -11,7 +11,7 @@ import type { Flow, TaskOfAll } from '../../../core/runtime/agent/workflow/flow.
 import { workflow } from '../../../core/runtime/agent/workflow/workflow.js';
 import { checkPattern, readPattern } from './check.js';
 import type { Pattern, PatternStep } from './contract.js';
-import { unreadDecisions } from './decisions.js';
+import { unreadDecisions, untestedRefusal } from './decisions.js';
 import { GateClosed } from './errors.js';
 import { merge } from './merge.js';
 import { ancestors, dependenciesOf, type Steps } from './order.js';
@@ -27,21 +27,25 @@ const runPattern = capability(RUN_PATTERN, {
 /** Finishes the runs that began under version 1, whose check accepted more patterns and whose decisions differ. */
 const version1 = workflow(runPattern, ({ pattern: given, input }, flow) => {
   const pattern = readPattern(given);
-  return new PatternRun(flow, VERSION_1_TRUTH, new Set()).run(pattern, checkedInput(pattern, input));
+  return new PatternRun(flow, VERSION_1_TRUTH, new Set(), () => undefined).run(pattern, checkedInput(pattern, input));
 });
+
+const runChecked = ({ pattern: given, input }: { pattern: unknown; input?: unknown }, flow: Flow, stops: Stops) => {
+  const pattern = checkPattern(given, { input });
+  return new PatternRun(flow, TRUTH, unreadDecisions(pattern), stops).run(pattern, checkedInput(pattern, input));
+};
+
+/** Finishes the runs that began under version 2, in which any template that read a refusal let all steps continue. */
+const version2 = workflow(runPattern, (given, flow) => runChecked(given, flow, () => undefined), { version: '2' });
 
 /**
  * A change that rejects more patterns or alters a decision needs a new version, since a run repeats both when it
  * resumes.
  */
-export const runPatterns = workflow(
-  runPattern,
-  ({ pattern: given, input }, flow) => {
-    const pattern = checkPattern(given, { input });
-    return new PatternRun(flow, TRUTH, unreadDecisions(pattern)).run(pattern, checkedInput(pattern, input));
-  },
-  { version: '2', previous: [version1] },
-);
+export const runPatterns = workflow(runPattern, (given, flow) => runChecked(given, flow, untestedRefusal), {
+  version: '3',
+  previous: [version1, version2],
+});
 
 /** Applies the schema's defaults to the input, and validates it. Throws INVALID_INPUT. */
 export function checkedInput({ pattern, input: parameters }: Pattern, given: unknown): unknown {
@@ -64,6 +68,7 @@ function listOf(step: string, field: string, value: unknown): readonly unknown[]
   throw InvalidInput(`Step '${step}'`, `'${field}' must be a list, but is ${shown(value)}`);
 }
 
+type Stops = typeof untestedRefusal;
 type Results = Readonly<Record<string, unknown>>;
 
 class PatternRun {
@@ -71,11 +76,13 @@ class PatternRun {
   readonly #truth: Truth;
   /** The approvals and votes that stop the pattern unless they approve. */
   readonly #required: ReadonlySet<PatternStep>;
+  readonly #stops: Stops;
 
-  constructor(flow: Flow, truth: Truth, required: ReadonlySet<PatternStep>) {
+  constructor(flow: Flow, truth: Truth, required: ReadonlySet<PatternStep>, stops: Stops) {
     this.#flow = flow;
     this.#truth = truth;
     this.#required = required;
+    this.#stops = stops;
   }
 
   async run({ steps, output }: Pattern, input: unknown): Promise<unknown> {
@@ -103,8 +110,11 @@ class PatternRun {
       if (known !== undefined) return known;
       const one = Promise.all(after.get(name)!.map(begin)).then(async () => {
         const step = steps[name]!;
-        const scope = withResults(outer, resultsOf(ancestors(name, after)));
+        const earlier = resultsOf(ancestors(name, after));
+        const scope = withResults(outer, earlier);
         const isWanted = step.when === undefined || holds(step.when, scope, this.#truth);
+        const refusal = isWanted ? this.#stops(step, steps, earlier) : undefined;
+        if (refusal !== undefined) throw GateClosed(`${prefix}${name}`, [`approval by '${refusal}'`]);
         results.set(name, isWanted ? await this.#runStep(`${prefix}${name}`, step, scope) : null);
       });
       ended.set(name, one);

@@ -77,7 +77,7 @@ const whenWebhook = z.strictObject({
   match,
   same_body: z.enum(['start', 'duplicate']).optional().meta({
     description:
-      'For GitHub, which does not sign the id: what a known body with a new delivery id does. Default: it starts work only if it is a dispatch or a request to run a check.',
+      'For GitHub, which does not sign the id: what a known body with a new delivery id does. Default: duplicate, so that a captured delivery starts nothing.',
   }),
 });
 export type WebhookCondition = z.output<typeof whenWebhook>;
@@ -252,7 +252,6 @@ export const storedDelivery = z.object({
   partial: z.array(z.array(z.string())).optional(),
   receipts: z.object({
     keys: z.tuple([z.string()], z.string()),
-    unless: z.array(z.string()).optional(),
     keepMs: z.int().min(1),
     content: z.string().optional(),
   }),

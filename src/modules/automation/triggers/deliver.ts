@@ -178,7 +178,7 @@ async function findReceipts(
   given: Receipts,
 ): Promise<{ readonly receipts: Receipts; readonly task: string | undefined }> {
   for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
-    const task = await ports.triggers.receipt(spec.name, [...receipts.keys, ...(receipts.unless ?? [])]);
+    const task = await ports.triggers.receipt(spec.name, receipts.keys);
     if (task === undefined) return { receipts, task };
     const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;
     const hasFailed = found?.status === 'dead' || found?.status === 'cancelled';
@@ -187,9 +187,9 @@ async function findReceipts(
   }
 }
 
-export function within({ keys: [first, ...rest], unless, ...others }: Receipts, scope: string): Receipts {
+export function within({ keys: [first, ...rest], ...others }: Receipts, scope: string): Receipts {
   const scoped = (key: string): string => digestOf([scope, key]);
-  return { ...others, keys: [scoped(first), ...rest.map(scoped)], unless: unless?.map(scoped) };
+  return { ...others, keys: [scoped(first), ...rest.map(scoped)] };
 }
 
 /** Counts the delivery towards the rate limit. undefined: it is admitted. */

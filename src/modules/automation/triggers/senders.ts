@@ -164,12 +164,6 @@ export function jsonIn(body: Buffer): ReadText {
 export const challengeOf = (when: WebhookCondition, { type, event }: Arrival): string | undefined =>
   when.webhook === 'slack' && type === 'url_verification' ? stringAt(event, 'challenge') : undefined;
 
-/** A person or program asks for these events, and asking twice yields the same body. */
-const isRequest = ({ type, event }: Arrival): boolean =>
-  type === 'repository_dispatch' ||
-  type === 'workflow_dispatch' ||
-  ['rerequested', 'requested_action'].includes(stringAt(event, 'action') ?? '');
-
 /**
  * A delivery is identified by its id. GitHub does not sign the id, so there the body protects against replays. `nonce`
  * stands for a missing id.
@@ -183,7 +177,5 @@ export function receiptsOf(when: WebhookCondition, arrival: Arrival, bodyDigest:
   if (when.webhook !== 'github') return { keys: [ofId], keepMs: 7 * DAY_MS, content };
   const keepMs = 30 * DAY_MS;
   if (when.same_body === 'start') return { keys: [ofId], keepMs, content };
-  // The type is not signed either, so a body that started work under another type remains a duplicate.
-  if (when.same_body === undefined && isRequest(arrival)) return { keys: [ofId], unless: [ofBody], keepMs, content };
   return { keys: [ofBody, ofId], keepMs, content };
 }

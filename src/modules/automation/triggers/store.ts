@@ -30,8 +30,6 @@ export interface StoredTrigger<Spec extends CheckedTrigger = CheckedTrigger> {
 /** What identifies a delivery. One with any of the same keys is a duplicate for `keepMs`. */
 export interface Receipts {
   readonly keys: readonly [string, ...string[]];
-  /** Keys that also make it a duplicate, but that it does not store. */
-  readonly unless?: readonly string[] | undefined;
   readonly keepMs: number;
   /** A digest of the body. Set if the last of `keys` is an id that the sender chose, and may have used for another body. */
   readonly content?: string | undefined;

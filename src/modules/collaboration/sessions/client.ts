@@ -14,10 +14,10 @@ import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { type Decider, type Decision, recordable } from '../../../core/queue/journal/decisions.js';
+import { requireDecider } from '../../../core/queue/tasks/approvals/deciders.js';
 import { decisionAbout } from '../../../core/queue/tasks/approvals/decision.js';
 import { type Owned, requireOwn, storedName } from '../../../core/queue/tasks/tenant-names.js';
 import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
-import { requireTrusted } from '../../../core/queue/tasks/untrusted/operator-actions.js';
 import type {
   Action,
   ActionType,
@@ -54,7 +54,7 @@ export interface SessionOptions {
   readonly context?: Readonly<SessionContext>;
   /** The aspect that the caller is investigating. */
   readonly focus?: string;
-  /** The action types that need approval. Default: ['modify']. An agent can add types, but cannot omit 'modify'. */
+  /** The action types that need approval. Default: all but 'query'. An agent can add that, but omit none. */
   readonly requireApproval?: readonly ActionType[];
   /** The tenant that it belongs to, for a caller without one, such as a web server. Default: the caller's. */
   readonly tenant?: string;
@@ -214,7 +214,7 @@ export class Sessions {
     const types = validate(contract.policy, given, 'The types that need approval');
     const isPerson = !this.#participant.isAgent && this.#callerContext.mark === undefined;
     if (!isPerson && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
-      throw Forbidden("A session in which 'modify' needs no approval", 'an agent cannot start one');
+      throw Forbidden("A session in which an action other than 'query' needs no approval", 'an agent cannot start one');
     return contract.ACTION_TYPES.filter((type) => types.includes(type));
   }
 
@@ -437,13 +437,13 @@ export class Session {
    * agent or task proposed it.
    */
   async approve(action: string, entry: JournalOptions & { readonly note?: string | undefined } = {}): Promise<Action> {
-    requireTrusted(this.#callerContext.mark, 'session.approve');
+    await requireDecider(this.#instance.ports, this.#callerContext, 'session.approve');
     return this.#decide(action, 'approved', entry.note, entry);
   }
 
   /** Rejects a proposed action. It must not be carried out, and every later action on its target needs approval. */
   async reject(action: string, reason: string, entry: JournalOptions = {}): Promise<Action> {
-    requireTrusted(this.#callerContext.mark, 'session.reject');
+    await requireDecider(this.#instance.ports, this.#callerContext, 'session.reject');
     return this.#decide(action, 'rejected', validate(contract.reason, reason, 'The reason'), entry);
   }
 

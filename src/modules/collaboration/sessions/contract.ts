@@ -107,7 +107,7 @@ export type Finding = z.infer<typeof finding>;
 export const ACTION_TYPES = ['query', 'modify', 'notify', 'escalate'] as const;
 export type ActionType = (typeof ACTION_TYPES)[number];
 /** The types of actions that need approval, unless the session has its own policy. propose.lua has the same default. */
-export const DEFAULT_POLICY: readonly ActionType[] = ['modify'];
+export const DEFAULT_POLICY: readonly ActionType[] = ['modify', 'notify', 'escalate'];
 export const policy = z.array(z.enum(ACTION_TYPES)).max(ACTION_TYPES.length).meta({
   description:
     'The types of actions that need approval. Default: `modify`. An agent can add types, but cannot leave `modify` out.',

@@ -48,7 +48,7 @@ export const SESSION = defineHash('SESSION', {
   version: number('v', 'version of the context'),
   update: text('u', 'id of the last update, to deduplicate a resent command'),
   digest: text('d', 'digest of the start options, to recognize a repeated start'),
-  policy: json('p', 'the types of actions that need approval; not set: modify'),
+  policy: json('p', 'the types of actions that need approval; not set: all but query'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work has written to it'),
   started_by: text('sb', 'who started it'),
   started_at: time('sa', 'ms since 1970'),

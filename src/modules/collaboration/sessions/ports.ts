@@ -4,10 +4,11 @@ import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { Journal } from '../../../core/queue/journal/store.js';
+import type { WithPermissions } from '../../../core/queue/permissions/permissions.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { SessionStore } from './store.js';
 
-export interface SessionStores {
+export interface SessionStores extends WithPermissions {
   readonly sessions: SessionStore;
   readonly tasks: TaskStore;
   readonly journal: Journal;

@@ -25,7 +25,7 @@ local function remember(number)
   end
 end
 
-local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify"]'
+local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify","notify","escalate"]'
 local needs_approval = asks == '1'
   or ask_again == '1'
   or string.find(policy, '"' .. type .. '"', 1, true) ~= nil

@@ -1,9 +1,11 @@
 // Each user's Redis ACL rules: the commands of Muster's scripts and stores, on the keys that the role needs. A script
 // runs with its caller's permissions. SECURITY.md describes the harm that an agent can still do within these rules.
+
 import { createHash } from 'node:crypto';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import { OVER_HTTP } from '../../../base/instances.js';
 import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
+import { approvalsGrant } from '../../../core/queue/permissions/permissions.js';
 import { suffixedPattern } from '../../../core/queue/tasks/tenant-names.js';
 import { agentsUser, userName } from './broker-users.js';
 import type { Grants, Roster, RosterAgent } from './roster.js';
@@ -168,7 +170,7 @@ export function redisUsers(prefix: string, { agents, users }: Roster, inCluster 
       .filter(({ kind }) => kind === 'full')
       .map((one) => ({
         name: agentsUser(prefix, one),
-        rules: everywhere((keys) => [...agent(keys, one), ...scheduleRules(keys, one)]),
+        rules: everywhere((keys) => [...agent(keys, one), ...grantedRules(keys, one)]),
       })),
     // Without access, the user still exists, so that applying the roster revokes what it had before.
     ...users.map((user) => ({
@@ -176,7 +178,7 @@ export function redisUsers(prefix: string, { agents, users }: Roster, inCluster 
       rules:
         user.redis === false
           ? allowed([])
-          : everywhere((keys) => [...ROLES[user.role](keys), ...scheduleRules(keys, user)]),
+          : everywhere((keys) => [...ROLES[user.role](keys), ...grantedRules(keys, user)]),
     })),
   ];
 }
@@ -214,6 +216,11 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
     `(~${held} +srem +scard +smembers +exists)`,
   ];
 }
+
+const grantedRules = (prefix: string, grants: Grants): string[] => [
+  ...(grants.approvals === true ? [`%R~${approvalsGrant(prefix)}`] : []),
+  ...scheduleRules(prefix, grants),
+];
 
 /** The granted schedules, also under the names that tenants get, and the index that all schedules share. */
 function scheduleRules(prefix: string, { schedules = [] }: Grants): string[] {

@@ -22,6 +22,8 @@ const nameOrPrefix = z.string().refine((entry) => NAME_PATTERN.test(isPrefix(ent
 
 /** What an application may manage without an operator's login. */
 const grants = {
+  /** Outside handlers, it may approve and refuse, and raise budgets. */
+  approvals: z.boolean().optional(),
   /** It may subscribe to events, which show the work of all tenants. `subscriptions` includes this. */
   events: z.boolean().optional(),
   /** The durable subscriptions that it may declare and read. */
@@ -132,11 +134,11 @@ export function readRoster(document: unknown): Roster {
   return { agents, users };
 }
 
-function refuseGrants(login: string, { subscriptions = [], schedules = [] }: Grants): void {
-  if (subscriptions.length + schedules.length > 0)
+function refuseGrants(login: string, { approvals, subscriptions = [], schedules = [] }: Grants): void {
+  if (approvals === true || subscriptions.length + schedules.length > 0)
     throw InvalidInput(
       'The roster',
-      `'subscriptions' and 'schedules' are only for agents and publishers that use Redis; remove them from '${login}'`,
+      `'approvals', 'subscriptions' and 'schedules' are only for agents and publishers that use Redis; remove them from '${login}'`,
     );
 }
 

@@ -11,7 +11,7 @@ import { DecisionNotSaved, TaskNotFound } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { ApprovalAnswer } from '../store-types.js';
 import { UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
-import { approveCommand } from './command.js';
+import { approvalAmbiguous, approveCommand } from './command.js';
 import { checkApprovalData } from './data.js';
 import { decisionAbout } from './decision.js';
 
@@ -97,6 +97,7 @@ export class TaskApprovals {
     }
     const { outcome, ready, capability, answers } = answered;
     if (outcome === 'unknown') throw TaskNotFound(id);
+    if (outcome === 'ambiguous') throw approvalAmbiguous(id, answered.open!);
     this.#commands.release(ready);
     if (outcome === 'not_waiting' && how.isByAgent === true) await this.#checkMayDecide(id, capability, how.key);
     if (outcome === 'not_waiting' && !(await backup?.answer(id, capability, how))) return false;

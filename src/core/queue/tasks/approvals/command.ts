@@ -1,9 +1,12 @@
 // Builds every suggested command that answers an approval.
 //
-// Invariant: the command names its key. Without one, it would answer all pending approvals of the task, including those
-// that were not shown, or that the task requests later.
+// Invariant: the command names its key. Without one, it would be refused once the task has asked another question.
+import type { MusterError } from '../../../../base/errors/muster-error.js';
 import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
+import { list, shorten } from '../../../../base/wording.js';
+import { ApprovalAmbiguous } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
+import type { ApprovalAnswered } from '../store-types.js';
 import type { DataTerms } from './contract.js';
 
 const MAX_FIELDS = 10;
@@ -23,6 +26,11 @@ export function answerCommand(
 }
 
 export const approveCommand = (approval: Answerable): string => answerCommand('approve', approval);
+
+export function approvalAmbiguous(id: string, open: NonNullable<ApprovalAnswered['open']>): MusterError {
+  const named = open.map(({ key, question }) => `'${key}'${question ? ` (${shorten(question)})` : ''}`);
+  return ApprovalAmbiguous(id, list(named), { details: { keys: open.map(({ key }) => key) } });
+}
 
 /** Such as '{"usd":NUMBER}'. It is not JSON, so the command fails until the approver has filled in every value. */
 function templateOf(schema: unknown): string {

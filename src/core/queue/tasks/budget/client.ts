@@ -1,9 +1,11 @@
 // client.budgets: reads and raises the budget of a tree.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId, taskId } from '../../../../base/names.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
+import type { CallerContext } from '../../../context/caller-context.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { CoreStores } from '../../../stores.js';
 import { endAbandoned } from '../../budgets/abandoned.js';
@@ -11,6 +13,7 @@ import { type Amounts, amounts, type Budget, type RaisedBudget } from '../../bud
 import { toStoredBudget } from '../../budgets/fields.js';
 import { approvalKeyOf, budgetTarget, toBudget } from '../../budgets/rules.js';
 import { NO_BUDGET } from '../../budgets/store.js';
+import { requireDecider } from '../approvals/deciders.js';
 import { decisionAbout } from '../approvals/decision.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
@@ -38,10 +41,12 @@ const idOf = (member: Member): string => validate(taskId, typeof member === 'obj
 export class Budgets {
   readonly #instance: CoreInstance;
   readonly #identity: string;
+  readonly #caller: CallerContext;
 
-  constructor(instance: CoreInstance, identity: string) {
+  constructor(instance: CoreInstance, identity: string, caller: CallerContext) {
     this.#instance = instance;
     this.#identity = identity;
+    this.#caller = caller;
   }
 
   /** The budget of the tree that a task or run belongs to. Rejects with TASK_NOT_FOUND. */
@@ -55,6 +60,7 @@ export class Budgets {
    * INVALID_INPUT for an amount below the current limit, or a unit that the budget does not limit.
    */
   async raise(member: Member, limits: Amounts, options: RaiseOptions = {}): Promise<RaisedBudget> {
+    await requireDecider(this.#instance.ports, this.#caller, 'budgets.raise');
     checkOptions('budgets.raise', options, { replay: true, by: true, byLabel: true });
     const { ports, emitter, taskCommands } = this.#instance;
     const { by = this.#identity, byLabel, replay = false } = options;

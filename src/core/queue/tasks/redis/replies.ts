@@ -297,6 +297,10 @@ function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
 export function approvalAnswered(reply: Reply): ApprovalAnswered {
   const [outcome, ready, capability, pairs] = reply as [ApprovalAnswered['outcome'], Reply, string, string[]];
   const answers = pairs.flatMap((key, i) => (i % 2 === 0 ? [{ key, text: pairs[i + 1]! }] : []));
+  if (outcome === 'ambiguous') {
+    const open = answers.map(({ key, text }) => ({ key, question: JSON.parse(text) ?? undefined }));
+    return { outcome, ready: [], capability, open };
+  }
   return { outcome, ready: readyTasks(ready), capability, ...(answers.length > 0 && { answers }) };
 }
 

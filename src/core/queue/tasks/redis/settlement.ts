@@ -36,9 +36,19 @@ function verdictDetails(verdict: Verdict): object | undefined {
     case 'die':
       return { reason: verdict.reason, max_attempts: verdict.maxAttempts };
     case 'suspend': {
-      const { any, reads = [], keepsLocks, cached, changes, attempt, afterMs } = verdict;
+      const { any, reads = [], keepsLocks, cached, changes, attempt, afterMs, hasRequested } = verdict;
       const delayMs = afterMs === undefined ? undefined : Math.ceil(afterMs);
-      return { for: verdict.for, any, reads, keeps_locks: keepsLocks, cached, changes, attempt, delay_ms: delayMs };
+      return {
+        for: verdict.for,
+        any,
+        reads,
+        keeps_locks: keepsLocks,
+        cached,
+        changes,
+        attempt,
+        delay_ms: delayMs,
+        has_requested: hasRequested,
+      };
     }
     default:
       return undefined;

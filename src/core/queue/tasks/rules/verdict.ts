@@ -13,6 +13,7 @@ import { isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../contract.js';
 import type { TargetChanges, Verdict } from '../store-types.js';
+import { APPROVAL } from './reserved-keys.js';
 
 /** The error codes with which a task waits for an agent whose code fits its history. */
 export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
@@ -65,6 +66,8 @@ export type AttemptEnd =
       readonly keepsLocks?: boolean;
       readonly cached?: true;
       readonly changes?: TargetChanges;
+      /** The code has so many waits that it would not request an approval again if it resumed. */
+      readonly requestsOnce?: true;
       /** The attempt finished a step or reached a new wait, and no step failed afterwards. */
       readonly hasProgressed?: boolean;
     }
@@ -103,8 +106,14 @@ function decide(end: AttemptEnd, about: SettleContext): Verdict {
     case 'returned':
       return { do: 'complete', output: end.output };
     case 'suspended': {
-      const { kind: _, hasProgressed: __, ...wait } = end;
-      return { do: 'suspend', ...wait, ...(wait.cached && { attempt: about.attempt }) };
+      const { kind: _, hasProgressed: __, requestsOnce, ...wait } = end;
+      const hasRequested = requestsOnce !== true && wait.for.some((target) => target.startsWith(`${APPROVAL}:`));
+      return {
+        do: 'suspend',
+        ...wait,
+        ...(hasRequested && { hasRequested }),
+        ...(wait.cached && { attempt: about.attempt }),
+      };
     }
     case 'handed_back':
       return { do: 'hand_back' };

@@ -168,6 +168,10 @@ export class Attempt implements Context, Host {
     return this.#task.message.capability;
   }
 
+  get mayDecide(): boolean {
+    return this.#offer?.mayDecide === true;
+  }
+
   get agentRelease(): string | undefined {
     return this.#deps.release || undefined;
   }
@@ -213,7 +217,7 @@ export class Attempt implements Context, Host {
   get client(): Client {
     this.lockHolder.waitFor ??= this.lockWait;
     this.#client ??= this.#deps.clientFor(
-      withLiveMark(originBelow(this.id, this.#task), this),
+      withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this),
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
       this.lockHolder,
       this.calls,

@@ -60,6 +60,7 @@ export function withLiveMark(
 type WorkHost = Pick<Host, 'id' | 'untrusted' | 'readUntrusted'> & {
   refusal(error: Error): Error;
   readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
+  readonly mayDecide: boolean;
   readonly outerWait: Await;
   submitting(): (ids: readonly string[]) => void;
   readonly lockWait: LockHolder['waitFor'];
@@ -96,6 +97,10 @@ export class AttemptWork implements RunningWork {
 
   get isBudgeted(): boolean {
     return this.#host.message.budgeted === true;
+  }
+
+  get mayDecide(): boolean {
+    return this.#host.mayDecide;
   }
 
   get during(): Await {

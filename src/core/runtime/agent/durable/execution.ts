@@ -44,6 +44,7 @@ export class Execution implements Engine {
   readonly #view: TaskView;
   #ownSince: number;
   readonly #workflow: WorkflowTraits | undefined;
+  readonly #observer: Observer;
   readonly #steps: StepRunner;
   readonly #suspender: Suspender;
   readonly #reporter: WorkflowReporter | undefined;
@@ -94,6 +95,7 @@ export class Execution implements Engine {
     });
     const followed = dormant?.followed ?? FollowedTasks.of(host, history.workflow.owner);
     const observer = new Observer(host, history, view);
+    this.#observer = observer;
     const agenda = new Agenda(followed, history.progress, dormant);
     this.#suspender = new Suspender({
       host,
@@ -415,6 +417,7 @@ export class Execution implements Engine {
     this.#ownSince = suspendedAt;
     await this.#workflow!.beforeResuming?.();
     this.#cached = undefined;
+    this.#observer.forgetRequests();
     this.#steps.poke();
     this.#suspender.update();
     void this.#steps.checked.then(() => this.#host.onCaughtUp?.());

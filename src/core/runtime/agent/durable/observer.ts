@@ -65,6 +65,11 @@ export class Observer {
     return this.#requested !== '';
   }
 
+  /** The task store may have lost the list of approvals, so observe() sends it again. */
+  forgetRequests(): void {
+    if (this.#requested !== '') this.#requested = undefined;
+  }
+
   /** `count`: see Agenda.select(). */
   async observe(agenda: Agenda, count: number): Promise<Findings> {
     const { unscheduled, followed } = agenda;

@@ -199,6 +199,7 @@ export class Suspender {
       // The timeline of a workflow shows each task of a group when it ends. A handler runs again only after the last.
       any: isWorkflow || groups().size + outside.size > 1,
       keepsLocks: isWorkflow,
+      ...((agenda.isLarge || agenda.hasScheduled('approval')) && { requestsOnce: true }),
       ...(Number.isFinite(until) && { afterMs: Math.max(0, until - time) }),
     };
   }

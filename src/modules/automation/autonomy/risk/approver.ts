@@ -76,6 +76,8 @@ async function approve(
     // Reread the rule each time: the outcomes of other tasks may have lowered the threshold.
     const [rule, before, now] = await Promise.all([store.rule(capability), store.given(id), ports.schedules.now()]);
     if (rule === undefined || !allows(rule, risk)) continue;
+    // The submitter has declared the risk of the approval without a key.
+    if (key === '' && rule.trusts_submitters !== true) continue;
     const isOfKey = ({ approval = '', outcome }: GivenApproval): boolean => approval === key && outcome === 'waiting';
     const recorded = before?.findLast(isOfKey);
     if (recorded !== undefined && now - Date.parse(recorded.at) < GRANT_TIMEOUT_MS) continue;

@@ -4,6 +4,8 @@ import { identity, name } from '../../../../base/names.js';
 import { risk } from '../../../../core/queue/tasks/contract.js';
 
 const threshold = 'Tasks with a risk below this threshold are approved automatically; 0 to 1.';
+const submitters =
+  'Also approve by the risk that the submitter of a task declares. Default: only by that of its handler.';
 
 /** The settings of a rule. */
 export const riskTerms = z
@@ -11,6 +13,7 @@ export const riskTerms = z
     risk: risk.meta({ description: threshold }),
     min: risk.default(0).meta({ description: 'The threshold never falls below this.' }),
     max: risk.optional().meta({ description: 'The threshold never rises above this. Default: `risk`.' }),
+    trusts_submitters: z.boolean().optional().meta({ description: submitters }),
   })
   .refine(({ risk: at, min, max = at }) => min <= at && at <= max, {
     path: ['risk'],
@@ -26,6 +29,7 @@ export const riskRule = z.strictObject({
   min: z.number(),
   /** The threshold never rises above this. */
   max: z.number(),
+  trusts_submitters: z.literal(true).optional().meta({ description: submitters }),
   /** Who set the rule. */
   set_by: identity,
   /** When it was set. */

@@ -15,9 +15,19 @@ export async function allowRisk(
   by: string,
 ): Promise<RiskRule> {
   validate(name, capability, 'The capability');
-  const { risk: threshold, min, max = threshold } = validate(riskTerms, terms, 'The rule');
+  const { risk: threshold, min, max = threshold, trusts_submitters } = validate(riskTerms, terms, 'The rule');
   const set_at = new Date(await ports.schedules.now()).toISOString();
-  const rule = { capability, threshold, min, max, set_by: by, set_at, succeeded: 0, failed: 0 };
+  const rule = {
+    capability,
+    threshold,
+    min,
+    max,
+    ...(trusts_submitters && { trusts_submitters }),
+    set_by: by,
+    set_at,
+    succeeded: 0,
+    failed: 0,
+  };
   await ports.risks.set(capability, rule);
   emitter.emit('autonomy.allowed', { capability, threshold, by });
   return rule;

@@ -2,14 +2,15 @@
 --
 -- ARGV[4..]:
 --   id
---   asked_key: the key of one handler approval | '': all pending approvals
+--   asked_key: the key of one handler approval | '': the only one that the approver can have seen
 --   refuses: 1 to refuse (handler approvals only) | 0
 --   fields: further fields of the stored answer, as a JSON fragment with a leading comma | ''
 --   question, risk: JSON. Only an approval with this question and risk is answered | '': any
 --   decision: JSON for the journal | ''
 --   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
---   {key and JSON of each answer to the handler}
+--   {key and JSON of the answer to the handler}
+--   | "ambiguous", {}, capability, {key and question of each approval that could be meant}
 
 -- @include prelude
 -- @include core/queue/ledger/outbox
@@ -50,6 +51,7 @@ end
 if task.state ~= 'blocked' then
   local effects, answers, others = KEY.once(id), {}, false
   local keys, rest = among_many()
+  local meant = {}
   for _, key in ipairs(keys or open_approvals(id, task.state, task.approval)) do
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
     if
@@ -57,18 +59,31 @@ if task.state ~= 'blocked' then
       and (shown_question == '' or shown_question == question)
       and (shown_risk == '' or shown_risk == risk)
     then
-      local asked = ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}'
-      local answer = '{"at":' .. NOW .. fields .. asked .. '}'
-      record_decision(decision, ',"key":' .. cjson.encode(key) .. asked)
-      -- Refusals use a separate key, because format 1 agents treat any value under '#approval:' as an approval.
-      redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
-      redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
-      lazy.suspended.wake(id, encode_target('approval', key), ready)
-      answers[#answers + 1] = key
-      answers[#answers + 1] = answer
+      meant[#meant + 1] = { key = key, question = question or 'null', risk = risk or 'null' }
     else
       others = true
     end
+  end
+  -- After an earlier question, a decision that names none may have been meant for that one.
+  local is_unnamed = asked_key == '' and shown_question == ''
+  if #meant > 1 or #meant == 1 and is_unnamed and redis.call('HGET', effects, '#asked') == '' then
+    local listed = {}
+    for _, approval in ipairs(meant) do
+      listed[#listed + 1] = approval.key
+      listed[#listed + 1] = approval.question
+    end
+    return { 'ambiguous', {}, task.capability, listed }
+  end
+  if #meant == 1 then
+    local key = meant[1].key
+    local asked = ',"asked":{"question":' .. meant[1].question .. ',"risk":' .. meant[1].risk .. '}'
+    local answer = '{"at":' .. NOW .. fields .. asked .. '}'
+    record_decision(decision, ',"key":' .. cjson.encode(key) .. asked)
+    -- Refusals use a separate key, because format 1 agents treat any value under '#approval:' as an approval.
+    redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
+    redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
+    lazy.suspended.wake(id, encode_target('approval', key), ready)
+    answers = { key, answer }
   end
   if #answers > 0 and rest then redis.call('HSET', effects, '#requested', cjson.encode(rest)) end
   if #answers > 0 and not others then stop_asking(id, task.approval) end
@@ -90,6 +105,7 @@ then
   return { 'not_waiting', {}, task.capability, {} }
 end
 record_decision(decision)
+note_question(id, '#approval')
 stop_asking(id, task.approval)
 if redis.call('SCARD', open) == 0 then unblock(id, ready) end
 return { 'approved', ready, task.capability, {} }

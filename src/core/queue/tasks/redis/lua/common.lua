@@ -247,6 +247,13 @@ local function stop_asking(id, approval)
   redis.call('HSET', KEY.task(id), TASK.approval, 0)
 end
 
+-- The effect '#asked' has a digest of the only question that a task has asked, or '' once it has asked several.
+local function note_question(id, question)
+  local effects, digest = KEY.once(id), redis.sha1hex(question)
+  local first = redis.call('HGET', effects, '#asked')
+  redis.call('HSET', effects, '#asked', (not first or first == digest) and digest or '')
+end
+
 local function ask_for_approval(id, since)
   local key = KEY.task(id)
   stop_asking(id, redis.call('HGET', key, TASK.approval))

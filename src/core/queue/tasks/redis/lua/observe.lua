@@ -77,6 +77,7 @@ return each_call(function(given)
     lazy.stop_asking(id, task.approval)
   elseif token ~= '' and requested ~= '' then
     for i = last_key + 1, #given, 2 do
+      if string.sub(given[i], 1, 10) == '#question:' then lazy.note_question(id, given[i] .. given[i + 1]) end
       if given[i + 1] == '' then
         redis.call('HDEL', effects, given[i])
       else

@@ -162,6 +162,19 @@ local function change_targets(id, added, changes, resumes_at)
   return target and not (select(2, is_satisfied(id, target)) and lazy.wait_cycles.find(id, { target }, true))
 end
 
+-- -> whether Redis has lost the request of an approval among the targets, which would be offered without its question
+local function has_lost_request(id, targets)
+  local effects, is_requested = KEY.once(id), {}
+  for _, request in ipairs(cjson.decode(redis.call('HGET', effects, '#requested') or '[]')) do
+    is_requested[request[1]] = true
+  end
+  for _, target in ipairs(targets) do
+    local key = target_named('approval', target)
+    if key and not is_requested[key] and not is_satisfied(id, target) then return true end
+  end
+  return false
+end
+
 -- Suspends a running task whose attempt the caller has ended. `wait`: the output of the verdict (settle.lua). `after`:
 -- the timeout of the wait in ms | '' none.
 -- -> false: the task need not wait, or would deadlock
@@ -171,6 +184,7 @@ local function suspend(id, task, wait, after)
   -- The task was woken after it last read its history.
   local is_woken = redis.call('HGET', key, TASK.wake) == 'due'
   if is_woken then redis.call('HDEL', key, TASK.wake) end
+  is_woken = is_woken or wait.has_requested and has_lost_request(id, wait['for'])
   local waits
   if wait.changes then
     waits = change_targets(id, wait['for'], wait.changes, resumes_at) and not is_woken
