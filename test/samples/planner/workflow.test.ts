@@ -81,7 +81,7 @@ async function waiting(key: string) {
 }
 async function approve(task: TaskHandle, number: number): Promise<string | undefined> {
   const { question } = await waiting(`approve plan #${number}`);
-  expect(await client.approve(task)).toBe(true);
+  expect(await client.approve(task, { key: `approve plan #${number}` })).toBe(true);
   return question;
 }
 

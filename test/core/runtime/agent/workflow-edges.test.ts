@@ -444,7 +444,7 @@ it('requests approvals and votes again when an earlier step is restored', async 
     async () => (await client.approvals())[0],
     (one) => one !== undefined && one.questions === undefined && one.risks === undefined,
   );
-  expect(await client.approve(task)).toBe(true);
+  expect(await client.approve(task, { key: 'go' })).toBe(true);
   const ann = client.onBehalfOf({ traceparent: '', author: 'ann' } as never);
   const [vote] = (await client.votes.list({ open: true })).filter(({ question }) => question.includes('v3'));
   await ann.votes.cast(vote!.id, { choice: 'yes' });
@@ -502,7 +502,7 @@ it('requests approval for the current question after its steps were undone', asy
     (one) => one !== undefined && drafts === 2,
   );
   expect(asking?.questions).toEqual({ go: 'Ship v2?' });
-  await client.approve(task);
+  await client.approve(task, { key: 'go' });
   expect(await client.result(task, { timeoutMs: 20_000 })).toEqual(['v2', true, null]);
 });
 

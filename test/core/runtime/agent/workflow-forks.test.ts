@@ -132,9 +132,9 @@ describe('the history of a fork', () => {
       await client.workflows.send(id, `event ${round}`, `e${round}`);
       await client.workflows.post(id, 'in', `m${round}`);
     }
-    for (const _ of [1, 2]) {
+    for (const round of [1, 2]) {
       await world.advance(5000);
-      await client.approve(id);
+      await client.approve(id, { key: `ok ${round}` });
     }
     await result(id);
     const forked = await fork(id, 'count 1');

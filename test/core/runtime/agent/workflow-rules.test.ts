@@ -44,7 +44,7 @@ describe('approvals', () => {
       expect(await world.client.approvals()).toMatchObject([
         { task: id, questions: { ship: changed.question }, risks: { ship: changed.risk } },
       ]);
-      await world.client.refuse(id, { reason: 'no' });
+      await world.client.refuse(id, { key: 'ship', reason: 'no' });
       expect(await result(id)).toBe('refused');
     });
 
@@ -72,7 +72,7 @@ describe('approvals', () => {
       const at = new Date(world.clock.now()).toISOString();
       await world.client.approve(id, { by: 'ann', note: 'fine', data: { seats: 2 } });
       await world.advance(5000);
-      await world.client.refuse(id, { by: 'ben', reason: 'too dear' });
+      await world.client.refuse(id, { key: 'extras', by: 'ben', reason: 'too dear' });
       await world.advance(2 * HOUR);
       expect(await result(id)).toEqual([
         { approved: true, outcome: 'approved', by: 'ann', at, comment: 'fine', data: { seats: 2 } },
@@ -100,7 +100,7 @@ describe('approvals', () => {
     await world.client.refuse(id, { reason: 'no' });
     await world.advance(5000);
     expect(await questions()).toEqual(['Draft 2?']);
-    await world.client.approve(id);
+    await world.client.approve(id, { key: 'ok' });
     expect(await result(id)).toBe(2);
   });
 

@@ -185,11 +185,11 @@ it('reads a field of a body of 25 MB, also as a form', async () => {
 }, 30_000);
 
 it.each<[string, object, object, string]>([
-  ['repository_dispatch', {}, {}, 'started'],
-  ['check_run', { action: 'rerequested' }, {}, 'started'],
+  ['repository_dispatch', {}, {}, 'duplicate'],
+  ['check_run', { action: 'rerequested' }, {}, 'duplicate'],
   ['push', {}, {}, 'duplicate'],
   ['push', {}, { same_body: 'start' }, 'started'],
-  ['repository_dispatch', {}, { same_body: 'duplicate' }, 'duplicate'],
+  ['repository_dispatch', {}, { same_body: 'start' }, 'started'],
 ])('takes a known %s body %j with a new id and the options %j as %s', async (type, event, options, outcome) => {
   const { post } = await hook({ when: { ...GITHUB, ...options } });
   const outcomes = [];
