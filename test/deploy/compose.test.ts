@@ -125,11 +125,11 @@ describe('docker-compose', () => {
     const storage = (lines: string) => {
       const services = servicesWith(lines);
       const each = OURS.filter((name) => name !== 'access').map((name) => services[name]!.environment!);
-      return [...new Set(each.map((env) => `${env.MUSTER_POSTGRES_URL} ${env.MUSTER_RETENTION_MS}`))];
+      return [...new Set(each.map((env) => `${env.MUSTER_POSTGRES_URL} ${env.MUSTER_DEFAULT_RETENTION_MS}`))];
     };
     const url = 'postgres://postgres/muster';
     expect(storage('')).toEqual([`${url} ${30 * 86_400_000}`]);
-    expect(storage('MUSTER_RETENTION_MS=5000')).toEqual([`${url} 5000`]);
+    expect(servicesWith('MUSTER_RETENTION_MS=5000').manager!.environment!.MUSTER_RETENTION_MS).toBe('5000');
     expect(storage('MUSTER_POSTGRES_URL=')).toEqual([' ']);
   });
 

@@ -479,7 +479,7 @@ describe('[describe] additional rules', () => {
   withKustomize.each(OVERLAYS)('in %s, every process has the settings and PostgreSQL, and 30 days are kept', (name) => {
     const all = resources(name);
     const settings = all.find(({ data = {} }) => 'MUSTER_ENV' in data)!;
-    expect(settings.data!.MUSTER_RETENTION_MS).toBe(String(30 * 86_400_000));
+    expect(settings.data!.MUSTER_DEFAULT_RETENTION_MS).toBe(String(30 * 86_400_000));
     for (const { spec } of all.filter(
       ({ kind, metadata }) => kind === 'Deployment' && metadata.name !== 'muster-jaeger',
     )) {

@@ -221,6 +221,10 @@ export const settings = z.object({
     description:
       'How long finished work is kept, and sessions after their last change. The longest value among the managers applies to all processes. A manager without it keeps a longer stored period.',
   }),
+  MUSTER_DEFAULT_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
+    description:
+      'The default of MUSTER_RETENTION_MS, for templates of deployments. Unlike that setting, it never shortens the stored period.',
+  }),
   MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
     description:
       "How long chunks are kept after their task and its root have ended. Unless it is set, a stream with a model's answer is kept as long as its task. Managers apply it.",
@@ -710,7 +714,8 @@ export function loadConfig(
   }
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   const stated = Object.keys(merged).filter((name) => merged[name] !== undefined);
-  return Object.freeze({ ...config, source, file, stated });
+  const retention = stated.includes('MUSTER_RETENTION_MS') ? 'MUSTER_RETENTION_MS' : 'MUSTER_DEFAULT_RETENTION_MS';
+  return Object.freeze({ ...config, MUSTER_RETENTION_MS: config[retention], source, file, stated });
 }
 
 /** The settings of a world in memory. It has none of this process's, which may name real servers and collectors. */

@@ -82,7 +82,7 @@ key of a Secret.
   {{- if .isOwn }}{{ $_ := set $env "MUSTER_INSECURE" "allow" }}{{ end }}
   {{- if .ca }}{{ $_ := set $env .caSetting (printf "/etc/muster/ca/%s.pem" $kind) }}{{ end }}
 {{- end }}
-{{- if $model.servers.postgres }}{{ $_ := set $env "MUSTER_RETENTION_MS" "2592000000" }}{{ end }}
+{{- if $model.servers.postgres }}{{ $_ := set $env "MUSTER_DEFAULT_RETENTION_MS" "2592000000" }}{{ end }}
 {{- with .login }}
   {{- $_ := set $env "MUSTER_USER" .user }}
   {{- $_ := set $env "MUSTER_PASSWORD" .password }}

@@ -27,4 +27,4 @@ configMapGenerator:
     behavior: merge
     literals:
       # 30 days.
-      - MUSTER_RETENTION_MS=2592000000
+      - MUSTER_DEFAULT_RETENTION_MS=2592000000

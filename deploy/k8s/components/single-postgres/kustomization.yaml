@@ -8,7 +8,7 @@ configMapGenerator:
     behavior: merge
     literals:
       # 30 days.
-      - MUSTER_RETENTION_MS=2592000000
+      - MUSTER_DEFAULT_RETENTION_MS=2592000000
 patches:
   - target: { kind: Deployment, labelSelector: app.kubernetes.io/part-of=muster }
     patch: |-

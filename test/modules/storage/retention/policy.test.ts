@@ -139,6 +139,13 @@ describe('a manager that omits the settings', () => {
     expect(await policy()).toMatchObject({ ...LONG, tasksMs: DAY });
   });
 
+  it("applies a deployment's default only if the stored period is shorter", async () => {
+    await (await manager(undefined, { MUSTER_DEFAULT_RETENTION_MS: 30 * DAY })).stop();
+    expect(await policy()).toMatchObject({ tasksMs: 30 * DAY });
+    await manager(undefined, { MUSTER_DEFAULT_RETENTION_MS: 7 * DAY });
+    expect(await policy()).toMatchObject({ tasksMs: 30 * DAY });
+  });
+
   it('keeps the periods that a manager of release 0.6.0 has proposed', async () => {
     await client.instance.ports.retention.swap({}, { earlier: { ...LONG, lettersMs: 0, renewals: 7 } });
     await manager(undefined);
