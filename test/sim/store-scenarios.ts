@@ -17,6 +17,8 @@ export interface Scenario {
   readonly result: unknown;
 }
 
+const heardBy = new WeakMap<Self, unknown[]>();
+
 /** Polls on virtual time. The simulation reports a task that never ends. */
 async function until(self: Self, isDone: () => Promise<boolean>): Promise<void> {
   while (!(await isDone())) await self.sleep(500);
@@ -78,12 +80,17 @@ export const SCENARIOS: readonly Scenario[] = [
     title: 'an ordered subscription handles each event once',
     stores: ['subscriptions'],
     async handle({ client }, self) {
-      const heard: unknown[] = [];
+      // A later attempt does not publish again.
+      const heard = heardBy.get(self) ?? [];
+      heardBy.set(self, heard);
       const options = { durable: 'orders', concurrency: 1, replace: true };
       const subscription = await client.subscribe('order.*', ({ data }) => void heard.push(data), options);
-      for (const n of [1, 2]) await client.publish('order.paid', n);
-      await until(self, async () => heard.length >= 2);
-      await subscription.cancel();
+      try {
+        for (const n of [1, 2]) await client.publish('order.paid', n);
+        await until(self, async () => heard.length >= 2);
+      } finally {
+        await subscription.cancel();
+      }
       return heard;
     },
     result: [1, 2],
@@ -169,7 +176,7 @@ export const SCENARIOS: readonly Scenario[] = [
     stores: ['letters', 'replays', 'journal'],
     async handle({ client, once }, self) {
       const { letters, replays } = client.instance.ports;
-      const { id } = await client.submit('dies-once', {}, { idempotencyKey: 'dies' });
+      const { id } = await client.submit('dies-once', {}, { idempotencyKey: 'dies', detached: true });
       const replay = await once('replay', async () => {
         await until(self, async () => (await letters.count()) > 0 || (await client.task(id))?.status === 'completed');
         return beginReplay(client.instance, { filter: {} }, 'ann');
