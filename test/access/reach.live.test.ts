@@ -1,4 +1,5 @@
 // What every kind of credentials may call, on every route. reach.json lists the routes by the callers that they admit.
+// As an administrator: the tests concern the keys of the API, not the logins of the servers.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ApiKeys, type KeyRequest } from '../../src/core/queue/access/api-keys.js';

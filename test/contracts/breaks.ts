@@ -25,6 +25,7 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   MemoryWorld: /MemoryWorld\.\w+ is gone/,
   'Tampering.store': /Tampering\.store is gone/,
   'Tampering.breakers': /Tampering\.breakers is gone/,
+  'Entry.queued': /Entry\.queued can no longer be/,
   // They expire within an hour.
   unplaced: /muster:unplaced:\S+ is gone/,
 };

@@ -1,4 +1,5 @@
 // Servers whose configuration loses work are refused, with a command that repairs them.
+// As an administrator: the tests reconfigure the servers.
 import { execSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,6 @@
 // The Redis of deploy/redis/start.sh loses power under load. strace shows how much of its append-only file was flushed,
 // and the test cuts off the rest.
+// As an administrator: it starts its own Redis.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';

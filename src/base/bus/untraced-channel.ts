@@ -28,10 +28,11 @@ export function hideChannel(channel: Channel): void {
   };
   // Sentry instruments amqplib's own method, and keeps each delivery until an ack passes the same message object.
   const internals = channel as unknown as Internals;
-  internals.dispatchMessage = ({ consumerTag }, message) => {
-    const receive = internals.consumers.get(consumerTag);
-    if (receive === undefined) throw new Error(`Unknown consumer: ${consumerTag}`);
-    receive(message);
+  const refuse = internals.dispatchMessage.bind(channel);
+  internals.dispatchMessage = (fields, message) => {
+    const receive = internals.consumers.get(fields.consumerTag);
+    if (receive === undefined) refuse(fields, message);
+    else receive(message);
   };
   emitTraceable(channel);
 }

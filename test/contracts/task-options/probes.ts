@@ -35,7 +35,7 @@ export const PROBES: Record<string, Probe> = {
   },
   'constraints.risk': {
     async set({ client }) {
-      await client.autonomy.allow('work', { risk: 0.3 });
+      await client.autonomy.allow('work', { risk: 0.3, trusts_submitters: true });
       return { constraints: { requires_approval: true, risk: 0.1 } };
     },
     given: { constraints: { requires_approval: true } },

@@ -1,4 +1,5 @@
 // PostgreSQL loses the latest checkpoints of a graph. No node runs again before an operator has decided.
+// As an administrator: the tests roll back tables.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { copyHistories } from '../../modules/storage/recovery/snapshots.js';

@@ -8,13 +8,13 @@ import { repeat, reportFailure, type Service } from '../../../base/async/service
 import type { Json } from '../../../base/json/value.js';
 import type { CoreInstance } from '../../instance.js';
 import { CALLBACK_CAPABILITY } from '../../ports/reserved-names.js';
+import { CallbackUndelivered } from '../requests/errors.js';
 import { ManagerWorker } from '../tasks/attempts/manager-worker.js';
 import { failedWith, type SettleDeps } from '../tasks/attempts/settle.js';
 import { submitTask } from '../tasks/client.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { withInputLoaded } from '../tasks/large-input.js';
 import type { Origin } from '../tasks/origin.js';
-import { CallbackUndelivered } from './errors.js';
 
 const LOOP = 'owed callbacks';
 const leaseOf = (task: string): string => `callback.${task}`;

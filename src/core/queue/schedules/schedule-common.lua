@@ -7,9 +7,9 @@ local RECHECK_MS = 1000
 
 -- The occurrences that were due and could not fire yet, oldest first.
 local function held_of(key)
-  local stored = HMGET(key, SCHEDULE.queued_at, SCHEDULE.queued_later)
+  local schedule = HMGET(key, SCHEDULE.queued_at, SCHEDULE.queued_later)
   local held = {}
-  for moment in string.gmatch((stored.queued_at or '') .. ' ' .. (stored.queued_later or ''), '%S+') do
+  for moment in string.gmatch((schedule.queued_at or '') .. ' ' .. (schedule.queued_later or ''), '%S+') do
     held[#held + 1] = moment
   end
   return held

@@ -61,7 +61,7 @@ export const ApprovalAmbiguous = defineError(
   'APPROVAL_AMBIGUOUS',
   { status: 409, retryable: false },
   (id: string, open: string) =>
-    `Task '${id}' has asked more than one question, so the decision must name its key. Nothing was decided. It waits for ${open}. Next: pass the key, as in 'muster task approve ${id} --key KEY'.`,
+    `Task '${id}' has asked more than one question, so the decision must name its key. It still waits for ${open}. Next: pass the key, as in 'muster task approve ${id} --key KEY'.`,
 );
 
 export const BacklogFull = defineError(

@@ -49,7 +49,7 @@ export type Entry =
       readonly moment?: number;
       readonly everyMs?: number;
       readonly nextAt?: number;
-      /** Its counters, and whether a due task waits for the one before it. */
+      /** Its counters, and the number of due occurrences that wait. */
       readonly fired: number;
       readonly skipped: number;
       readonly queued: number;

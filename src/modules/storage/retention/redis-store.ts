@@ -1,5 +1,6 @@
 // The RetentionStore in Redis. The proposals are part of the hash `epoch`, which agents and clients may read but not change.
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -74,8 +75,9 @@ export class RedisRetentionStore implements RetentionStore {
 
   async save(period: SavedPeriod, ms: number | undefined): Promise<void> {
     const key = this.#keys.retentionPeriods;
-    const write = () => (ms === undefined ? this.#redis.hdel(key, period) : this.#redis.hset(key, period, ms));
-    await withStoreErrors(write, 'retention');
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ms === undefined ? ['HDEL', key, period] : ['HSET', key, period, ms],
+    ]);
   }
 
   async refer(task: string, subjects: readonly Subject[]): Promise<boolean> {

@@ -3,9 +3,9 @@
 --
 -- ARGV[1..]: prefix of all keys, subject, tasks
 -- Reply: 1 if it has no referrers left | 0
-local subject = ARGV[2]
+local subject, tasks = ARGV[2], { unpack(ARGV, 3) }
 local referrers = KEY.referrers(subject)
-if #ARGV > 2 then redis.call('ZREM', referrers, unpack(ARGV, 3)) end
+if #tasks > 0 then redis.call('ZREM', referrers, unpack(tasks)) end
 if redis.call('EXISTS', referrers) == 1 then
   redis.call('ZADD', KEY.referred, 0, subject)
   return 0

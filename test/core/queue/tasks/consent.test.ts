@@ -86,7 +86,7 @@ it.each([
   const payments: string[] = [];
   while (payments.length < 3) payments.push((await world.client.submit('pay', {}, { requiresApproval: true })).id);
   await agent('ann', [assist]).start(world.client);
-  const task = await world.client.submit(assist, {}, { budget: { usd: 1 } });
+  const task = await world.client.submit('assist', {}, { budget: { usd: 1 } });
   expect(await world.until(world.client.result(task))).toEqual(Array(4).fill(expected));
   expect(await world.client.approvals()).toHaveLength(mayDecide ? 0 : 3);
 });

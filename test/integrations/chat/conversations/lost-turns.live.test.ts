@@ -1,4 +1,5 @@
 // PostgreSQL loses the latest turn of a conversation.
+// As an administrator: the test rolls back tables.
 import { copyHistories } from '../../../modules/storage/recovery/snapshots.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { type World, world } from '../../../support/world.js';

@@ -1,4 +1,5 @@
 // The archive outlives Redis, and so must the period for which it is kept.
+// As an administrator: the test empties Redis.
 import { eventually } from '../../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { world } from '../../../support/world.js';

@@ -1,3 +1,5 @@
+// `muster doctor` findings from RabbitMQ's management API: settings that can lose, duplicate or expose tasks. Pure
+// functions; management.ts collects the data.
 import { list } from '../../../../base/wording.js';
 import { isAgentUser } from '../../../../core/queue/access/identity.js';
 import { patternOf } from '../../../../modules/tenancy/server-users/policies.js';
