@@ -7,7 +7,7 @@ export const NOTIFY_CAPABILITY = 'muster-notify';
 /** The capability of stored deliveries, which managers run. */
 export const DELIVERY_CAPABILITY = 'muster-trigger';
 
-/** The capability of the inbox messages that a workflow has left unread. Managers run them. */
+/** The capability of the events and inbox messages that a workflow has left unread. Managers run them. */
 export const UNREAD_CAPABILITY = 'muster-inbox';
 
 /** The capability of the records of pending callbacks. Managers run them. */

@@ -147,6 +147,6 @@ export const UnreadableExport = defineError(
 export const MessageUnread = defineError(
   'WORKFLOW_ENDED',
   { status: 409, retryable: false },
-  (id: string, inbox: string) =>
-    `Workflow '${id}' ended without reading a message of its inbox '${inbox}'. To post it to a running workflow, set 'workflow' with 'muster dlq edit', and replay it.`,
+  (id: string, what: string) =>
+    `Workflow '${id}' ended without reading ${what}. To deliver it to a running workflow, set 'workflow' with 'muster dlq edit', and replay it.`,
 );

@@ -45,7 +45,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   ended: json('en', 'JSON; how and when its task ended'),
   waits: json('wa', 'JSON; what its steps in progress wait for'),
   unread: json('ur', 'true: a caller has added an entry that no attempt may have read'),
-  inbox: json('ib', 'true: a message was posted to one of its inboxes'),
+  inbox: json('ib', 'true: it has accepted an event, or a message for an inbox'),
   unread_kept_to: json('uk', 'the entry up to which its unread messages are stored as tasks'),
   saved: json('sv', 'true: the store has the submission of its task; only PostgreSQL does'),
   held: json('hl', 'true: a person paused it, so an agent cannot change its status'),

@@ -87,7 +87,7 @@ export async function sendMessage(
   const written = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
     entries: [entryText],
-    set: { isUnread: true, ...(to === 'inbox' && { hasInbox: true }) },
+    set: { isUnread: true, hasMessages: true },
     checkInMs: WAKE_MS,
     unlessCompleted: true,
     ...(once && { once }),
@@ -197,7 +197,12 @@ export async function recordEndOf(instance: CoreInstance, history: StoredWorkflo
   const set = { status, ended: { as: phase, at, ...why } } as const;
   // An agent that has missed a cancellation may record its return over this end, which is then written again.
   const once = `end ${phase} ${at} ${token}${replacesCompletion ? ' after return' : ''}`;
-  const { outcome } = await ports.workflows.write(id, { token, once, set, ...(history.hasInbox && { checkInMs: 0 }) });
+  const { outcome } = await ports.workflows.write(id, {
+    token,
+    once,
+    set,
+    ...(history.hasMessages && { checkInMs: 0 }),
+  });
   // Format 1 has only the status, which implies that the event was emitted.
   const isAnnounced = history.ended === undefined && history.status === status;
   if (outcome !== 'written' || history.isHidden === true || isAnnounced) return;

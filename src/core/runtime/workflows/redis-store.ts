@@ -208,7 +208,7 @@ const DETAIL_FIELDS = {
   ended: 'ended',
   waits: 'waits',
   isUnread: 'unread',
-  hasInbox: 'inbox',
+  hasMessages: 'inbox',
   unreadKeptTo: 'unread_kept_to',
   isSaved: 'saved',
   isApproved: 'approved',

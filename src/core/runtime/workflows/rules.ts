@@ -162,6 +162,6 @@ export function versionFields(workflow: StoredWorkflow, capability: string, vers
   return { laterVersions: [...(workflow.laterVersions ?? []), [capability, version]] };
 }
 
-/** Whether its inboxes may hold messages that are neither read nor stored as tasks. */
-export const mayHaveUnread = ({ hasInbox, entries, unreadKeptTo = 0 }: StoredWorkflow): boolean =>
-  hasInbox === true && entries > unreadKeptTo;
+/** Whether it may have events or messages that are neither read nor stored as tasks. */
+export const mayHaveUnread = ({ hasMessages, entries, unreadKeptTo = 0 }: StoredWorkflow): boolean =>
+  hasMessages === true && entries > unreadKeptTo;

@@ -37,8 +37,8 @@ export interface Details {
   readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
-  /** A message was posted to one of its inboxes. */
-  readonly hasInbox?: true;
+  /** It has accepted an event, or a message for an inbox. */
+  readonly hasMessages?: true;
   /** The unread messages up to this entry are stored as tasks; see unread-messages.ts. */
   readonly unreadKeptTo?: number;
   /** Its task has expired, and is being stored again from its dead letter. That task continues this history. */
@@ -71,7 +71,7 @@ export const DETAILS = [
   'ended',
   'waits',
   'isUnread',
-  'hasInbox',
+  'hasMessages',
   'unreadKeptTo',
   'isSaved',
   'isApproved',

@@ -1,4 +1,4 @@
-// A workflow can end in any way while messages wait in its inboxes.
+// A workflow can end in any way while it has not read an event, or messages in its inboxes.
 //
 // Invariant: before its history is deleted, each such message is stored as a task of UNREAD_CAPABILITY. Managers run that
 // task. It becomes a dead letter, unless the workflow was replayed and reads the message, or an operator names another.
@@ -20,7 +20,6 @@ import { withInputLoaded } from '../../queue/tasks/large-input.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
 import type { AttemptEnd } from '../../queue/tasks/rules/verdict.js';
 import { requireOwn } from '../../queue/tasks/tenant-names.js';
-import { stepName } from './contract.js';
 import { MessageUnread } from './errors.js';
 import { sendMessage } from './outside.js';
 import { readProgress } from './read-progress.js';
@@ -35,7 +34,9 @@ const RETRY = { max_attempts: 60 };
 const unreadMessage = z.object({
   /** The recipient. */
   workflow: taskId,
-  inbox: stepName,
+  to: z.enum(['event', 'inbox']),
+  /** Of the event or the inbox. */
+  name: z.string(),
   data: json,
   /** The workflow that accepted it, and its entry in that history. */
   accepted: z.object({ by: taskId, entry: z.int() }),
@@ -49,12 +50,12 @@ export async function keepUnreadMessages(instance: CoreInstance, id: string): Pr
   // Read after the task, so that it has every step that consumed a message.
   const history = await ports.workflows.find(id);
   if (history === undefined || (task === undefined && history.ended === undefined)) return;
-  const { messages } = await readProgress(ports.workflows, history);
-  const unread = messages.allUnread.filter(({ number }) => number > (history.unreadKeptTo ?? 0));
+  const { messages, steps } = await readProgress(ports.workflows, history);
+  const unread = messages.allUnread(steps).filter(({ number }) => number > (history.unreadKeptTo ?? 0));
   if (unread.length > 0) await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [UNREAD_CAPABILITY]);
   for (const message of unread) {
-    const { topic: inbox, data, number, at, untrusted } = await values.load(message);
-    const parameters = { workflow: id, inbox, data: data as Json, accepted: { by: id, entry: number } };
+    const { to, topic: name, data, number, at, untrusted } = await values.load(message);
+    const parameters = { workflow: id, to, name, data: data as Json, accepted: { by: id, entry: number } };
     const spec = { capability: UNREAD_CAPABILITY, parameters, tenant: task?.tenant, retry: RETRY };
     const traceparent = newTraceparent(ports.random, true);
     const origin = { traceparent, untrusted, isAgent: true, author: SUBMITTER, caller: SUBMITTER, isAccepted: true };
@@ -77,28 +78,43 @@ async function deliver(instance: CoreInstance, { grant, message }: ClaimedTask):
   const { ports, values } = instance;
   if (message.submitted_by !== SUBMITTER) throw InvalidInput('The message', 'only a manager can submit it');
   const { parameters } = await withInputLoaded(values, grant.id, message);
-  const { workflow, inbox, data, accepted } = validate(unreadMessage, parameters, 'The message');
+  const { workflow, to, name, data, accepted } = validate(unreadMessage, parameters, 'The message');
   const recipient = await ports.tasks.find(workflow);
   const history = await ports.workflows.find(accepted.by);
-  const unread = history && (await readProgress(ports.workflows, history)).messages.allUnread;
+  const progress = history && (await readProgress(ports.workflows, history));
+  const unread = progress?.messages.allUnread(progress.steps);
   if (unread?.every(({ number }) => number !== accepted.entry)) return readBy(accepted.by);
   // A workflow that was replayed may still read it.
   if (workflow === accepted.by) {
     const retryable = recipient !== undefined && !isFinalState(recipient.status);
-    return failedWith(MessageUnread(workflow, inbox), { retryable, retryAfterMs: RECHECK_MS });
+    return failedWith(
+      MessageUnread(workflow, to === 'event' ? `the event '${name}'` : `a message of its inbox '${name}'`),
+      { retryable, retryAfterMs: RECHECK_MS },
+    );
   }
   // Otherwise, the right to edit one tenant's dead letters would reach the workflows of any tenant.
   requireOwn('workflow', workflow, recipient, message);
   const { untrusted } = message;
-  await sendMessage(instance, workflow, {
-    to: 'inbox',
-    topic: inbox,
+  const isNew = await sendMessage(instance, workflow, {
+    to,
+    topic: name,
     data,
     agent: SUBMITTER,
     untrusted,
     key: grant.id,
   });
+  if (!isNew && to === 'event' && !(await hasEventFromHere(instance, workflow, name)))
+    throw InvalidInput('The recipient', `workflow '${workflow}' already has an event '${name}'; name another workflow`);
   return readBy(workflow);
+}
+
+/** True if an earlier attempt has sent it. */
+async function hasEventFromHere({ ports }: CoreInstance, id: string, name: string): Promise<boolean> {
+  const history = await ports.workflows.find(id);
+  return (
+    history !== undefined &&
+    (await readProgress(ports.workflows, history)).messages.events.get(name)?.agent === SUBMITTER
+  );
 }
 
 const readBy = (workflow: string): AttemptEnd => ({ kind: 'returned', output: JSON.stringify({ workflow }) });

@@ -1,4 +1,4 @@
-// The messages that a workflow leaves in its inbox become dead letters. Runs on virtual time.
+// The events and inbox messages that a workflow leaves unread become dead letters. Runs on virtual time.
 import { agent, NonRetryableError, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
@@ -41,8 +41,48 @@ it.each(['completes', 'fails', 'is cancelled'])('keeps the unread message of a w
   isBroken = end === 'fails';
   const id = await start(1, 0, ['lamp', 'desk']);
   if (end === 'is cancelled') await world.until(world.client.cancel(id));
-  const expected = [{ tenant: 'acme', parameters: { workflow: id, inbox: 'items', data: 'desk' } }];
+  const expected = [{ tenant: 'acme', parameters: { workflow: id, to: 'inbox', name: 'items', data: 'desk' } }];
   expect(await deadMessages()).toMatchObject(expected);
+});
+
+describe('an event', () => {
+  const checkout = workflow('checkout', async (_, flow) => {
+    const paid = await flow.event('paid', { expiresMs: 10_000 });
+    await flow.sleep('tidy up', 60_000);
+    return paid === undefined ? 'expired' : [paid];
+  });
+  async function sentAfter(ms: number, data: number | undefined): Promise<string> {
+    const { id } = await world.until(world.client.submit(checkout, {}));
+    await world.advance(ms);
+    expect(await world.until(world.client.workflows.send(id, 'paid', data))).toBe(true);
+    return id;
+  }
+  beforeEach(() => agent('till', checkout).start(world.client));
+
+  it.each([500, undefined])('with the data %s leaves no dead letter if it was read', async (data) => {
+    await sentAfter(1000, data);
+    expect(await deadMessages()).toEqual([]);
+  });
+
+  it('that arrives after its wait has expired is kept, until a workflow without such an event gets it', async () => {
+    const id = await sentAfter(20_000, 500);
+    const [dead, ...others] = await deadMessages();
+    expect([dead!.parameters, ...others]).toMatchObject([{ workflow: id, to: 'event', name: 'paid', data: 500 }]);
+    const letters = await DeadLetters.of(world.client.instance);
+    const replayTo = async (workflow: string) => {
+      await world.until(
+        letters.edit(await world.until(letters.show(dead!.id)), { ...(dead!.parameters as object), workflow }),
+      );
+      await world.until(world.client.deadLetters.replay(UNREAD));
+    };
+    await replayTo(await sentAfter(1000, 7));
+    expect(await deadMessages()).toMatchObject([
+      { error: { message: expect.stringContaining('already has an event') } },
+    ]);
+    const next = await world.until(world.client.submit(checkout, {}));
+    await replayTo(next.id);
+    expect(await world.until(world.client.result(next))).toEqual([500]);
+  });
 });
 
 it('makes no dead letter of a message that was read', async () => {

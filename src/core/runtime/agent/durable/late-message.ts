@@ -13,7 +13,7 @@ export async function reopenForLateMessage(
   history: History,
   asked: ReadonlyMap<string, { readonly step: Step }>,
 ): Promise<boolean> {
-  if (history.progress.messages.allUnread.length === 0) return false;
+  if (history.progress.messages.allUnread(history.progress.steps).length === 0) return false;
   const steps = Array.from(asked.values(), ({ step }) => step);
   const entries = lateMessage(steps, history.progress);
   if (entries === undefined) return false;

@@ -33,9 +33,10 @@ export class WorkflowReporter {
   onCompleted(): void {
     const { id: workflow, type: workflow_type, startedAt, updatedAt } = this.#history.workflow;
     const { emitter, ports } = this.#host.client.instance;
-    if (this.#history.progress.messages.allUnread.length > 0) {
+    const { messages, steps } = this.#history.progress;
+    if (messages.allUnread(steps).length > 0) {
       // Brings forward the check in which a manager makes dead letters of them.
-      const written = ports.workflows.write(workflow, { set: { hasInbox: true }, checkInMs: WAKE_MS });
+      const written = ports.workflows.write(workflow, { set: { hasMessages: true }, checkInMs: WAKE_MS });
       inBackground(emitter, 'report unread messages', written);
     }
     const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;

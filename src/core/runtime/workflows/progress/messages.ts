@@ -2,6 +2,10 @@
 import { APPROVAL, EVENT } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { AnswerEntry, MessageEntry, Numbered, StepEntry } from '../history.js';
 
+/** A wait that has expired has no output. */
+const hasReceived = (step: StepEntry | undefined): boolean =>
+  step?.kind === 'event' && (step.output !== undefined || step.output_blob !== undefined);
+
 export class Messages {
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
@@ -22,9 +26,10 @@ export class Messages {
     return (this.#unread.get(inbox) ?? new Map()).values();
   }
 
-  /** The same for all inboxes. */
-  get allUnread(): Numbered<MessageEntry>[] {
-    return [...this.#unread.values()].flatMap((messages) => [...messages.values()]);
+  /** The same for all inboxes, followed by the events that none of `steps` has received. */
+  allUnread(steps: ReadonlyMap<string, StepEntry>): Numbered<MessageEntry>[] {
+    const posted = [...this.#unread.values()].flatMap((messages) => [...messages.values()]);
+    return [...posted, ...[...this.events.values()].filter(({ topic }) => !hasReceived(steps.get(topic)))];
   }
 
   receive(message: Numbered<MessageEntry>): void {
