@@ -130,7 +130,7 @@ export function entryOf(
 async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
   const { spec } = trigger;
   const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
-  if (ignored !== undefined && !keepsUnmatched(spec)) return { outcome: 'ignored', reason: ignored };
+  if (ignored !== undefined && !keepsUnmatched(spec, incoming)) return { outcome: 'ignored', reason: ignored };
   const tenant = tenantOf(spec, incoming);
   if (tenant !== undefined && (await isErased(instance.ports, tenant)))
     return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };

@@ -33,8 +33,14 @@ export const maxBodyBytes = ({ MUSTER_MAX_PAYLOAD }: Config): number => Math.max
 /** A delivery without an id is never a duplicate. Only its own tries share `token`. */
 export const receiptsWithoutId = (token: string): Receipts => ({ keys: [token], keepMs: 60_000 });
 
-/** The messages of another application's queue exist nowhere else, so a filter drops them only on request. */
-export const keepsUnmatched = ({ when }: EventTrigger): boolean => 'queue' in when && when.unmatched !== 'drop';
+/**
+ * The messages of another application's queue exist nowhere else, so a filter drops them only on request. A stored
+ * delivery was accepted by an earlier definition, so a later one never drops it.
+ */
+export const keepsUnmatched = (
+  { when }: EventTrigger,
+  { isAccepted = false }: { isAccepted?: boolean } = {},
+): boolean => ('queue' in when ? when.unmatched !== 'drop' : isAccepted);
 
 export const RETIRED = 'the trigger was removed or given another topic while the event waited';
 

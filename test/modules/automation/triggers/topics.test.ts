@@ -115,6 +115,10 @@ it.each(['changed', 'removed'])('keeps the matching backlog of a %s trigger for 
   await manual.advance(20_000);
   expect((await manual.until(deadLetters.list({}))).items).toHaveLength(14);
   expect(await instance.ports.bus.inspect(subscriptionQueue('muster', `trigger.a.${queue}`))).toBeUndefined();
+  await manual.until(triggers.set({ name: 'a', when: { topic: 'new', match: '${event.data.paid}' }, task }));
+  await manual.until(deadLetters.replay({ capability: 'muster-trigger' }));
+  await manual.advance(5000);
+  expect((await manual.until(deadLetters.list({}))).items).toHaveLength(14);
   await change();
   await manual.until(deadLetters.replay({ capability: 'muster-trigger' }));
   await manual.advance(5000);
