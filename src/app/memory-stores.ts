@@ -2,7 +2,7 @@
 // with the same prefix share tasks, queues and agents. All data is lost when the process exits.
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
-import { subscriptionQueue } from '../base/bus/names.js';
+import { subscriptionKey, subscriptionQueue } from '../base/bus/names.js';
 import { EmbeddedConnection, type Transport } from '../base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../base/redis/embedded/server.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
@@ -80,7 +80,7 @@ export class MemoryWorld {
     const stateOf = (key: string) => server.execute(['HGET', key, TASK.state.stored]) as TaskState;
     const isTask = (key: string): boolean => key.startsWith(`${keys.prefix}:${taskKeys.task.ofTag!('')}`);
     const tasks = server.keyspace.keys().filter((key) => isTask(key) && !isFinalState(stateOf(key))).length;
-    const events = broker.keptIn((queue) => queue.includes(subscriptionQueue('', '')));
+    const events = broker.keptIn(subscriptionQueue('', ''), subscriptionKey(''));
     const parts = [tasks > 0 && count(tasks, 'task'), events > 0 && count(events, 'event')];
     return parts.filter(Boolean).join(' and ') || undefined;
   }

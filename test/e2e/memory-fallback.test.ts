@@ -49,6 +49,21 @@ it.each([
      await client.close();`,
     '1 event',
   ],
+  [
+    'exits while a durable subscription handles an event',
+    `const client = await connect();
+     await client.subscribe('order.paid', () => process.exit(0), { durable: 'billing' });
+     await client.publish('order.paid', {});`,
+    '1 event',
+  ],
+  [
+    'closes while an event awaits its retry',
+    `const client = await connect();
+     const fail = () => (setImmediate(() => client.close()), Promise.reject(new Error('down')));
+     await client.subscribe('order.paid', fail, { durable: 'billing' });
+     await client.publish('order.paid', {});`,
+    '1 event',
+  ],
 ])('fails with unfinished work if the program %s', async (_, body, lost) => {
   const { code, err } = await program(body, { MUSTER_LOG_LEVEL: 'silent' });
   expect([code, err]).toEqual([1, expect.stringMatching(`^muster: unfinished work is lost.*: ${lost}\\. Next: .*\n$`)]);

@@ -86,10 +86,15 @@ export class MemoryBroker {
     }));
   }
 
-  /** Counts the ready messages of the matching queues that RabbitMQ would keep on disk. */
-  keptIn(matches: (queue: string) => boolean): number {
-    const kept = [...this.#queues].filter(([name, { spec }]) => spec.kind === 'quorum' && matches(name));
-    return kept.reduce((sum, [, queue]) => sum + queue.size, 0);
+  /** Counts what RabbitMQ would keep on disk: in the queues whose names contain `inName`, or delayed with such a key. */
+  keptIn(inName: string, inKey: string): number {
+    let kept = 0;
+    for (const [name, queue] of this.#queues) {
+      if (isDelayQueue(name)) kept += queue.messages.filter(({ routingKey }) => routingKey.includes(inKey)).length;
+      else if (queue.spec.kind === 'quorum' && name.includes(inName))
+        kept += queue.size + this.unsettledIn(name).length;
+    }
+    return kept;
   }
 
   /** The messages of a queue that were delivered, and are not settled yet. */
