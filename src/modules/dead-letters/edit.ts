@@ -6,7 +6,7 @@ import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { readPlainBody } from '../../base/json/body.js';
 import { encodeBody } from '../../base/json/encode.js';
-import { readJson } from '../../base/json/parse.js';
+import { readJson, roundedNumberIn } from '../../base/json/parse.js';
 import type { DeadLetter, LetterEdit } from '../../core/queue/dead-letters/contract.js';
 import { LetterBusy, LetterChanged, LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import { digestOfBody } from '../../core/queue/dead-letters/letter.js';
@@ -83,14 +83,15 @@ async function latestLetterOf(deps: LetterDeps, id: string): Promise<DeadLetter 
   return task.deaths === undefined ? undefined : deps.letters.find(deadLetterIdOf(id, task.deaths));
 }
 
-export function payloadOf({ task }: DeadLetter, body: Buffer): unknown {
+export function payloadOf({ task, source }: DeadLetter, body: Buffer): unknown {
   if (task !== undefined) {
     const message = parametersOf(body);
     return message?.parameters_blob === undefined ? (message?.parameters ?? {}) : undefined;
   }
   // JSON that would not survive parsing unchanged, such as a long number, is edited as text too.
   const read = readPlainBody(body);
-  return 'problem' in read ? undefined : read.value;
+  const isRounded = source === 'outbox' && roundedNumberIn(body.toString()) !== undefined;
+  return 'problem' in read || isRounded ? undefined : read.value;
 }
 
 /** Applies a JSON Patch (RFC 6902) to a copy. Throws INVALID_INPUT, naming the invalid operation. */
@@ -121,7 +122,7 @@ export function applyPatch(payload: unknown, patch: unknown): unknown {
 }
 
 const NOT_JSON =
-  'the message is not JSON or its input is lost, so its fields cannot be changed; replace the entire body with --input';
+  'the message is not JSON, has a number that would be rounded, or has lost its input, so its fields cannot be changed; replace the entire body with --input';
 
 /**
  * Applies an assignment such as 'a.b.0=value' to a copy. The value is parsed as JSON if possible and is otherwise a

@@ -279,8 +279,11 @@ describeWithPostgres('the outbox', () => {
     await app.sql(`INSERT INTO muster.outbox (capability, parameters) VALUES
       ('note', to_json(1234567890123456.78)), ('note', to_json(1 / 3.0)),
       ('note', json_build_array(19.900, 1e21, 0, 1 / 3::float8, '1234567890123456.78'::text))`);
-    for (const { error } of await untilLetters(2))
-      expect(error.message).toMatch(/more digits than a JSON number keeps/);
+    for (const letter of await untilLetters(2)) {
+      expect(letter.error.message).toMatch(/more digits than a JSON number keeps/);
+      // An edit of another field would round it.
+      expect((await letters.show(letter.id)).payload).toBeUndefined();
+    }
     await eventually(() => ran.length, Boolean);
     expect(ran).toEqual([[19.9, 1e21, 0, 1 / 3, '1234567890123456.78']]);
   });
