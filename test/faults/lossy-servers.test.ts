@@ -56,6 +56,17 @@ describe.each([
   });
 });
 
+it('refuses the commands that start work, and no others, without a manager', async () => {
+  await w.redis.config('SET', 'appendonly', 'no');
+  const env = environmentOf(w);
+  for (const command of ['submit echo --delay 1h', 'schedule add nightly -c echo --every 1h'])
+    expect(await muster(command.split(' '), env)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('would lose work'),
+    });
+  expect(await muster(['task', 'list'], env)).toMatchObject({ code: 0 });
+});
+
 it('accepts servers that are declared disposable', async () => {
   await w.redis.config('SET', 'appendonly', 'no');
   const disposable = { MUSTER_DISPOSABLE_SERVERS: 'true' };

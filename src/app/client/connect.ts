@@ -206,7 +206,7 @@ export async function openPorts(
       memory || config.REDIS_URL === undefined
         ? await openMemoryPorts(config, observe, isFallback)
         : await openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
-    // An operator must still be able to inspect and repair. The stores refuse the new work of a command.
+    // An operator must still be able to inspect and repair. The commands that start work check for themselves.
     if (ports.redis !== undefined && name !== 'cli')
       await refuseLossyServers(config, ports.overviews).catch(async (error) => {
         await ports.close();

@@ -1,9 +1,10 @@
-// The client of a command that starts work. It acts for --tenant, and says if a cap will not apply.
+// The client of a command that starts work. It acts for --tenant, and refuses servers that would lose the work.
 
 import type { Client } from '../../../app/client/client.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { unknownTenantText } from '../../../core/queue/budgets/events.js';
 import { checkSpelling, unknownTenant } from '../../../core/queue/tasks/budget/unknown-tenants.js';
+import { refuseLossyServers } from '../../../modules/views/overview/lossy-servers.js';
 import { readTenant } from '../input/option-values.js';
 import type { Output } from '../output/output.js';
 import { type Options, text } from '../program/command.js';
@@ -16,13 +17,16 @@ export function withStartingClient<T>(
 ): Promise<T> {
   const tenant = readTenant(text(options, 'tenant'));
   return withClient(async (client) => {
-    await warnIfUncapped(output, options, client);
+    await checkStart(output, options, client);
     if (tenant === undefined) return work(client);
     return work(client.onBehalfOf({ traceparent: newTraceparent(client.instance.ports.random, true), tenant }));
   });
 }
 
-export async function warnIfUncapped(output: Output, options: Options, client: Client): Promise<void> {
+/** Rejects with INVALID_CONFIG or INVALID_INPUT, and warns if no cap will apply to the tenant. */
+export async function checkStart(output: Output, options: Options, client: Client): Promise<void> {
+  const { config, ports } = client.instance;
+  if (ports.redis !== undefined) await refuseLossyServers(config, ports.overviews);
   const tenant = text(options, 'tenant');
   if (tenant === undefined || tenant.includes('${')) return;
   await checkSpelling(client.instance.ports, tenant);

@@ -30,7 +30,8 @@ export async function refuseLossyServers(config: Config, overviews?: OverviewSto
   const [nodes, ofBroker] = await Promise.all([overviews?.nodes() ?? [], brokerLosses(config)]);
   const losses = [...redisLosses(nodes), ...ofBroker];
   if (losses.length === 0) return;
-  const instead = 'For development or CI, set MUSTER_DISPOSABLE_SERVERS=true instead';
+  const instead =
+    'A Redis without a configuration file also needs the settings in its arguments. For development or CI, set MUSTER_DISPOSABLE_SERVERS=true instead';
   throw InvalidConfig(`the servers would lose work. ${describeLosses(losses)}\n${instead}`);
 }
 

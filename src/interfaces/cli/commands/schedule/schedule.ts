@@ -35,7 +35,7 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
-import { warnIfUncapped } from '../../runtime/starting.js';
+import { checkStart } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
@@ -44,7 +44,7 @@ export async function scheduleAdd(output: Output, words: Args, options: Options)
   // Validate before connecting, so that invalid options fail immediately.
   const spec = readSchedule(nameOf(words), options);
   return withClient(async (client) => {
-    await warnIfUncapped(output, options, client);
+    await checkStart(output, options, client);
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
     await warnIfNoAgent(output, client, [added.task.capability]);
     output.redactedResult(

@@ -18,7 +18,7 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
-import { warnIfUncapped } from '../../runtime/starting.js';
+import { checkStart } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -64,7 +64,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
   return withClient(async (client) => {
-    await warnIfUncapped(output, options, client);
+    await checkStart(output, options, client);
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);
     const receives = 'queue' in trigger.when ? 'no messages yet' : 'no events until a manager runs';
