@@ -20,6 +20,7 @@ const ELSEWHERE = {
   'core/queue/subscriptions/redis-store.ts': 'core/queue/subscriptions/store.live.test.ts',
   'core/queue/tasks/redis/store.ts': 'core/queue/tasks/redis-store.live.test.ts',
   'modules/storage/archive/redis-trees.ts': 'modules/storage/archive/changes.live.test.ts',
+  'modules/storage/recovery/commit-marks.ts': 'integrations/langgraph/lost-checkpoints.live.test.ts',
   'modules/storage/recovery/redis-store.ts': 'modules/storage/recovery/recovery.live.test.ts',
   'modules/tenancy/exposure/redis-store.ts': 'modules/tenancy/exposure/store.live.test.ts',
   'modules/tenancy/tenants/data/redis-store.ts': 'modules/tenancy/tenants/erase.live.test.ts',

@@ -110,7 +110,7 @@ export type ActionType = (typeof ACTION_TYPES)[number];
 export const DEFAULT_POLICY: readonly ActionType[] = ['modify', 'notify', 'escalate'];
 export const policy = z.array(z.enum(ACTION_TYPES)).max(ACTION_TYPES.length).meta({
   description:
-    'The types of actions that need approval. Default: `modify`. An agent can add types, but cannot leave `modify` out.',
+    'The types of actions that need approval. Default: all but `query`. An agent can add that, but omit none.',
 });
 export const ACTION_STATUSES = ['proposed', 'approved', 'rejected', 'completed', 'failed'] as const;
 export type ActionStatus = (typeof ACTION_STATUSES)[number];
@@ -238,7 +238,7 @@ export const session = z.strictObject({
     .meta({ description: 'The mean confidence of the findings, weighted by expertise and evidence; 0 without any.' }),
   require_approval: policy
     .optional()
-    .meta({ description: 'The types of actions that need approval. Default: `modify`.' }),
+    .meta({ description: 'The types of actions that need approval. Default: all but `query`.' }),
   /** The agents and clients that take part. */
   participants: z.array(participant),
   questions: z.array(claimed).meta({ description: 'Up to 100 questions that are claimed and not yet answered.' }),

@@ -37,11 +37,13 @@ export function testDecisions(open: () => Promise<DecisionWorld>): void {
       (waiting) => waiting[0]?.approvals.length === 2,
     );
     const callers = ['a', 'b', 'c'];
-    const results = await Promise.all(callers.map((by) => client.approve(task, { by, note: 'fine' })));
-    const by = callers[results.indexOf(true)];
+    const keys = ['mail', 'pay'];
+    const answer = (key: string) => Promise.all(callers.map((by) => client.approve(task, { key, by, note: 'fine' })));
+    const results = await Promise.all(keys.map(answer));
     const found = await entries();
     expect(found).toHaveLength(2);
-    for (const key of ['mail', 'pay']) {
+    for (const [i, key] of keys.entries()) {
+      const by = callers[results[i]!.indexOf(true)];
       expect(found.find(({ details }) => details?.key === key)).toMatchObject({
         actor: by,
         action: 'task.approve',

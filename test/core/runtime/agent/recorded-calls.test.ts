@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 async function start(id: string, handler: (context: Context) => unknown): Promise<void> {
-  const work = capability('work').handle((_, context) => handler(context));
+  const work = capability('work', { mayDecide: true }).handle((_, context) => handler(context));
   const part = capability('part').handle(() => sleep(world.clock, 1500));
   running.push(await agent(id, [work, part], { concurrency: 4 }).start(world.client));
 }

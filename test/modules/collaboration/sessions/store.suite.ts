@@ -333,7 +333,7 @@ export function testSessionStore(make: () => Promise<SessionStoreWorld>): void {
       };
       expect(await needs('s')).toEqual([
         [true, 'proposed'],
-        [false, 'approved'],
+        [true, 'proposed'],
       ]);
       expect(await needs('t')).toEqual([
         [false, 'approved'],
