@@ -21,6 +21,7 @@ import { isFinalState } from '../../queue/tasks/rules/states.js';
 import type { AttemptEnd } from '../../queue/tasks/rules/verdict.js';
 import { requireOwn } from '../../queue/tasks/tenant-names.js';
 import { MessageUnread } from './errors.js';
+import { requireRepeat } from './known-event.js';
 import { sendMessage } from './outside.js';
 import { readProgress } from './read-progress.js';
 
@@ -95,26 +96,9 @@ async function deliver(instance: CoreInstance, { grant, message }: ClaimedTask):
   // Otherwise, the right to edit one tenant's dead letters would reach the workflows of any tenant.
   requireOwn('workflow', workflow, recipient, message);
   const { untrusted } = message;
-  const isNew = await sendMessage(instance, workflow, {
-    to,
-    topic: name,
-    data,
-    agent: SUBMITTER,
-    untrusted,
-    key: grant.id,
-  });
-  if (!isNew && to === 'event' && !(await hasEventFromHere(instance, workflow, name)))
-    throw InvalidInput('The recipient', `workflow '${workflow}' already has an event '${name}'; name another workflow`);
+  const sent = { to, topic: name, data, agent: SUBMITTER, untrusted, key: grant.id };
+  if (!(await sendMessage(instance, workflow, sent))) await requireRepeat(instance, workflow, sent);
   return readBy(workflow);
-}
-
-/** True if an earlier attempt has sent it. */
-async function hasEventFromHere({ ports }: CoreInstance, id: string, name: string): Promise<boolean> {
-  const history = await ports.workflows.find(id);
-  return (
-    history !== undefined &&
-    (await readProgress(ports.workflows, history)).messages.events.get(name)?.agent === SUBMITTER
-  );
 }
 
 const readBy = (workflow: string): AttemptEnd => ({ kind: 'returned', output: JSON.stringify({ workflow }) });

@@ -19,6 +19,7 @@ import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import { type Untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import { findRoot, findTasks } from '../../../core/queue/tasks/views/list.js';
+import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
 import { sendMessage } from '../../../core/runtime/workflows/outside.js';
 import { isErased } from '../../tenancy/tenants/erased.js';
 import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
@@ -240,15 +241,16 @@ async function send(instance: TriggerHost, trigger: EventTrigger, to: Recipient,
     return { outcome: 'ignored', reason: 'the recipient caused it, so it could loop', task };
   const refusal = await admit(instance, trigger, incoming);
   if (refusal !== undefined) return refusal;
-  const isNew = await sendMessage(instance, task, {
+  const message = {
     to: to.inbox === undefined ? 'event' : 'inbox',
     topic: to.inbox ?? to.event!,
     data: to.data,
     agent: `trigger:${trigger.name}`,
     untrusted: incoming.untrusted,
     key: `${trigger.name} ${receipts.keys[0]}`,
-  });
-  if (isNew) return { outcome: 'sent', task, receipts };
+  } as const;
+  if (await sendMessage(instance, task, message)) return { outcome: 'sent', task, receipts };
+  await requireRepeat(instance, task, message);
   return { outcome: 'duplicate', reason: 'the workflow already has it', task };
 }
 

@@ -12,6 +12,7 @@ import { submitTask } from '../../../core/queue/tasks/client.js';
 import { singleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
 import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
 import { isMessage, type MessageRow, messageRow, outboxRow, type Row, traceOfRow } from './contract.js';
 import { replaceRejected } from './rejected.js';
@@ -66,10 +67,12 @@ async function deliverMessage(instance: CoreInstance, row: MessageRow): Promise<
   const task = await findOrSurvivor(instance.ports.tasks, workflow);
   requireOwn('workflow', workflow, task, { tenant });
   const id = task?.id ?? workflow;
+  const message = { ...address, data: row.parameters ?? null, agent, untrusted };
   try {
-    await sendMessage(instance, id, { ...address, data: row.parameters ?? null, agent, untrusted });
+    if (await sendMessage(instance, id, message)) return;
   } catch (error) {
     // An earlier delivery of this row may have let the workflow end.
     if (propertyOf(error, 'code') !== 'WORKFLOW_ENDED' || !(await hasAccepted(instance, id, address))) throw error;
   }
+  await requireRepeat(instance, id, message);
 }

@@ -341,6 +341,8 @@ it('sends to a waiting workflow of its capability, found by label or id', async 
   const { id } = await client.submit('waits', {}, { labels: { pr: '8' } });
   expect((await closed.post(early)).body).toEqual({ outcome: 'sent', task: id });
   expect((await closed.post(early)).body).toEqual({ outcome: 'duplicate', task: id });
+  const second = (await closed.post(fromGitHub({ number: 8, by: 'ben' }))).body;
+  expect(second).toMatchObject({ code: 'DELIVERY_FAILED', detail: expect.stringContaining('with other data') });
   for (const other of [(await client.submit('other', {})).id, 'not an id'])
     expect((await built.post(fromGitHub({ id: other }))).text).toMatch(/no unfinished workflow|is not a task id/);
   await built.post(fromGitHub({ id }));
