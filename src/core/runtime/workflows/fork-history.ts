@@ -71,7 +71,7 @@ export class ForkHistory {
     return this.#relocated(this.#source.point.state);
   }
 
-  /** The entries as JSON. It copies their blobs. */
+  /** The entries as JSON. It copies their blobs, and keeps the artifacts to which they refer. */
   async build(): Promise<string[]> {
     const { original, point, name = String(point.to), by } = this.#source;
     const { to, progress } = point;
@@ -88,7 +88,9 @@ export class ForkHistory {
       { kind: 'repeat', names, keepsPlaces: true, isOfFork: true, ...(calls && { calls }) },
       { kind: 'restore', name, to, renews: true, agent: by, state: this.state, fork_of: original.id },
     ];
-    return [...texts, ...closing.map((entry) => JSON.stringify(entry))];
+    texts.push(...closing.map((entry) => JSON.stringify(entry)));
+    for (const text of texts) await this.#instance.blobs.keepFor(this.#id, text);
+    return texts;
   }
 
   /** With its own id, the fork's code would not recognize such a step. A short id may be a common word. */

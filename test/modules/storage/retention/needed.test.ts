@@ -46,6 +46,11 @@ describe('an artifact', () => {
         await flow.sleep('wait', 30 * HOUR);
         await flow.step('send', () => send(received));
       }),
+      workflow('by-decision', async (_, flow) => {
+        const { data } = await flow.decision('file');
+        await flow.sleep('wait', 30 * HOUR);
+        await flow.step('send', () => send(data));
+      }),
       workflow('by-name', async (_, flow) => {
         const found = await flow.step('find', () => flow.context.client.artifacts.get(exported, 'invoice.csv'));
         await flow.sleep('wait', 30 * HOUR);
@@ -64,6 +69,15 @@ describe('an artifact', () => {
     ],
     ['an event of a workflow', async () => world.client.workflows.send(await start('by-event'), 'file', file)],
     ['the result of a step', () => start('by-name')],
+    ['the data of a decision', async () => world.client.approve(await start('by-decision'), { data: file })],
+    [
+      'a step that a fork has copied',
+      async () => {
+        const original = await start('by-name');
+        await world.until(world.client.workflows.fork(original, 'find'));
+        await world.until(world.client.cancel(original));
+      },
+    ],
   ])('in %s outlives its tree, and is deleted after its reader', async (_, begin) => {
     await begin();
     await pass(31 * HOUR);

@@ -34,6 +34,7 @@ export class TaskApprovals {
   async approve(id: string, given: Approver & Pick<ApprovalAnswer, 'note' | 'data'>): Promise<boolean> {
     const { by, note } = given;
     await checkApprovalData(this.#deps.tasks, id, given, this.#deps.limits.maxPayload);
+    if (given.data !== undefined) await this.#deps.blobs.keepFor(id, JSON.stringify(given.data));
     return this.#answerApproval(id, given, (about) =>
       this.#deps.emitter.emit('task.approved', { ...about, by, ...(note === undefined ? {} : { note }) }),
     );
