@@ -145,18 +145,23 @@ it.each(['pool.web', 'shop'])("%s publishes topics with the word 'task'", async 
 describe("MCP over HTTP with an agent's login", () => {
   const refusal = { code: 'FORBIDDEN', message: expect.stringContaining('role operator or manager') };
 
-  it('does not start if every caller needs an API key', async () => {
-    const own = await w.admin.connect('web-1', { ...w.logins.as('pool.web'), MUSTER_AUTH: 'required' });
+  it('does not start without OIDC', async () => {
+    const own = await w.connect('pool.web');
     await expect(openMcpAccess(own, 'web-1', false)).rejects.toMatchObject(refusal);
   });
 
-  it('otherwise refuses only API keys', async () => {
+  it('with OIDC, refuses API keys and callers without credentials', async () => {
     const { key } = await w.admin.client.tenants.create({ name: 'initech', budget: { usd: 1 } });
-    const access = await openMcpAccess(await w.connect('pool.web'), 'web-1', false);
+    const oidc = { MUSTER_OIDC_ISSUER: 'http://127.0.0.1:1', MUSTER_OIDC_AUDIENCE: 'muster' };
+    const access = await openMcpAccess(
+      await w.admin.connect('web-1', { ...w.logins.as('pool.web'), ...oidc }),
+      'web-1',
+      false,
+    );
     const admit = (headers: Record<string, string>) => access.admit({ headers, address: '127.0.0.1' });
     const outcomes = await Promise.allSettled([admit({}), admit({ authorization: `Bearer ${key}` })]);
     access.close();
-    expect(outcomes).toMatchObject([{ value: { kind: 'local' } }, { reason: refusal }]);
+    expect(outcomes).toMatchObject([{ reason: { code: 'UNAUTHENTICATED' } }, { reason: refusal }]);
   });
 });
 

@@ -33,8 +33,10 @@ const NO_KEYS: KeyStore = { find: async () => undefined, list: async () => [], r
 export async function openMcpAccess({ instance }: Client, agentId: string, inMemory: boolean): Promise<McpAccess> {
   const { config, ports } = instance;
   const { MUSTER_PREFIX: prefix, REDIS_URL: url } = config;
-  const needsKeys = !mayBeOpen(config) && config.MUSTER_OIDC_ISSUER === undefined;
-  if (needsKeys) await requireAccess(ports, 'apiKeys', "'muster mcp --port' with required credentials");
+  const hasOidc = config.MUSTER_OIDC_ISSUER !== undefined;
+  const needsKeys = !mayBeOpen(config) && !hasOidc;
+  // A caller without credentials is admitted only if there are no keys, so that needs access to them too.
+  if (!hasOidc) await requireAccess(ports, 'apiKeys', "'muster mcp --port' without OIDC");
   const redis =
     inMemory || url === undefined
       ? undefined
@@ -48,8 +50,7 @@ export async function openMcpAccess({ instance }: Client, agentId: string, inMem
   return {
     async admit(credentials) {
       const bearer = bearerOf(credentials);
-      // A caller without credentials is admitted only if there are no keys.
-      if (bearer === undefined ? mayBeOpen(config) : parseKey(bearer) !== undefined)
+      if (bearer !== undefined && parseKey(bearer) !== undefined)
         await requireAccess(ports, 'apiKeys', "Reading the API keys in 'muster mcp --port'");
       const principal = await authenticator.authenticate(credentials);
       requirePermission(principal, 'Calling this MCP server', 'agent', { agent: agentId });
