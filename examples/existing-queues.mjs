@@ -17,7 +17,12 @@ await client.triggers.set({
 // MassTransit: the body is an envelope around the message.
 await client.triggers.set({
   name: 'masstransit',
-  when: { queue: 'submit-order', id: '${event.messageId}', match: { messageType: 'urn:message:Shop:SubmitOrder' } },
+  when: {
+    queue: 'submit-order',
+    id: '${event.messageId}',
+    match: { messageType: 'urn:message:Shop:SubmitOrder' },
+    unmatched: 'drop',
+  },
   task: { capability: 'fulfil', parameters: '${event.message}', order_key: 'customer:${event.message.customerId}' },
 });
 

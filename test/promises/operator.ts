@@ -24,7 +24,9 @@ export class Operator {
 
   /** Resolves to the tenant's API key. */
   async createTenant(name: Customer): Promise<string> {
-    return (await callApi(`${this.#api}/tenants`, { name, budget: { tokens: TENANT_BUDGET }, per: 'month' })).key;
+    return (
+      await callApi(`${this.#api}/tenants`, { name, only: ['*'], budget: { tokens: TENANT_BUDGET }, per: 'month' })
+    ).key;
   }
 
   async openTasks(): Promise<Task[]> {

@@ -64,7 +64,7 @@ export class Foreign {
     const foreign = new Foreign();
     Object.assign(foreign.settings, settings);
     foreign.#logins = new Logins(foreign.settings);
-    const publisher = { name: 'publisher', role: 'publisher', redis: false, replies: true };
+    const publisher = { name: 'publisher', role: 'publisher', redis: false, replies: true, events: true };
     await foreign.#logins.apply({ users: [{ name: 'manager', role: 'manager' }, publisher] });
     return foreign.#open();
   }

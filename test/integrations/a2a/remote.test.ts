@@ -5,6 +5,7 @@ import { applyEntries, type Client, type StreamEntry } from '../../../src/index.
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { explain } from '../../../src/modules/views/why/read.js';
 import { eventually } from '../../support/eventually.js';
+import { pendingKey } from '../../support/pending-key.js';
 import { useFleet } from './fleet.js';
 import type { Partner, Turn } from './partner.js';
 
@@ -247,7 +248,7 @@ describe('questions', () => {
     await asked('Which language?');
     await client.approve(task, { note: 'French' });
     await asked('Formal?');
-    await client.approve(task, { data: { formal: true } });
+    await client.approve(task, { key: await pendingKey(client, task), data: { formal: true } });
     expect(await client.result(task)).toMatchObject({ text: 'ok' });
     expect(partner.turns.map(({ input }) => input)).toEqual(['hello', 'French', { formal: true }]);
     expect(new Set(partner.turns.map(({ message }) => message.taskId)).size).toBe(1);

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { agent, applyEntries, type Client, capability, connect, type StreamEntry } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
+import { pendingKey } from '../../support/pending-key.js';
 import { useFleet } from './fleet.js';
 
 const expose = ['a2a'] as const;
@@ -67,7 +68,7 @@ it('asks again if the answer is not valid', async () => {
       async () => (await client.approvals()).flatMap(({ questions = {} }) => Object.values(questions)),
       ([question = '']) => asked.test(question),
     );
-    await client.approve(task, { note });
+    await client.approve(task, { key: await pendingKey(client, task), note });
   }
   expect(await client.result(task)).toMatchObject({ text: '2 nights' });
 });

@@ -130,7 +130,9 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
     const budget = allowance === undefined ? undefined : await client.budgets.get(id);
     if (budget?.status === 'asking')
       await client.budgets.raise(id, { tokens: budget.limits.tokens! + 10 * allowance! });
-    else await client.approve(id);
+    else
+      for (const key of (await client.approvals()).find(({ task }) => task === id)?.approvals ?? [])
+        await client.approve(id, { key });
     const open = (await handoffs.list(id)).find(({ status }) => status === 'requested');
     if (open === undefined) return;
     await (open.reason === 'accept' ? handoffs.accept(open.id) : handoffs.decline(open.id, open.reason));

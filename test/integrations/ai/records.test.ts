@@ -86,7 +86,7 @@ it.each([
   await world.advance(10_000);
   const [{ questions }] = Object(await world.until(world.client.approvals()));
   expect([amounts, Object.values(questions)]).toEqual([[], [`Call refund with {"usd":${amount}}?`]]);
-  await world.until(world.client.approve(id));
+  await world.until(world.client.approve(id, { key: Object.keys(questions)[0] }));
   await result(id);
   expect(amounts).toEqual([amount]);
 });

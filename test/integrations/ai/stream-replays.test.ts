@@ -165,7 +165,8 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
   })();
   for (let i = 0; i < 30 && reader.entries.at(-1)?.type !== 'end'; i++) {
     await world.advance(3000);
-    await world.until(client.approve(id));
+    const [waiting] = await world.until(client.approvals());
+    for (const key of waiting?.approvals ?? []) await world.until(client.approve(id, { key }));
   }
   expect(reader.entries.at(-1)).toMatchObject({ type: 'end', state: 'completed' });
   expect(await world.until(client.result(id))).toBe('Your card **** is fine, ****');

@@ -772,7 +772,9 @@ describe('every operation', () => {
 
   it('autonomy and triggers', async () => {
     const rule = { path: { capability: 'mill' } };
-    expect((await call('allowRisk', { ...rule, body: { risk: 0.5 } })).body.threshold).toBe(0.5);
+    expect((await call('allowRisk', { ...rule, body: { risk: 0.5, trusts_submitters: true } })).body.threshold).toBe(
+      0.5,
+    );
     expect((await call('listRiskRules')).body.items).toHaveLength(1);
     const constraints = { requires_approval: true, risk: 0.1 };
     const { body: task } = await call('submitTask', { body: { capability: 'mill', constraints } });

@@ -81,13 +81,13 @@ describe('an authenticated listener', () => {
     expect(admitted.aborted).toBe(true);
   });
 
-  it('is not rechecked after disconnecting, or if it needed no credentials', async () => {
+  it('is rechecked until it disconnects, even if it needed no credentials', async () => {
     letIn();
     gone.abort();
     expect(clock.waiting).toBe(0);
     gone = new AbortController();
     letIn({ ...principal, kind: 'local' });
-    expect(clock.waiting).toBe(0);
+    expect(clock.waiting).toBe(1);
   });
 });
 

@@ -78,7 +78,7 @@ it('shows steps by the names of the dashboard, hides only bookkeeping, and accep
   const cli = (...words: string[]) => muster(['workflow', ...words], environmentOf(w));
   for (const step of ['approve pay 1/1', 'approve pay 1.2/1']) {
     await awaitApproval(step);
-    await w.client.approve(id);
+    await w.client.approve(id, { key: step });
   }
   await awaitApproval('approve pay 1.3/1');
 

@@ -157,7 +157,7 @@ describeInBrowser('a scoped login', () => {
   });
 
   it('replays and submits for the selected one of several tenants', async () => {
-    const { page, failed } = await signIn({ tenants: ['acme', 'bits'] }, '/ui/failures');
+    const { page, failed } = await signIn({ tenants: ['acme', 'bits'], capabilities: ['*'] }, '/ui/failures');
     await page.getByText('no rows for acme').first().waitFor();
     await page.getByLabel('Tenant').selectOption('bits');
     await page.getByText('no rows for bits').first().waitFor();

@@ -56,7 +56,8 @@ const CAPABILITIES = ['desk', 'pay', 'track', 'specialist', 'bank'];
 export async function openOnServers(folder: string, way: WayName): Promise<Installation> {
   const redis = await ReplaceableRedis.open();
   const postgres = await TcpProxy.start(await postgresUrl());
-  const settings = { ...settingsFor(folder), MUSTER_POSTGRES_URL: postgres.url };
+  // The trials lose this Redis on purpose.
+  const settings = { ...settingsFor(folder), MUSTER_POSTGRES_URL: postgres.url, MUSTER_DISPOSABLE_SERVERS: 'true' };
   const world = await World.open({ redisUrl: redis.url, settings });
   const logins = new Logins(world.settings);
   const isBusOnly = way === 'amqp';

@@ -8,7 +8,7 @@ import { requireHost } from '../../../support/tracing-hosts/hosts.js';
 
 const { settings, database, secret } = JSON.parse(process.argv[2]!);
 const { trace } = requireHost('@opentelemetry/api') as typeof import('@opentelemetry/api');
-const pool = new Pool({ connectionString: database, max: 1 });
+const pool = new Pool({ connectionString: database, max: 1, idleTimeoutMillis: 0 });
 const mark = (name: string, on: Pick<Pool, 'query'> = pool) => on.query(`SELECT true AS own_${name}`);
 
 const pack = capability('pack').handle(async (input, context) => {

@@ -199,7 +199,7 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('setTenant', { budget: { usd: 6 } });
   await call('pauseLimit', { for_seconds: 60 });
   await call('openBreaker', { reason });
-  await call('allowRisk', { risk: 0.5 });
+  await call('allowRisk', { risk: 0.5, trusts_submitters: true });
   await w.until('task.approved', { task: risky });
   await call('callApprovalWrong', { reason }, { task_id: risky });
   await call('setRouting', { mode: 'off' });

@@ -254,7 +254,7 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
       await client.result(task);
       const child = await outside().submit('deploy', {}, { parent: task.id });
       await client.approve(await asker(/untrusted work/));
-      await client.approve(await asker(/1 USD spent/));
+      await client.approve(await asker(/1 USD spent/), { key: '#budget-1' });
       await client.result(child);
       expect(ran).toEqual(['pay', 'deploy']);
     });

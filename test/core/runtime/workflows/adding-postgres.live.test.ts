@@ -113,7 +113,7 @@ describeWithPostgres('adding PostgreSQL', () => {
     expect((await keysInRedis()).filter((key) => key.includes(later))).toEqual([]);
     expect(await client.instance.ports.workflows.underway()).toEqual(new Map([['order', 2]]));
     await Promise.all([pay(client, waiting), pay(client, later)]);
-    await Promise.all([client.approve(plain), client.approve(graph, { note: 'safe' })]);
+    await Promise.all([client.approve(plain, { key: 'publish' }), client.approve(graph, { note: 'safe' })]);
     expect(await client.result(plain)).toBe('publish');
     expect(await client.result(graph)).toMatchObject({ plan: 'think', verdict: 'safe' });
     const ofOrders = ['ended', 'waiting', 'later'].flatMap((name) => [`reserve ${name}`, `ship ${name}`]);

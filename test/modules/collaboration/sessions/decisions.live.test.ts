@@ -26,10 +26,10 @@ describe.each(['memory', 'servers'])('in %s', (mode) => {
   }
 
   it('a task cannot approve its own action, on its agent or on another', async () => {
-    const approve = capability('approve').handle((_, context) =>
+    const approve = capability('approve', { mayDecide: true }).handle((_, context) =>
       context.client.sessions.at('s').approve('1').catch(codeOf),
     );
-    const propose = capability('propose').handle(async (_, context) => {
+    const propose = capability('propose', { mayDecide: true }).handle(async (_, context) => {
       const session = context.client.sessions.at('s');
       const reason = await session.approve((await session.propose(drop)).id).then(String, codeOf);
       return context.handOff('approve', { reason });
