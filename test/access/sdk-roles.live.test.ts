@@ -55,7 +55,7 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
     const postgres = mode === 'with' ? await postgresSettings() : {};
     w = await DeployedWorld.open({ settings: { ...postgres, MUSTER_BLOBS: pathToFileURL(blobs).href } });
     await w.join('ann', OFFERS, { release: 'r1' });
-    const grants = { subscriptions: ['of-grant'], schedules: ['of-grant'] };
+    const grants = { subscriptions: ['of-grant'], schedules: ['of-grant'], approvals: true };
     await w.logins.apply({ users: [{ name: 'shop', role: 'publisher', postgres: true, ...grants }] });
     manager = await w.connect('manager');
   });
@@ -88,7 +88,7 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
       if (!isAllowed) {
         const before = await settingsOf(manager, name);
         const error = await Promise.resolve(call(client)).catch((thrown) => thrown);
-        const message = expect.stringMatching(/role (operator|manager)/);
+        const message = expect.stringMatching(/role (operator|manager)|'approvals: true'/);
         expect({ method, error }).toMatchObject({ method, error: { code: 'FORBIDDEN', retryable: false, message } });
         expect([method, await settingsOf(manager, name)]).toEqual([method, before]);
       }

@@ -26,7 +26,10 @@ it('approves what a rule allows, explains it, and leaves the rest to a person', 
   const before = await w.client.submit('deploy', {}, asks(0.2));
   const settings = environmentOf(w);
   expect((await muster(['task', 'why', before.id], settings)).out).toContain('no rule approves deploy automatically');
-  await muster(['autonomy', 'allow', 'deploy', '--risk', '0.3', '--min', '0.1', '--max', '0.5'], settings);
+  await muster(
+    ['autonomy', 'allow', 'deploy', '--risk', '0.3', '--min', '0.1', '--max', '0.5', '--trusts-submitters'],
+    settings,
+  );
   const [risky, unknown] = [
     await w.client.submit('deploy', {}, asks(0.4)),
     await w.client.submit('deploy', {}, asks()),
@@ -50,7 +53,7 @@ it('approves what a rule allows, explains it, and leaves the rest to a person', 
 
 it('lowers the threshold after a failure, and when an operator marks an approval as wrong', async () => {
   await w.join('deployer', deploy);
-  await w.client.autonomy.allow('deploy', { risk: 0.4, max: 0.5 });
+  await w.client.autonomy.allow('deploy', { risk: 0.4, max: 0.5, trusts_submitters: true });
   const failed = await w.client.submit('deploy', { fails: true }, asks(0.3));
   await w.until('autonomy.learned', { task: failed.id, outcome: 'failed', threshold: 0.2 });
   const done = await w.client.submit('deploy', {}, asks(0.05));
