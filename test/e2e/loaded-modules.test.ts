@@ -28,9 +28,17 @@ it('hello world loads only the exports and storage guards of optional parts', as
       'modules/storage/archive/marks.js',
       'modules/storage/archive/scripts.js',
       'modules/storage/archive/without-postgres.js',
+      'modules/storage/recovery/commit-marks.js',
       'modules/storage/recovery/database.js',
       'modules/storage/retention/redis-store.js',
       'modules/storage/retention/rules.js',
+      'modules/tenancy/server-users/management.js',
+      'modules/tenancy/server-users/policies.js',
+      'modules/views/overview/deferred.js',
+      'modules/views/overview/lossy-servers.js',
+      'modules/views/overview/policy-rules.js',
+      'modules/views/overview/redis-store.js',
+      'modules/views/overview/server-rules.js',
       'samples/planner/index.js',
     ]);
   } finally {
