@@ -91,7 +91,7 @@ function compared({ figure, unit, muster, raw, target, better, others, of = 'raw
     raw: median(raw),
     ratio,
     target,
-    ok: better === 'higher' ? ratio >= target : ratio <= target,
+    ok: target === undefined || (better === 'higher' ? ratio >= target : ratio <= target),
     rounds: muster.length,
     unit,
     better,

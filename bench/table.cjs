@@ -15,7 +15,7 @@ function table(rows) {
     short(row.raw),
     row.of,
     short(row.ratio),
-    `${row.better === 'higher' ? '>=' : '<='} ${short(row.target)}`,
+    row.target === undefined ? '' : `${row.better === 'higher' ? '>=' : '<='} ${short(row.target)}`,
     row.ok ? 'yes' : 'NO',
     String(row.rounds),
     row.others_cpu === undefined ? '' : `${Math.round(row.others_cpu * 100)} %`,
