@@ -85,7 +85,7 @@ export const FLOORS: Floors = {
   ...each(OPERATION_KINDS, 'asked', 4),
 };
 
-export const REWIND_SEEDS = 25;
+export const REWIND_SEEDS = 35;
 export const REWIND_FLOORS: Floors = {
   completed: 60,
   'forgotten by the store': 6,
