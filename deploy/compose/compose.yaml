@@ -39,6 +39,7 @@ x-muster: &muster
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}
     # 30 days with PostgreSQL. Redis alone could not hold that, and keeps the default of one day.
     MUSTER_DEFAULT_RETENTION_MS: ${MUSTER_POSTGRES_URL:+2592000000}
+    MUSTER_RETENTION_MS: ${MUSTER_RETENTION_MS-}
     MUSTER_BLOBS: ${MUSTER_BLOBS:-file:///var/lib/muster/blobs}
     AWS_ACCESS_KEY_ID: ${MUSTER_BLOBS_KEY_ID-}
     AWS_SECRET_ACCESS_KEY: ${MUSTER_BLOBS_SECRET-}

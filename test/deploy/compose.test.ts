@@ -112,7 +112,7 @@ describe('docker-compose', () => {
     const decided = [
       ...['AMQP_URL', 'REDIS_URL', 'MUSTER_USER', 'MUSTER_PASSWORD', 'MUSTER_PREFIX', 'MUSTER_MANAGEMENT_URL'],
       ...['MUSTER_INSECURE', 'MUSTER_DRAIN_MS', 'MUSTER_METRICS_HOST', 'MUSTER_METRICS_PORT'],
-      ...['MUSTER_ACTOR', 'AGENT_ID', 'EDITOR', 'WORKSPACE_DIR'],
+      ...['MUSTER_ACTOR', 'AGENT_ID', 'EDITOR', 'WORKSPACE_DIR', 'MUSTER_DEFAULT_RETENTION_MS'],
     ];
     const others = (service: string) => missing(service).filter((name) => !ownNames(name) && !decided.includes(name));
     expect(others('api')).toEqual(['MUSTER_API_PORT', 'MUSTER_API_HOST']);

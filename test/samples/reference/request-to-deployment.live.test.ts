@@ -110,7 +110,7 @@ it('merges a commit that went live during the approval, and has the coder resolv
   const again = await aQuestion(w.client, 'resolved conflicts with live changes in index.html');
   expect(again.text).toContain(`which replaces ${commit}`);
   expect(seen('prompt')[2]).toMatch(/Second page.*conflict markers:\nindex\.html/s);
-  await w.client.approve(again.task);
+  await w.client.approve(again.task, { key: again.key });
   const { url } = await w.client.result(second);
   const pages = (await (await fetch(url!)).text()).trim().split('\n');
   expect(await Promise.all(pages.map(async (page) => (await fetch(url + page)).status))).toEqual([200, 200]);
