@@ -70,7 +70,6 @@ describe('with keys', () => {
       }
       routesOf[admitted.join(' ')] = [...(routesOf[admitted.join(' ')] ?? []), id].sort();
     }
-    require('node:fs').writeFileSync(join(__dirname, 'reach.json'), JSON.stringify(routesOf, null, 2));
     expect(routesOf).toEqual(JSON.parse(readFileSync(join(__dirname, 'reach.json'), 'utf8')));
   });
 
