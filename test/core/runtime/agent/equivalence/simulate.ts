@@ -170,6 +170,8 @@ class Simulation {
     };
     const leftovers = [...data.tasks()]
       .filter(([other]) => other !== id && ended !== undefined)
+      // A program may end without reading its events.
+      .filter(([, { capability }]) => capability !== 'muster-inbox')
       .filter(
         ([, { state, capability }]) =>
           !isFinalState(state as StoredState) || (state === 'dead' && capability !== 'work'),
