@@ -286,7 +286,11 @@ export class World {
       ].map((kind) => `${this.keyPrefix}:${kind}`),
     );
     return (await this.redis.keys(`${this.keyPrefix}:*`))
-      .filter((key) => !own.has(key) && !/^[^:]+:(pulse:|breaker|openings:|queued:|label:#refused:)/.test(key))
+      .filter(
+        (key) =>
+          !own.has(key) &&
+          !/^[^:]+:(pulse:|breaker|openings:|queued:|label:#refused:|letter:|label:#letter-)/.test(key),
+      )
       .sort();
   }
 

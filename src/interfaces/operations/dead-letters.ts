@@ -60,13 +60,9 @@ export const listDeadLetters = sdkOperation({
   answer: 'A page of dead letters.',
   errors: [],
   async run(caller, { limit, cursor, ...given }) {
-    const after = fromCursor('letters', z.tuple([z.string(), z.string()]), cursor);
+    const after = fromCursor('letters', z.tuple([z.iso.datetime(), z.string()]), cursor);
     const deadLetters = await deadLettersOf(caller);
-    const found = (await deadLetters.select(toFilter(given))).reverse();
-    // Dead letters can share a timestamp, so resume after the cursor's id. If that dead letter is gone, use its time.
-    const at = after === undefined ? -1 : found.findIndex(({ id }) => id === after[1]);
-    const rest =
-      after === undefined ? found : at >= 0 ? found.slice(at + 1) : found.filter(({ died_at }) => died_at < after[0]);
+    const rest = await deadLetters.newest(toFilter(given), limit + 1, after && [Date.parse(after[0]), after[1]]);
     const items = await withPaths(
       caller.client.instance.ports.tasks,
       await deadLetters.judge(rest.slice(0, limit)),
@@ -91,7 +87,8 @@ const groupDeadLetters = sdkOperation({
   answer: 'A page of groups, ordered by fingerprint.',
   errors: [],
   async run(caller, { limit, cursor, ...given }) {
-    const groups = await (await deadLettersOf(caller)).groups(toFilter(given));
+    const range = { after: fromCursor('groups', z.string(), cursor), limit: limit + 1 };
+    const groups = await (await deadLettersOf(caller)).groups(toFilter(given), range);
     return pageByKey('groups', groups, ({ fingerprint }) => fingerprint, { limit, cursor });
   },
 });

@@ -104,7 +104,5 @@ async function countReady(bus: Bus, queue: string): Promise<number> {
 async function countUnindexed({ bus, letters }: ArrivalDeps, queue: string): Promise<number> {
   const messages = (await messagesIn(bus, queue))?.messages ?? 0;
   if (messages === 0) return 0;
-  let indexed = 0;
-  for await (const page of letters.all()) indexed += page.filter((letter) => letter.queue === queue).length;
-  return Math.max(0, messages - indexed);
+  return Math.max(0, messages - (await letters.count(queue)));
 }

@@ -78,12 +78,15 @@ export function judgeCanary(ends: readonly CanaryEnd[], timeoutMs: number): Cana
   return why === undefined ? { canary } : { canary, stopped: 'canary', why };
 }
 
-function failureText({ id, task, fingerprint }: DeadLetter, outcome: TaskOutcome): string {
+function failureText(letter: DeadLetter, outcome: TaskOutcome): string {
+  const { id, task } = letter;
   const { status, reason, error } = outcome;
   if (task !== undefined && outcome.id !== task)
     return `${id} started '${outcome.id}', which ${status === 'dead' ? 'failed' : 'was cancelled'}${error ? `: ${error.message}` : ''}`;
   if (status === 'cancelled') return `${id} was cancelled`;
   if (error === undefined) return `${id} failed again`;
-  const isSame = fingerprintOf(reason ?? 'unknown', truncateError(error)) === fingerprint;
+  // The stored fingerprint may be that of an earlier version.
+  const isSame =
+    fingerprintOf(reason ?? 'unknown', truncateError(error)) === fingerprintOf(letter.reason, letter.error);
   return `${id} failed again with ${isSame ? 'the same' : 'a different'} error: ${error.message}`;
 }

@@ -1,4 +1,5 @@
 // The dead-letter operations behind the CLI and the HTTP API.
+
 import { deadLetterQueue } from '../../base/bus/topology.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { DeadLetter, ExportedLetter } from '../../core/queue/dead-letters/contract.js';
@@ -14,21 +15,22 @@ import {
   type Discarded,
   discardLetters,
   type LetterDeps,
+  type LetterOrder,
   type LetterWithBody,
   pagesOf,
   readBodies,
   selectLetters,
 } from './find.js';
-import { groupsOf, type LetterStats, statsOf } from './groups.js';
+import { type GroupRange, groupsOf, type LetterStats, statsOf } from './groups.js';
 import { type Notice, noticeOf } from './notice.js';
 import { type PlannedLetter, plannedJson } from './plan.js';
 import { Replay, type ReplayOptions, type ReplayReport, withAwaited } from './replay.js';
-import { causesOfCallers, countCallers } from './rules/causes.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { LetterGroup } from './rules/groups.js';
 import { type ScanResult, scanQueue } from './scan-queue.js';
-import { type Judged, judged, standingsOf, withSuperseded } from './superseded.js';
+import { type Judged, withSuperseded } from './superseded.js';
 import { IndexSync } from './sync-index.js';
+import { talliesOf } from './tallies.js';
 import { exportLetters, type Imported, importLetters } from './transfer.js';
 
 export type {
@@ -96,21 +98,25 @@ export class DeadLetters {
     return withSuperseded(this.#deps, letters);
   }
 
-  async groups(filter: LetterFilter): Promise<LetterGroup[]> {
-    const { ports } = this.#instance;
-    const letters = await this.select(filter);
-    const standings = await standingsOf(this.#deps, letters, { isLenient: true });
-    const causes = causesOfCallers(letters.map((letter, i) => ({ ...letter, waiter: standings[i]!.waiter })));
-    const own = letters.map((letter, i) => judged(letter, standings[i]!)).filter(({ id }) => !causes.has(id));
-    const groups = await groupsOf({ ...this.#deps, breakers: ports.breakers }, own, filter.tenant);
-    const callers = countCallers(causes);
-    return groups.map((group) =>
-      callers.has(group.fingerprint) ? { ...group, callers: callers.get(group.fingerprint)! } : group,
-    );
+  /** Like `select`, but newest first, and only those before a dead letter's time and id. */
+  async newest(filter: LetterFilter, limit: number, before?: LetterOrder['before']): Promise<DeadLetter[]> {
+    this.#coming = await waitForLetters(this.#deps, filter);
+    return selectLetters(this.#deps, filter, limit, { oldestFirst: false, before });
+  }
+
+  /** May include dead letters that have just become invalid. */
+  async count(filter: LetterFilter): Promise<number> {
+    return (await talliesOf(this.#deps, filter, {})).reduce((sum, { count }) => sum + count, 0);
+  }
+
+  async groups(filter: LetterFilter, range: GroupRange = {}): Promise<LetterGroup[]> {
+    this.#coming = await waitForLetters(this.#deps, filter);
+    return groupsOf({ ...this.#deps, breakers: this.#instance.ports.breakers }, filter, range);
   }
 
   async stats(filter: LetterFilter): Promise<LetterStats> {
-    return statsOf(await this.select(filter), this.#deps.clock.now());
+    this.#coming = await waitForLetters(this.#deps, filter);
+    return statsOf(this.#deps, filter);
   }
 
   /**
@@ -171,9 +177,7 @@ export class DeadLetters {
     write: (line: ExportedLetter, of: number) => Promise<void> | void,
   ): Promise<{ exported: number; missing: number }> {
     this.#coming = await waitForLetters(this.#deps, filter);
-    // Counts in a separate pass over the index: 100,000 dead letters would take hundreds of MiB in memory.
-    let of = 0;
-    for await (const page of pagesOf(this.#deps, filter)) of += page.length;
+    const { letters: of } = await statsOf(this.#deps, filter);
     return exportLetters(this.#deps, pagesOf(this.#deps, filter), of, write);
   }
 

@@ -68,7 +68,7 @@ async function latestMessageOf(deps: LetterDeps, id: string): Promise<DeadLetter
     isStored
       ? published?.id === id && published.tenant === task?.tenant && capability === task?.capability
       : published?.id === id || message_id === id;
-  for await (const page of deps.letters.all()) {
+  for await (const page of deps.letters.all({ names: [id] })) {
     const found = page.find(isWanted);
     if (found !== undefined) return found;
   }

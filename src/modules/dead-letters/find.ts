@@ -7,7 +7,7 @@ import type { Clock, Names, Random } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import { type DeadLetterStore, type EditedBody, keyOf } from '../../core/queue/dead-letters/store.js';
+import { type DeadLetterStore, type EditedBody, keyOf, type LetterRange } from '../../core/queue/dead-letters/store.js';
 import type { Journal, NewJournalEntry } from '../../core/queue/journal/store.js';
 import type { AgentStore } from '../../core/queue/registry/store.js';
 import type { Reports } from '../../core/queue/tasks/bus-only/reports.js';
@@ -53,17 +53,23 @@ export interface LetterDeps {
 const MAX_JOURNAL_IDS = 100;
 /** How long to wait for other consumers of the queue. */
 const CLEAR_MS = 5000;
+/** How much of a queue is read to remove messages. */
+const MIN_SEARCHED = 100;
+const SEARCHED_PER_MESSAGE = 20;
 /** Bodies read concurrently. */
 const BATCH = 100;
 
-/** The dead letters that match a filter, oldest first. */
+export type LetterOrder = Pick<LetterRange, 'oldestFirst' | 'before' | 'pageSize' | 'names'>;
+
+/** The dead letters that match a filter, by default oldest first. */
 export async function selectLetters(
   deps: Pick<LetterDeps, 'letters' | 'tasks'>,
   filter: LetterFilter,
   limit = Number.POSITIVE_INFINITY,
+  order: LetterOrder = {},
 ): Promise<DeadLetter[]> {
   const found: DeadLetter[] = [];
-  for await (const page of pagesOf(deps, filter)) {
+  for await (const page of pagesOf(deps, filter, { pageSize: limit, ...order })) {
     found.push(...page);
     if (found.length >= limit) break;
   }
@@ -77,13 +83,16 @@ export async function selectLetters(
 export async function* pagesOf(
   { letters, tasks }: Pick<LetterDeps, 'letters' | 'tasks'>,
   { text, ids, ...filter }: LetterFilter,
+  order: LetterOrder = {},
 ): AsyncGenerator<readonly DeadLetter[]> {
-  const { since, until, tenant } = filter;
-  const range = { since, until, tenant };
+  const { since, until, tenant, fingerprint, capability } = filter;
+  const name = filter.task ?? filter.run;
+  const names = ids ?? (name === undefined ? order.names : [name]);
+  const range = { oldestFirst: true, ...order, since, until, tenant, fingerprint, capability, names };
   const named = ids === undefined ? undefined : new Set(ids);
   const isNamed = (letter: DeadLetter): boolean =>
     named === undefined || namesOf(letter).some((name) => named.has(name));
-  for await (const page of letters.all({ ...range, oldestFirst: true })) {
+  for await (const page of letters.all(range)) {
     const some = page.filter((letter) => isNamed(letter) && matches(letter, filter));
     yield text === undefined ? some : await withText(tasks, some, text);
   }
@@ -170,8 +179,8 @@ export type MessageKey = Pick<DeadLetter, 'id' | 'died_at' | 'queue'>;
 export const messageKeyOf = ({ id, died_at, queue }: DeadLetter): MessageKey => ({ id, died_at, queue });
 
 /**
- * Removes the messages of replayed or discarded dead letters from their queues. Managers later remove any that this
- * misses.
+ * Removes the messages of replayed or discarded dead letters from their queues. A queue can only be read from its head,
+ * so this leaves the messages that are far behind it to the managers.
  */
 export async function removeMessages(
   deps: LetterDeps,
@@ -183,7 +192,10 @@ export async function removeMessages(
     const wanted = queues.get(letter.queue) ?? new Set<string>();
     queues.set(letter.queue, wanted.add(nameOf(letter)));
   }
-  for (const [queue, wanted] of queues) await scanQueue(deps, queue, { wanted, signal, maxWaitMs: CLEAR_MS });
+  for (const [queue, wanted] of queues) {
+    const maxSeen = MIN_SEARCHED + SEARCHED_PER_MESSAGE * wanted.size;
+    await scanQueue(deps, queue, { wanted, maxSeen, signal, maxWaitMs: CLEAR_MS });
+  }
 }
 
 export interface Discarded {

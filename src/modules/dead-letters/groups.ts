@@ -3,32 +3,82 @@
 
 import { fleetBreaker, tenantBreaker } from '../../core/queue/breakers/rules.js';
 import type { BreakerStore } from '../../core/queue/breakers/store.js';
-import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
-import type { LetterDeps } from './find.js';
-import { type CapabilityFacts, groupLetters, type LetterGroup } from './rules/groups.js';
+import type { Tally, TallyQuery } from '../../core/queue/dead-letters/store.js';
+import { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
+import { type LetterDeps, pagesOf } from './find.js';
+import { causesOfCallers, countCallers, type Linked } from './rules/causes.js';
+import type { LetterFilter } from './rules/filter.js';
+import { type CapabilityFacts, groupTallies, type LetterGroup } from './rules/groups.js';
+import { addCount } from './rules/tallies.js';
+import { standingsOf } from './superseded.js';
+import { countLetters, hasStoredCounts, talliesOf } from './tallies.js';
+
+type GroupDeps = LetterDeps & { readonly breakers: BreakerStore };
+export type GroupRange = Pick<TallyQuery, 'after' | 'limit'>;
+
+/** The largest group first. With a range, the groups in it and possibly others. */
+export async function groupsOf(deps: GroupDeps, filter: LetterFilter, range: GroupRange): Promise<LetterGroup[]> {
+  const linked = await linkedLetters(deps, filter);
+  const causes = causesOfCallers(linked);
+  const superseded = new Map<string, number>();
+  const withCallers = new Set<string>();
+  for (const { id, fingerprint, isSuperseded } of linked) {
+    if (causes.has(id)) withCallers.add(fingerprint);
+    else if (isSuperseded) addCount(superseded, fingerprint);
+  }
+  // Callers belong to the groups of their tasks, so their own fingerprints are counted again without them.
+  const limit = range.limit && range.limit + withCallers.size;
+  const stored = await talliesOf(deps, filter, { ...range, limit });
+  const tallies = [stored.filter(({ newest }) => !withCallers.has(newest.fingerprint))];
+  for (const fingerprint of new Set(stored.map(({ newest }) => newest.fingerprint)))
+    if (withCallers.has(fingerprint))
+      tallies.push([...(await countLetters(deps, { ...filter, fingerprint }, { except: causes }))]);
+  const callers = countCallers(causes);
+  return groupTallies(tallies.flat(), await readFacts(deps, filter.tenant)).map((group) => ({
+    ...group,
+    ...(superseded.has(group.fingerprint) && { superseded: superseded.get(group.fingerprint)! }),
+    ...(callers.has(group.fingerprint) && { callers: callers.get(group.fingerprint)! }),
+  }));
+}
+
+type Standing = Linked & { readonly isSuperseded: boolean };
+
+/** The matching dead letters that are superseded, that a caller waits for, or that are of such a caller. */
+async function linkedLetters(deps: LetterDeps, filter: LetterFilter): Promise<Standing[]> {
+  const found = new Map<string, Standing>();
+  const ancestry = new Ancestry(deps);
+  // The index of a tenant is narrower than the linked runs of all tenants.
+  const names = filter.tenant === undefined ? await deps.letters.linkedRuns() : undefined;
+  for await (const page of pagesOf(deps, filter, { names })) {
+    for (const [i, { waiter, superseded }] of (
+      await standingsOf(deps, page, { isLenient: true, ancestry })
+    ).entries()) {
+      const { id, fingerprint } = page[i]!;
+      if (waiter ?? superseded) found.set(id, { id, fingerprint, waiter, isSuperseded: superseded !== undefined });
+    }
+  }
+  const waiters = new Set([...found.values()].flatMap(({ waiter }) => (waiter && !found.has(waiter) ? waiter : [])));
+  if (waiters.size === 0) return [...found.values()];
+  for await (const page of pagesOf(deps, filter, { names: [...waiters] }))
+    for (const { id, fingerprint } of page)
+      if (waiters.has(id)) found.set(id, { id, fingerprint, isSuperseded: false });
+  return [...found.values()];
+}
 
 /** `ofTenant` omits the last success and the breaker of a capability, which the tasks of all tenants determine. */
-export async function groupsOf(
-  { letters, agents, breakers }: Pick<LetterDeps, 'letters' | 'agents'> & { readonly breakers: BreakerStore },
-  chosen: readonly DeadLetter[],
-  ofTenant?: string,
-): Promise<LetterGroup[]> {
+async function readFacts({ letters, agents, breakers }: GroupDeps, ofTenant: string | undefined) {
   const [successes, records, states] = await Promise.all([letters.successes(), agents.all(), breakers.list()]);
   const open = new Map(
     states.flatMap(({ name, state }) => (state && state.state !== 'closed' ? [[name.split('/')[0], state.state]] : [])),
   );
-  const tenants = new Map(
-    chosen.map(({ capability, fingerprint, tenant }) => [`${capability} ${fingerprint}`, tenant]),
-  );
-  const factsOf = (capability: string, fingerprint: string): CapabilityFacts => {
+  return (capability: string, tenant: string | undefined): CapabilityFacts => {
     if (ofTenant !== undefined)
       return { isOfTenant: true, schemas: [], breaker: open.get(tenantBreaker(capability, ofTenant)) };
     const success = successes.get(capability);
     const offered = records
       .filter(({ status }) => status !== 'offline')
       .flatMap((agent) => agent.capabilities.filter(({ name }) => name === capability));
-    const tenant = tenants.get(`${capability} ${fingerprint}`);
     const breaker =
       open.get(fleetBreaker(capability)) ??
       (tenant === undefined ? undefined : open.get(tenantBreaker(capability, tenant)));
@@ -38,7 +88,6 @@ export async function groupsOf(
       ...(breaker === undefined ? {} : { breaker }),
     };
   };
-  return groupLetters(chosen, factsOf);
 }
 
 export interface LetterStats {
@@ -51,33 +100,28 @@ export interface LetterStats {
   readonly newest?: string;
 }
 
-const AGES: readonly (readonly [string, number])[] = [
-  ['1h', 3_600_000],
-  ['1d', 86_400_000],
-  ['7d', 7 * 86_400_000],
-  ['older', Number.POSITIVE_INFINITY],
-];
+const AGES = { '1h': 3_600_000, '1d': 86_400_000, '7d': 7 * 86_400_000 };
 
-export function statsOf(letters: readonly DeadLetter[], now: number): LetterStats {
-  const byCapability = new Map<string, number>();
-  const byReason = new Map<string, number>();
-  const byAge = new Map<string, number>(AGES.map(([age]) => [age, 0]));
-  const add = (counts: Map<string, number>, key: string): void => void counts.set(key, (counts.get(key) ?? 0) + 1);
-  let bytes = 0;
-  for (const letter of letters) {
-    add(byCapability, letter.capability);
-    add(byReason, letter.reason);
-    const age = now - Date.parse(letter.died_at);
-    add(byAge, AGES.find(([, maxAge]) => age <= maxAge)![0]);
-    bytes += letter.bytes;
-  }
-  const died = letters.map(({ died_at }) => died_at).sort();
+export async function statsOf(deps: LetterDeps, filter: LetterFilter): Promise<LetterStats> {
+  // A workflow retires the tasks of its steps without settling their dead letters. Reading these removes them.
+  if (hasStoredCounts(filter)) for await (const _ of pagesOf(deps, {}, { names: await deps.letters.linkedRuns() }));
+  const now = deps.clock.now();
+  const tallies = await talliesOf(deps, filter, { times: Object.values(AGES).map((age) => Math.ceil(now - age)) });
+  const sum = (amount: (tally: Tally) => number): number => tallies.reduce((total, tally) => total + amount(tally), 0);
+  const countBy = (field: 'capability' | 'reason'): Record<string, number> => {
+    const counts = new Map<string, number>();
+    for (const { newest, count } of tallies) addCount(counts, newest[field], count);
+    return Object.fromEntries([...counts].sort(([, a], [, b]) => b - a));
+  };
+  const ages = [...Object.keys(AGES), 'older'];
+  const upTo = ages.map((_, i) => sum(({ recent, count }) => recent[i] ?? count));
+  const died = tallies.flatMap(({ firstAt, newest }) => [new Date(firstAt).toISOString(), newest.died_at]).sort();
   return {
-    letters: letters.length,
-    bytes,
-    by_capability: Object.fromEntries([...byCapability].sort(([, a], [, b]) => b - a)),
-    by_reason: Object.fromEntries([...byReason].sort(([, a], [, b]) => b - a)),
-    by_age: Object.fromEntries(byAge),
+    letters: sum(({ count }) => count),
+    bytes: sum(({ counters }) => counters.get('bytes') ?? 0),
+    by_capability: countBy('capability'),
+    by_reason: countBy('reason'),
+    by_age: Object.fromEntries(ages.map((age, i) => [age, upTo[i]! - (upTo[i - 1] ?? 0)])),
     ...(died.length === 0 ? {} : { oldest: died[0]!, newest: died.at(-1)! }),
   };
 }

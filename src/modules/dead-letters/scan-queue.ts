@@ -28,6 +28,8 @@ export interface ScanResult {
 export interface ScanOptions {
   /** Dead letters to remove, as '<id>@<time of death in ms>'. The scan ends when all are found. */
   readonly wanted?: Set<string>;
+  /** The scan also ends after about this many messages. */
+  readonly maxSeen?: number;
   readonly onLetter?: (letter: DeadLetter) => void;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((seen: number) => void) | undefined;
@@ -43,7 +45,7 @@ export const nameOf = ({ id, died_at }: Pick<DeadLetter, 'id' | 'died_at'>): str
  */
 export async function scanQueue(deps: ScanDeps, queue: string, options: ScanOptions = {}): Promise<ScanResult> {
   const { letters, emitter } = deps;
-  const { wanted, signal, onProgress, onLetter, maxWaitMs } = options;
+  const { wanted, maxSeen = Number.POSITIVE_INFINITY, signal, onProgress, onLetter, maxWaitMs } = options;
   const names = new Set<string>();
   let [visited, taken, indexed] = [0, 0, 0];
   const { seen, isWhole } = await walkQueue(
@@ -71,7 +73,7 @@ export async function scanQueue(deps: ScanDeps, queue: string, options: ScanOpti
       taken += take.filter(Boolean).length;
       visited += some.length;
       onProgress?.(visited);
-      return { take, enough: wanted?.size === 0 };
+      return { take, enough: wanted?.size === 0 || visited >= maxSeen };
     },
     {
       signal,

@@ -3,6 +3,7 @@
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter, Superseded } from '../../core/queue/dead-letters/contract.js';
+import { below } from '../../core/queue/dead-letters/entries.js';
 import { BY_DEADLINE } from '../../core/queue/tasks/cancellation/rules.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
@@ -11,8 +12,6 @@ import { positionIn } from '../../core/queue/tasks/replay/position.js';
 import { findStanding, type Standing } from '../../core/queue/tasks/replay/superseded.js';
 
 const BATCH_SIZE = 100;
-/** How many of the newest dead letters are searched for the tasks of one caller. */
-const MAX_SEARCHED = 5000;
 
 export type Positioned = Pick<DeadLetter, 'task' | 'root' | 'position'>;
 export type Judged<Letter> = Letter & { readonly superseded?: Superseded };
@@ -24,9 +23,8 @@ export type Judged<Letter> = Letter & { readonly superseded?: Superseded };
 export async function standingsOf(
   stores: AncestryStores,
   letters: readonly Positioned[],
-  { isLenient = false } = {},
+  { isLenient = false, ancestry = new Ancestry(stores) } = {},
 ): Promise<Standing[]> {
-  const ancestry = new Ancestry(stores);
   const judge = async ({ task, root, position }: Positioned): Promise<Standing> => {
     if (task === undefined) return {};
     // Earlier releases index no position.
@@ -60,18 +58,15 @@ export const callerOf = ({ superseded }: Standing): string | undefined =>
   superseded?.cause === 'failed' ? superseded.by : undefined;
 
 /** Whether this dead task is the callerOf() a dead letter. */
-export async function awaitsSuperseded(stores: AncestryStores, { id, submitted_at }: Task): Promise<boolean> {
+export async function awaitsSuperseded(stores: AncestryStores, { id }: Task): Promise<boolean> {
   const runOf = (task: string): string => splitTaskId(task).run;
   const readers = await Promise.all([...new Set([id, runOf(id)])].map((run) => stores.tasks.readers(run)));
   const adopted = new Set(adoptedBy(id, readers.flat()).map(runOf));
   const isBelow = ({ task = '', position }: DeadLetter): boolean =>
     position?.ancestors.includes(id) || adopted.has(runOf(position?.ancestors[0] ?? task));
-  let searched = 0;
-  for await (const page of stores.letters.all({ since: Date.parse(submitted_at) })) {
+  const names = [below(id), ...[...adopted].flatMap((run) => [run, below(run)])];
+  for await (const page of stores.letters.all({ names }))
     if ((await withSuperseded(stores, page.filter(isBelow))).some((letter) => callerOf(letter) === id)) return true;
-    searched += page.length;
-    if (searched >= MAX_SEARCHED) break;
-  }
   return false;
 }
 

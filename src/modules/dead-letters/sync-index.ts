@@ -29,6 +29,7 @@ export class IndexSync {
   #waitMs = INTERVAL_MS;
   /** The difference at the last check. Counts lag behind, so a new difference is not repaired yet. */
   #lastDifference = 0;
+  #recountsAt = Number.NEGATIVE_INFINITY;
   #attributesAt = Number.NEGATIVE_INFINITY;
   /**
    * Missing queues, and until when to assume that they are missing. RabbitMQ logs an error for each query about one.
@@ -52,6 +53,7 @@ export class IndexSync {
   async check(signal?: AbortSignal): Promise<void> {
     if (this.#deps.bus.state !== 'ready') return;
     await this.#attribute();
+    await this.#recount();
     const queues = await this.queues();
     let difference = await this.#difference(queues);
     // A queue that was missing may exist again.
@@ -67,6 +69,13 @@ export class IndexSync {
         difference === this.#lastDifference ? exponentialMs(this.#waitMs, MAX_INTERVAL_MS, 1) : INTERVAL_MS;
     }
     this.#lastDifference = difference;
+  }
+
+  async #recount(): Promise<void> {
+    const { clock, letters } = this.#deps;
+    if (clock.monotonic() < this.#recountsAt) return;
+    await letters.recount();
+    this.#recountsAt = clock.monotonic() + MAX_INTERVAL_MS;
   }
 
   async #attribute(): Promise<void> {

@@ -1,9 +1,12 @@
-import { type CapabilityFacts, groupLetters } from '../../../src/modules/dead-letters/rules/groups.js';
+import { type CapabilityFacts, groupTallies } from '../../../src/modules/dead-letters/rules/groups.js';
+import { Tallies } from '../../../src/modules/dead-letters/rules/tallies.js';
 import { aLetter } from '../../support/letter-of.js';
 
 const letter = aLetter('a:1', { agent_version: '2.0.0', died_at: '2026-01-02T00:00:00.000Z' });
 const success = (at: string, over: object = {}) => ({ at, agent: 'ann', version: '2.0.0', schema: 's1', ...over });
-const groupOf = (facts: CapabilityFacts) => groupLetters([letter], () => facts)[0]!;
+const tallies = new Tallies();
+tallies.add(letter);
+const groupOf = (facts: CapabilityFacts) => groupTallies(tallies.all, () => facts)[0]!;
 
 it.each<[string, CapabilityFacts, object, string]>([
   ['nothing worked yet', { schemas: [] }, { what: 'never_completed' }, "no task of 'build' is known to have completed"],

@@ -5,6 +5,7 @@
 -- restarts if the record of the task is lost.
 
 -- @include core/queue/tasks/redis/lua/common
+-- @include entries
 
 -- Longer than a message can stay in its queue before a manager removes it.
 local REMEMBER_MS = 30 * 86400000
@@ -65,5 +66,6 @@ local function remove(id, died_at)
   redis.call('HDEL', KEY.letter, id)
   redis.call('HDEL', KEY.edited, id)
   forget_tenant(id)
+  remove_entries(id)
   return true
 end

@@ -63,7 +63,7 @@ export const deadLetter = z.strictObject({
   reason: z.enum(LETTER_REASONS),
   /** The last error. */
   error: errorRecord,
-  fingerprint: z.string().meta({ description: 'Identical for failures that differ only in ids, numbers and paths.' }),
+  fingerprint: z.string().meta({ description: 'Identical for failures that differ only in ids, amounts and paths.' }),
   attempts: z.int().meta({ description: 'Number of attempts made.' }),
   /** The failed attempts. */
   history: z.array(pastAttempt),
@@ -166,7 +166,10 @@ export const letterGroup = gives(
     }),
     reason: z.string(),
     code: z.string(),
-    message: z.string(),
+    message: z.string().meta({ description: 'The message of the newest dead letter.' }),
+    messages: z.array(z.strictObject({ message: z.string(), count: z.int() })).meta({
+      description: 'Its distinct messages, the most frequent first: at most 10, of up to 300 characters.',
+    }),
     first_seen: z.string(),
     last_seen: z.string(),
     capabilities: z.array(z.string()),

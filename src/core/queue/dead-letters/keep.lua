@@ -9,14 +9,15 @@
 --   queue | '' with json ''
 --   tenant | ''
 --   refusal: JSON, if the dead letter has `published_as` | ''
+--   entries: JSON | '' with json ''
 -- Reply, per dead letter: "known": already indexed | "kept": added | "missing": not indexed, with json '' | "gone"
 
 -- @include core/queue/tasks/redis/lua/common
 -- @include common
 
 local answers = {}
-for i = 4, #ARGV, 8 do
-  local id, died_at, task, death, json, queue, tenant, refusal = unpack(ARGV, i, i + 7)
+for i = 4, #ARGV, 9 do
+  local id, died_at, task, death, json, queue, tenant, refusal, entries = unpack(ARGV, i, i + 8)
   local answer
   if not is_valid(id, died_at, task, death) then
     remove(id, died_at)
@@ -32,6 +33,7 @@ for i = 4, #ARGV, 8 do
     redis.call('SADD', KEY.shelves, queue)
     local published_id = published_id_in(json)
     if published_id then redis.call('HSET', KEY.refusals(published_id), id, refusal) end
+    set_entries(id, died_at, entries)
     answer = 'kept'
   end
   if answer ~= 'gone' and json ~= '' then record_tenant(id, died_at, tenant) end

@@ -5,7 +5,32 @@ export const letterKeys = {
   letters: key('letters', 'zset; dead letter id -> time of death in ms; the index of the dead-letter queues'),
   shelves: key('shelves', 'set; names of all dead-letter queues that have ever held a dead letter'),
   letter: key('letter', 'hash; dead letter id -> JSON without the body; kept until it is replayed or discarded'),
-  // These three are named like `label`, so that existing Redis users may access them.
+  letterEntries: key(
+    'letter:entries',
+    'hash; dead letter id -> JSON of its entries in the indexes and counts, by which they are removed with it',
+  ),
+  letterIndex: key(
+    (name: string) => `letter:index:${name}`,
+    'zset per capability, queue and cause; dead letter id -> time of death in ms; deleted with the dead letter',
+  ),
+  causes: key('letter:causes', 'set; "<fingerprint>:<capability>" of each cause that has dead letters'),
+  causeCounts: key(
+    (cause: string) => `letter:counts:${cause}`,
+    'hash per cause; its bytes, and its dead letters by agent, version and subscription; deleted with the last',
+  ),
+  causeMessages: key(
+    (cause: string) => `letter:messages:${cause}`,
+    'zset per cause; error message -> number of dead letters; deleted with the last',
+  ),
+  // These five are named like `label`, so that existing Redis users may access them.
+  letterNames: key(
+    'label:#letter-names',
+    'zset in lexical order; "<digest of a task, run or message id> <dead letter id>"; deleted with the dead letter',
+  ),
+  linkedRuns: key(
+    'label:#letter-runs',
+    'set; runs with dead letters that other tasks may await or supersede; until their last dead letter is deleted',
+  ),
   letterTenants: key(
     'label:#letters',
     'hash; dead letter id -> "<time of death in ms> <tenant, if any>"; deleted with the dead letter',

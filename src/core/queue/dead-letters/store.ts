@@ -47,13 +47,45 @@ export interface Refusal {
   readonly tenant?: string | undefined;
 }
 
+/** Narrows a search to an index. The result may also have dead letters that fail the last three conditions. */
 export interface LetterRange {
   /** Time of death in ms, inclusive. */
-  readonly since?: number;
-  readonly until?: number;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+  /** Exclusive: the last dead letter of the previous page. */
+  readonly before?: readonly [diedAt: number, id: string] | undefined;
   readonly tenant?: string | undefined;
   /** Default: newest first. */
   readonly oldestFirst?: boolean;
+  /** How many dead letters the caller expects to need. */
+  readonly pageSize?: number | undefined;
+  /** Ids of dead letters, tasks, runs or messages, or results of below(). */
+  readonly names?: readonly string[] | undefined;
+  /** A fingerprint, or a prefix of one. */
+  readonly fingerprint?: string | undefined;
+  readonly capability?: string | undefined;
+}
+
+export interface TallyQuery extends Pick<LetterRange, 'fingerprint' | 'capability'> {
+  /** Only the first `limit` fingerprints after this one. */
+  readonly after?: string | undefined;
+  readonly limit?: number | undefined;
+  /** Times in ms, for `Tally.recent`. */
+  readonly times?: readonly number[];
+}
+
+/** The dead letters of one fingerprint and capability. */
+export interface Tally {
+  count: number;
+  /** Time of death of the oldest, ms. */
+  firstAt: number;
+  newest: Pick<DeadLetter, 'id' | 'fingerprint' | 'capability' | 'reason' | 'error' | 'died_at' | 'tenant'>;
+  /** The sums of countersOf(). */
+  readonly counters: Map<string, number>;
+  /** At least the most frequent messages, each with its count. */
+  readonly messages: Map<string, number>;
+  /** For each of the query's `times`: how many have died since. */
+  readonly recent: number[];
 }
 
 /**
@@ -75,14 +107,21 @@ export interface DeadLetterStore {
   settle(keys: readonly LetterKey[], how: 'redriven' | 'discarded'): Promise<readonly boolean[]>;
   /** Deletes the tombstones of discarded dead letters, so that `keep` accepts them again. */
   restore(keys: readonly LetterKey[]): Promise<void>;
-  /** All dead letters in pages, ordered by time of death. */
+  /** All dead letters in pages, ordered by time of death and then by id. */
   all(range?: LetterRange): AsyncIterable<readonly DeadLetter[]>;
   find(id: string): Promise<DeadLetter | undefined>;
   /** The newest dead letter that was published under this id. It needs no permission to read dead letters. */
   refusal(id: string): Promise<Refusal | undefined>;
   /** The dead letters that an earlier version indexed without their tenants, in pages. `keep` records those. */
   unattributed(): AsyncIterable<readonly DeadLetter[]>;
-  count(): Promise<number>;
+  /** Of all queues, or of one. */
+  count(queue?: string): Promise<number>;
+  /** Reads the stored counts, and one dead letter of each tally. */
+  tallies(query: TallyQuery): Promise<readonly Tally[]>;
+  /** The runs whose dead letters other tasks may await or supersede. A standalone task is a run of its own. */
+  linkedRuns(): Promise<readonly string[]>;
+  /** Reads all dead letters, which corrects the counts for those that are invalid, or that an earlier version changed. */
+  recount(): Promise<void>;
   /** The queues of all dead letters ever indexed. */
   queues(): Promise<readonly string[]>;
   /**

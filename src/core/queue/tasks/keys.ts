@@ -358,6 +358,7 @@ export const RUN = defineHash('RUN', {
   budgeted: flag('bg', '1: it was submitted with a budget'),
   releases: text('re', '"<capability>=<release>" for each service on which it has begun, separated by spaces'),
   same_tenant: number('sm', 'how many of its first tasks are known to have the same tenant'),
+  never_continues: flag('nc', '1: none of its tasks runs after a dependency has failed'),
   watched: flag('w', '1: instances other than its owner are notified when it ends'),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   half_deleted: flag('gone', '1: deletion of its tasks is in progress'),

@@ -1,6 +1,6 @@
 // Assigns dead callers to the failure group of the task that they have died of, so that one cause is one group.
 
-interface Linked {
+export interface Linked {
   readonly id: string;
   readonly fingerprint: string;
   /** The dead letter of the caller that waits for it. */

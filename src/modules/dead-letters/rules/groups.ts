@@ -1,8 +1,11 @@
 // Groups dead letters by fingerprint, and reports what changed since their capabilities last succeeded.
 
-import { agentOf } from '../../../base/instances.js';
-import type { DeadLetter, LetterChange } from '../../../core/queue/dead-letters/contract.js';
-import type { Judged } from '../superseded.js';
+import { groupBy } from '../../../base/group-by.js';
+import type { DeadLetterGroup, LetterChange } from '../../../core/queue/dead-letters/contract.js';
+import type { Facet } from '../../../core/queue/dead-letters/entries.js';
+import type { Tally } from '../../../core/queue/dead-letters/store.js';
+
+const MAX_MESSAGES = 10;
 
 /** What is known about a capability besides its dead letters. */
 export interface CapabilityFacts {
@@ -20,107 +23,84 @@ export interface CapabilityFacts {
   readonly breaker?: string;
 }
 
-export interface LetterGroup {
-  readonly fingerprint: string;
-  readonly count: number;
-  /** How many of them are superseded, if any. */
-  readonly superseded?: number;
-  /** How many callers have died of these tasks, if any. They are not in `count`. */
-  readonly callers?: number;
-  readonly reason: string;
-  readonly code: string;
-  readonly message: string;
-  readonly first_seen: string;
-  readonly last_seen: string;
-  readonly capabilities: readonly string[];
-  /** Set if the group has events. */
-  readonly subscriptions?: readonly string[];
-  readonly agents: readonly string[];
-  readonly versions: readonly string[];
-  /** Id of the newest dead letter, as an example. */
-  readonly sample: string;
-  /** Descriptions of what changed since the last success of the group's capabilities. */
-  readonly changed: readonly string[];
-  /** `changed` in structured form. */
-  readonly changes: readonly LetterChange[];
-}
+export type LetterGroup = DeadLetterGroup;
 
 /** For display. Events count under the capability 'unknown', and their subscriptions say more. */
 export const capabilitiesOf = ({ capabilities, subscriptions }: Pick<LetterGroup, 'capabilities' | 'subscriptions'>) =>
   capabilities.filter((capability) => subscriptions === undefined || capability !== 'unknown');
 
+type FactsOf = (capability: string, tenant: string | undefined) => CapabilityFacts;
+
 /** Returns the largest group first. */
-export function groupLetters(
-  letters: readonly DeadLetter[],
-  factsOf: (capability: string, fingerprint: string) => CapabilityFacts,
-): LetterGroup[] {
-  const groups = new Map<string, DeadLetter[]>();
-  for (const letter of letters) {
-    const group = groups.get(letter.fingerprint);
-    if (group === undefined) groups.set(letter.fingerprint, [letter]);
-    else group.push(letter);
-  }
-  return [...groups.values()]
+export function groupTallies(tallies: readonly Tally[], factsOf: FactsOf): LetterGroup[] {
+  return [...groupBy(tallies, ({ newest }) => newest.fingerprint).values()]
     .map((group) => describe(group, factsOf))
     .sort((a, b) => b.count - a.count || (a.fingerprint < b.fingerprint ? -1 : 1));
 }
 
-function describe(
-  group: readonly Judged<DeadLetter>[],
-  factsOf: (capability: string, fingerprint: string) => CapabilityFacts,
-): LetterGroup {
-  const newest = group.reduce((a, b) => (b.died_at > a.died_at ? b : a));
-  const oldest = group.reduce((a, b) => (b.died_at < a.died_at ? b : a));
-  const distinct = (of: (letter: DeadLetter) => string | undefined): string[] =>
-    [...new Set(group.map(of).filter((value) => value !== undefined))].sort();
-  const capabilities = distinct(({ capability }) => capability);
-  const { fingerprint, reason, error } = newest;
-  const subscriptions = distinct(({ subscription }) => subscription);
-  const ofTasks = distinct((letter) => (letter.subscription === undefined ? letter.capability : undefined));
-  const changes = ofTasks.flatMap((capability) =>
-    changesSince(
-      capability,
-      group.filter((letter) => letter.capability === capability),
-      factsOf(capability, fingerprint),
-    ),
-  );
-  const superseded = group.filter((letter) => letter.superseded !== undefined).length;
+function valuesOf(tallies: readonly Tally[], facet: Facet): string[] {
+  const fields = new Set(tallies.flatMap(({ counters }) => [...counters.keys()]));
+  const values = [...fields].filter((field) => field.startsWith(facet)).map((field) => field.slice(facet.length + 1));
+  return values.filter((value) => value !== '').sort();
+}
+
+const newestOf = (tallies: readonly Tally[]): Tally['newest'] =>
+  tallies.map(({ newest }) => newest).reduce((a, b) => (b.died_at > a.died_at ? b : a));
+const firstSeen = (tallies: readonly Tally[]): string =>
+  new Date(Math.min(...tallies.map(({ firstAt }) => firstAt))).toISOString();
+
+function messagesOf(tallies: readonly Tally[]): LetterGroup['messages'] {
+  const entries = tallies.flatMap(({ messages }) => [...messages]);
+  return [...groupBy(entries, ([message]) => message)]
+    .map(([message, counts]) => ({ message, count: counts.reduce((sum, [, count]) => sum + count, 0) }))
+    .sort((a, b) => b.count - a.count || (a.message < b.message ? 1 : -1))
+    .slice(0, MAX_MESSAGES);
+}
+
+function describe(group: readonly Tally[], factsOf: FactsOf): LetterGroup {
+  const { id, fingerprint, reason, error, died_at } = newestOf(group);
+  const byCapability = groupBy(group, ({ newest }) => newest.capability);
+  const capabilities = [...byCapability.keys()].sort();
+  const subscriptions = valuesOf(group, 'subscription');
+  const changes = capabilities.flatMap((capability) => {
+    const tallies = byCapability.get(capability)!;
+    const hasOnlyEvents = !tallies.some(({ counters }) => counters.has('subscription '));
+    return hasOnlyEvents ? [] : changesSince(capability, tallies, factsOf(capability, newestOf(tallies).tenant));
+  });
   return {
     fingerprint,
-    count: group.length,
-    ...(superseded > 0 && { superseded }),
+    count: group.reduce((sum, { count }) => sum + count, 0),
     reason,
     code: error.code,
     message: error.message,
-    first_seen: oldest.died_at,
-    last_seen: newest.died_at,
+    messages: messagesOf(group),
+    first_seen: firstSeen(group),
+    last_seen: died_at,
     capabilities,
     ...(subscriptions.length > 0 && { subscriptions }),
-    agents: distinct(({ agent }) => (agent === undefined ? undefined : agentOf(agent))),
-    versions: distinct((letter) => letter.agent_version),
-    sample: newest.id,
+    agents: valuesOf(group, 'agent'),
+    versions: valuesOf(group, 'version'),
+    sample: id,
     changed: changes.map(changeText),
     changes,
   };
 }
 
 /** What differs between these dead letters and the capability's last completed task. */
-export function changesSince(
+function changesSince(
   capability: string,
-  letters: readonly DeadLetter[],
+  tallies: readonly Tally[],
   { isOfTenant, success, schemas, breaker }: CapabilityFacts,
 ): LetterChange[] {
   const found: LetterChange[] = [];
   if (success === undefined && isOfTenant !== true) found.push({ what: 'never_completed', capability });
   if (success !== undefined) {
     const { at, version } = success;
-    const versions = [...new Set(letters.flatMap((letter) => letter.agent_version ?? []))].sort();
-    const others = versions.filter((each) => each !== version);
+    const others = valuesOf(tallies, 'version').filter((each) => each !== version);
     if (others.length > 0) found.push({ what: 'version', capability, version, versions: others });
     if (schemas.length > 0 && !schemas.includes(success.schema)) found.push({ what: 'schema', capability });
-    const died = letters.map(({ died_at }) => died_at).sort();
-    if (at > died.at(-1)!) found.push({ what: 'completed_since', capability, at, version });
-    else if (at < died[0]!) found.push({ what: 'not_completed_since', capability, at });
+    if (at > newestOf(tallies).died_at) found.push({ what: 'completed_since', capability, at, version });
+    else if (at < firstSeen(tallies)) found.push({ what: 'not_completed_since', capability, at });
   }
   if (breaker !== undefined) found.push({ what: 'breaker', capability, state: breaker });
   return found;

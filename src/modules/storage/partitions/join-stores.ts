@@ -69,7 +69,7 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
     all: (range = {}) =>
       inOrder(
         stores.map((store) => store.all(range)),
-        (one, other) => one.died_at !== other.died_at && one.died_at < other.died_at === (range.oldestFirst === true),
+        (one, other) => one.died_at + one.id < other.died_at + other.id === (range.oldestFirst === true),
       ),
     async *unattributed() {
       for (const store of stores) yield* store.unattributed();
@@ -79,9 +79,12 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
       const found = await Promise.all([...new Set([first, router.of(id)])].map((store) => store.refusal(id)));
       return newestOf(found.filter((refusal) => refusal !== undefined));
     },
-    async count() {
-      return (await router.all((store) => store.count())).reduce((sum, count) => sum + count, 0);
+    async count(queue) {
+      return (await router.all((store) => store.count(queue))).reduce((sum, count) => sum + count, 0);
     },
+    tallies: async (query) => (await router.all((store) => store.tallies(query))).flat(),
+    linkedRuns: async () => (await router.all((store) => store.linkedRuns())).flat(),
+    recount: async () => void (await router.all((store) => store.recount())),
     async queues() {
       return [...new Set((await router.all((store) => store.queues())).flat())];
     },

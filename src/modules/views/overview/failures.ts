@@ -4,6 +4,7 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
+import { splitTaskId } from '../../../base/names.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
 import { remedyCommand } from '../../../core/queue/tasks/replay/advice.js';
@@ -75,7 +76,10 @@ export class Failures {
     // A caller usually dies after its task, which is then judged again.
     const added = new Set(missing.map((letter) => found.get(nameOf(letter))?.task));
     const hasNewCaller = ({ position }: Known): boolean => position?.ancestors.some((id) => added.has(id)) === true;
-    const unsure = valid.filter((letter) => isRescan || !letter.isWanted || hasNewCaller(letter));
+    const linked = new Set(await stores.letters.linkedRuns());
+    const isLinked = ({ task = '' }: Known): boolean => linked.has(splitTaskId(task).run);
+    for (const letter of valid) if (!isLinked(letter)) letter.isWanted = true;
+    const unsure = valid.filter((letter) => isLinked(letter) && (isRescan || !letter.isWanted || hasNewCaller(letter)));
     for (const [i, standing] of (await standingsOf(stores, unsure, { isLenient: true })).entries()) {
       unsure[i]!.isWanted = standing.superseded === undefined;
       unsure[i]!.caller = callerOf(standing);

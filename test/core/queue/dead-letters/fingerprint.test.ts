@@ -99,3 +99,36 @@ it('distinguishes failures with the same message by reason, code and location', 
   expect(new Set(texts).size).toBe(4);
   expect(fingerprintText('timeout', { ...error, stack: 'Error\n    at a (/y.js:90:1)' })).toBe(texts[0]);
 });
+
+describe('the cause of a failure', () => {
+  const causeOf = (message: string) => fingerprintText('not_retryable', { code: 'Error', message });
+
+  it.each([
+    ['HTTP 401 for order 7', 'HTTP 503 for order 7'],
+    ['Request failed with status code 404', 'Request failed with status code 500'],
+    ['GET https://a.example/x answered 403', 'GET https://a.example/x answered 502'],
+    ['Error code: 429 - {}', 'Error code: 400 - {}'],
+    ['401 status from the provider', '529 status from the provider'],
+    ['the command exited with code 1', 'the command exited with code 137'],
+    ['[Errno 2] failed', '[Errno 13] failed'],
+    ['"STRIPE_KEY" is not set', '"SMTP_HOST" is not set'],
+    ['set S3_BUCKET first', 'set EC2_REGION first'],
+    ["missing setting 'smtp.host'", "missing setting 'stripe.key'"],
+    ['column "email" does not exist', 'column "phone" does not exist'],
+    ['refused: {"code":"card_declined"}', 'refused: {"code":"expired_card"}'],
+  ])('differs between %j and %j', (one, other) => {
+    expect(causeOf(one)).not.toBe(causeOf(other));
+  });
+
+  it.each([
+    ['HTTP 503 for order 401', 'HTTP 503 for order 48210'],
+    ['order 404 not found', 'order 503 not found'],
+    ['a refund of 401 exceeds 500', 'a refund of 503 exceeds 20'],
+    ['the query returned 404 rows', 'the query returned 512 rows'],
+    ['no customer "ORD_12345"', 'no customer "ORD_99999"'],
+    ['no user "ann"', 'no user "bob"'],
+    ['no city has the zip code 94107', 'no city has the zip code 10115'],
+  ])('is the same for %j and %j', (one, other) => {
+    expect(causeOf(one)).toBe(causeOf(other));
+  });
+});

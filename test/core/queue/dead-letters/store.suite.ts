@@ -1,6 +1,6 @@
 // Contract tests for every DeadLetterStore: a dead letter is listed only while it is current, and is settled once.
 import type { DeadLetter } from '../../../../src/core/queue/dead-letters/contract.js';
-import { type DeadLetterStore, keyOf } from '../../../../src/core/queue/dead-letters/store.js';
+import { type DeadLetterStore, keyOf, type LetterRange } from '../../../../src/core/queue/dead-letters/store.js';
 import { adoptersAmong, findWait, recordWait } from '../../../../src/core/queue/tasks/replay/client-waits.js';
 import { aLetter } from '../../../support/letter-of.js';
 import { aTask, DIE, RETENTION, Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
@@ -33,7 +33,7 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
     const death = task?.deaths ?? 1;
     return aLetter(`${id}:${death}`, { task: id, run: id, death, died_at: task!.finished_at!, ...over });
   }
-  async function all(range?: { since?: number; until?: number }): Promise<string[]> {
+  async function all(range?: LetterRange): Promise<string[]> {
     const found: string[] = [];
     for await (const page of letters.all(range)) found.push(...page.map(({ id }) => id));
     return found;
@@ -63,6 +63,56 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
       expect(await letters.refusal('order-1')).toMatchObject({ letter: 'b' });
       await letters.settle([keyOf(older)], 'redriven');
       expect(await letters.refusal('order-1')).toBeUndefined();
+    });
+  });
+
+  describe('indexes and counts', () => {
+    const at = (second: number): string => new Date(Date.UTC(2026, 0, 1, 0, 0, second)).toISOString();
+    const failed = (id: string, second: number, message: string, over: Partial<DeadLetter> = {}) =>
+      aLetter(id, { died_at: at(second), error: { code: 'E', message }, ...over });
+
+    it('counts the messages of a cause until its dead letters are settled', async () => {
+      const kept = [failed('a', 1, 'no order 1'), failed('b', 2, 'no order 1'), failed('c', 3, 'no order 2')];
+      await letters.keep([...kept, ...kept]);
+      const [tally] = await letters.tallies({ times: [Date.parse(at(2))] });
+      expect(tally).toMatchObject({ count: 3, firstAt: Date.parse(at(1)), newest: { id: 'c' }, recent: [2] });
+      expect(Object.fromEntries(tally!.messages)).toEqual({ 'no order 1': 2, 'no order 2': 1 });
+      await letters.settle(kept.slice(1).map(keyOf), 'discarded');
+      const [rest] = await letters.tallies({});
+      expect([[...rest!.messages], rest!.counters.get('bytes')]).toEqual([[['no order 1', 1]], 2]);
+      await letters.settle([keyOf(kept[0]!)], 'discarded');
+      expect(await letters.tallies({})).toEqual([]);
+    });
+
+    it('does not count a dead letter whose task was redriven', async () => {
+      await letters.keep([await dead('a'), await dead('b')]);
+      await world.store.redrive({ id: 'a', death: 1 });
+      expect(await letters.tallies({})).toMatchObject([{ count: 1 }]);
+    });
+
+    it('reads only the dead letters of a name, cause or capability', async () => {
+      const hot = failed('hot', 1, 'too hot', { message_id: 'order 1' });
+      await letters.keep([hot, failed('cold', 2, 'too cold', { capability: 'docs' }), await dead('t')]);
+      expect(await all({ names: ['t', 'order 1', 'none'] }).then((ids) => ids.sort())).toEqual(['hot', 't:1']);
+      expect(await all({ fingerprint: hot.fingerprint.slice(0, 6) })).toEqual(['hot']);
+      expect(await all({ capability: 'docs' })).toEqual(['cold']);
+    });
+
+    it('resumes among dead letters of the same millisecond', async () => {
+      await letters.keep([
+        failed('z', 1, ''),
+        ...['a', 'b', 'c', 'd'].map((id) => failed(id, 2, '')),
+        failed('y', 3, ''),
+      ]);
+      expect(await all({ pageSize: 2 })).toEqual(['y', 'd', 'c', 'b', 'a', 'z']);
+      expect(await all({ pageSize: 1, before: [Date.parse(at(2)), 'c'] })).toEqual(['b', 'a', 'z']);
+    });
+
+    it('links a run when a handler adopts its dead task', async () => {
+      await letters.keep([await dead('a')]);
+      expect(await letters.linkedRuns()).toEqual([]);
+      await world.store.taskTimes(['a'], { id: '#failure:a caller', instance: '' });
+      expect(await letters.linkedRuns()).toEqual(['a']);
     });
   });
 

@@ -11,6 +11,7 @@ const REDIS = {
     'task body outcome open after dependents fallen once handoffs history reviving run members watchers kept waiters',
     'runs tree label tenantRuns indexed underway endings retention burying cancelled sweeps uniques windows merges mergeChecks',
     'schedule schedules tenants breakers breakerWindow breakerReporters letters letter edited letterTenants tenantLetters refusals',
+    'letterEntries letterIndex causes causeCounts causeMessages letterNames linkedRuns',
     'sessions session sessionMembers sessionFindings sessionCategory sessionActions sessionQuestions sessionAsking',
     'vote ballots votes openVotes votesDue voteTimes',
     'thread threadLog threadReads threadSends threads threadsBy threadsUnread unread threadTimes',

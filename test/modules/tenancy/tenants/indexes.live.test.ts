@@ -108,3 +108,21 @@ it('notices that an earlier version has replaced one dead letter with another', 
   await letters.settle([keyOf(added!)], 'discarded');
   expect((await live.storedKeys()).filter((key) => key.includes('label:'))).toEqual([]);
 });
+
+it('counts and finds the dead letters that an earlier version has added and removed', async () => {
+  const { redis, keys } = live;
+  const letters = new RedisDeadLetterStore(redis, keys);
+  await letters.keep(['gone', 'stays'].map((id) => aLetter(id)));
+  await redis.zrem(keys.letters, 'gone');
+  await redis.hdel(keys.letter, 'gone');
+  for (let n = 0; n < 30; n++) {
+    const { task, death, ...rest } = aLetter(`old-${n}:1`, { task: `old-${n}`, death: 1, fingerprint: 'abc' });
+    await redis.zadd(keys.letters, Date.parse(rest.died_at), rest.id);
+    await redis.hset(keys.letter, rest.id, JSON.stringify({ task, death, ...rest }));
+  }
+  const counts = (await letters.tallies({})).map(({ newest, count }) => [newest.fingerprint, count]);
+  expect(Object.fromEntries(counts)).toEqual({ abc: 30, [aLetter('stays').fingerprint]: 1 });
+  const found: string[] = [];
+  for await (const page of letters.all({ names: ['old-0'] })) found.push(...page.map(({ id }) => id));
+  expect(found).toEqual(['old-0:1']);
+});

@@ -1,5 +1,6 @@
-// The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks, and
-// the top stack frames. This file builds the string, and letter.ts hashes it.
+// The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks,
+// the codes and names in that message, and the top stack frames.
+// This file builds the string, and letter.ts hashes it.
 /** Number of significant characters of the message. */
 const WORDS = 300;
 /** Number of significant stack frames. Outer frames identify the caller, not the failure. */
@@ -11,8 +12,10 @@ const NAMES = /^(utf|http|ipv|sha|md|oauth|base|es|rs|hs|x|s|h)\d+$/i;
 /** What JavaScript writes before the name of an awaited function. */
 const AWAITED = /^(?!new )[a-z]+ (?=[A-Za-z_$<])/;
 
-/** The order matters: a pattern that can contain others comes first. */
-const VARIABLE: readonly (readonly [RegExp, string])[] = [
+const URL_PATTERN = /\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi;
+
+/** Colours, and advice that varies for one failure. */
+const IGNORED: readonly (readonly [RegExp, string])[] = [
   [/\u001b\[[0-9;]*m/g, ''],
   // Earlier versions report PAYLOAD_TOO_LARGE without this sentence, and their dead letters belong in the same group.
   [/ Inputs and results can be larger if MUSTER_BLOBS names a blob store\./, ''],
@@ -20,7 +23,15 @@ const VARIABLE: readonly (readonly [RegExp, string])[] = [
   [/( is not valid: .*?) Any finished steps stand, .*/s, '$1 Nothing was done with it; correct it and send it again.'],
   [/ Any finished steps stand, .*/s, ''],
   [/\.? Retries and replays get the recorded answer of .*/s, ''],
-  [/\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi, '<url>'],
+];
+
+const replaceAll = (text: string, rules: typeof IGNORED): string =>
+  rules.reduce((result, [pattern, mark]) => result.replace(pattern, mark), text);
+const significant = (message: string): string => replaceAll(message.slice(0, 4000), IGNORED);
+
+/** The order matters: a pattern that can contain others comes first. */
+const VARIABLE: typeof IGNORED = [
+  [URL_PATTERN, '<url>'],
   [/[\w.+-]+@[\w-]+(\.[\w-]+)+/g, '<email>'],
   [/"[^"\n]*"|`[^`\n]*`|“[^”\n]*”|(?<![A-Za-z0-9])'[^'\n]*'(?![A-Za-z0-9])/g, '<text>'],
   [/\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b/gi, '<id>'],
@@ -32,8 +43,7 @@ const VARIABLE: readonly (readonly [RegExp, string])[] = [
 
 /** Replaces the ids, numbers, times, paths and quoted strings in a message with placeholders. */
 export function normalizeMessage(message: string): string {
-  let words = message.slice(0, 4000);
-  for (const [pattern, mark] of VARIABLE) words = words.replace(pattern, mark);
+  let words = replaceAll(significant(message), VARIABLE);
   // A word that still has a digit is a number or an id. A long word of hex digits is an id even without a digit.
   words = words.replace(/[A-Za-z0-9_-]*\d[A-Za-z0-9_.-]*|\b[a-f]{12,}\b/g, (word) => {
     const ending = /\.$/.test(word) ? '.' : '';
@@ -46,6 +56,38 @@ export function normalizeMessage(message: string): string {
     .replace(/\s+/g, ' ')
     .trim()
     .slice(0, WORDS);
+}
+
+/** What precedes a number that is a code, and not an id or an amount. */
+const BEFORE_CODE =
+  '(?:HTTP(?:/[\\d.]+)?|status(?:[ _]?code)?|(?:error|exit|return|response|with)[ _]?code|exited(?: with)?|errno|signal|sqlstate)';
+/** These also precede other numbers, so they count only before an HTTP error. */
+const BEFORE_STATUS = '(?:^|\\b(?:answered|returned|responded|got|failed|error|code)(?: with)?\\W{1,4})';
+const AFTER_STATUS =
+  '(?:Bad|Unauthorized|Payment|Forbidden|Not|Conflict|Gone|Unprocessable|Too|Internal|Service|Gateway|Client|Server)';
+const KIND_OF_NAME =
+  '(?:setting|variable|option|secret|property|attribute|reading|field|column|table|relation|constraint|module|named|package|parameter|argument|header|model)';
+/** A name has no long number in it. */
+const NAME = '((?:[A-Za-z_@./-]|\\d{1,2}(?!\\d)){1,64})';
+const QUOTE = '["\'`“”]';
+
+/** The first group of each is a part that normalizeMessage() drops, although each value needs another repair. */
+const DISTINCTIONS: readonly RegExp[] = [
+  new RegExp(`\\b${BEFORE_CODE}\\W{1,4}(\\d[\\dA-Z]{0,4})(?![\\w-]|\\.\\d)`, 'gi'),
+  new RegExp(`${BEFORE_STATUS}([45]\\d\\d)(?![\\w-]|[.,]\\d| ?(?:ms|bytes|rows|items|of|times)\\b)`, 'gi'),
+  new RegExp(`\\b([45]\\d\\d):? \\(?${AFTER_STATUS}\\b`, 'g'),
+  /\b([A-Z]+\d{0,2}[A-Z]*(?:_[A-Z]+\d{0,2}[A-Z]*)+)\b/g,
+  new RegExp(`\\b${KIND_OF_NAME}:? ${QUOTE}${NAME}${QUOTE}`, 'gi'),
+  new RegExp(`${QUOTE}${NAME}${QUOTE} (?:is not (?:set|defined|configured)|is required|must be set)`, 'g'),
+  /\b(?:code|type|reason)["']?: ?["']([A-Za-z_.]{1,64})["']/g,
+];
+
+/** The status codes, and the names of settings and fields, in a message. */
+function distinctionsIn(message: string): string[] {
+  const text = significant(message).slice(0, 1000).replace(URL_PATTERN, '<url>');
+  const kept = normalizeMessage(message);
+  const found = DISTINCTIONS.flatMap((pattern) => Array.from(text.matchAll(pattern), (match) => match[1]!));
+  return [...new Set(found)].filter((part) => !(part.includes('_') && kept.includes(part))).sort();
 }
 
 /** The innermost functions of a JavaScript or Python stack, without files and lines. */
@@ -73,5 +115,6 @@ export interface Failure {
 
 /** Returns the same string for failures of the same kind. */
 export function fingerprintText(reason: string, error: Failure): string {
-  return [reason, error.code, normalizeMessage(error.message), ...innermost(error.stack)].join('\n');
+  const { code, message, stack } = error;
+  return [reason, code, normalizeMessage(message), ...distinctionsIn(message), ...innermost(stack)].join('\n');
 }

@@ -25,12 +25,15 @@ import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 import { filterOf, warnIfIncomplete } from './options.js';
 
+const MAX_MESSAGES = 5;
+
 type Args = readonly (string | undefined)[];
 
 export async function dlqList(output: Output, _: Args, options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
   return withLetters(output, options, async (deadLetters, filter, now, tasks) => {
-    const found = (await deadLetters.select(filter)).reverse();
+    const found = await deadLetters.newest(filter, limit + 1);
+    const rest = found.length > limit ? (await deadLetters.count(filter)) - limit : 0;
     const judged = await deadLetters.judge(found.slice(0, limit));
     output.redactedResult(await withPaths(tasks, judged, ({ task }) => task), (shown) => {
       if (found.length === 0) return 'No dead letters.';
@@ -43,7 +46,6 @@ export async function dlqList(output: Output, _: Args, options: Options): Promis
         letter.fingerprint,
         errorOf(letter),
       ]);
-      const rest = found.length - shown.length;
       return [
         ...namedTable(
           ['dead letter', 'capability', 'reason', 'died', 'attempts', 'fingerprint', 'error'],
@@ -104,7 +106,9 @@ function groupText(group: LetterGroup, now: number, remedy: string | undefined):
         ]
       : ['  discard', `muster dlq discard --fingerprint ${fingerprint} --because superseded`],
   ]);
-  return [fitted(head), ...changed.map((what) => `  ${paint.yellow('changed')}  ${what}`), ...facts, ''];
+  const messages = group.messages.length < 2 ? [] : group.messages.slice(0, MAX_MESSAGES);
+  const variants = messages.map((each) => fitted(`  ${each.count} × ${oneLine(each.message)}`));
+  return [fitted(head), ...variants, ...changed.map((what) => `  ${paint.yellow('changed')}  ${what}`), ...facts, ''];
 }
 
 /** The input was rejected, so replaying it unchanged would probably fail again. */

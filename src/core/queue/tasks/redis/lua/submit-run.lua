@@ -48,6 +48,7 @@
 -- @lazy untrusted
 -- @include finish-task
 -- @include cancel-gate
+-- @include core/queue/dead-letters/names
 -- @include core/queue/admission/start
 -- @lazy free-agents
 -- @include assign-ready
@@ -167,7 +168,9 @@ if mode == 'new' then
     RUN.submitted_at,
     now,
     RUN.labels,
-    labels
+    labels,
+    RUN.never_continues,
+    1
   )
   if budgeted == '1' then redis.call('HSET', run_key, RUN.budgeted, 1) end
   if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
@@ -264,6 +267,7 @@ end
 -- new_dependents: dependency key -> entries to add to its list of dependents.
 -- with_failed_dependency: new tasks with a dependency that is already dead or cancelled.
 local new_dependents, with_failed_dependency = {}, {}
+local may_continue = false
 -- Stores the dependencies ARGV[first..last] of a task. -> true if it waits for one of them
 local function add_dependencies(key, first, last)
   if last < first then return false end
@@ -273,6 +277,7 @@ local function add_dependencies(key, first, last)
     local rule, dependency = decode_edge(entry)
     local state = states[dependency]
     after[#after + 1] = entry
+    may_continue = may_continue or rule == 'c'
     if state == 'completed' or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
       if state ~= 'completed' then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
@@ -346,6 +351,10 @@ while ARGV[i] do
     add_dependencies(key, i + 3, following - 1)
     i = following
   end
+end
+if may_continue then
+  redis.call('HDEL', run_key, RUN.never_continues)
+  link_letters(run)
 end
 if #keys > 0 then redis.call('RPUSH', members, unpack(keys)) end
 for dependency, list in pairs(new_dependents) do

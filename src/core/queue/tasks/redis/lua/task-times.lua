@@ -9,6 +9,7 @@
 
 -- @include common
 -- @include calls
+-- @include core/queue/dead-letters/names
 
 return each_call(function(given)
   local reader, watcher = unpack(given, 1, 2)
@@ -29,6 +30,7 @@ return each_call(function(given)
         redis.call('ZADD', kept, 'NX', NOW, reader)
         redis.call('PEXPIRE', kept, digits(RESERVED_MS))
       end
+      if string.find(reader, '^#failure:%S+ ') then link_letters((split(id))) end
       if task.state and not has_ended then
         redis.call('SADD', KEY.watchers(id), watcher)
         redis.call('HSET', key, TASK.watched, 1)
