@@ -106,6 +106,7 @@ it('notices that an earlier version has replaced one dead letter with another', 
   await letters.keep([added!]);
   expect([await ids(letters.unattributed()), await ids(letters.all({ tenant: 'acme' }))]).toEqual([[], ['added:1']]);
   await letters.settle([keyOf(added!)], 'discarded');
+  await letters.recount();
   expect((await live.storedKeys()).filter((key) => key.includes('label:'))).toEqual([]);
 });
 
