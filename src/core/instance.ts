@@ -308,7 +308,7 @@ export abstract class CoreInstance {
 
   /** Opens the mailbox and listens for outcomes. */
   protected async start(): Promise<void> {
-    this.#stopAlarms = recordAlarms(this.ports, this.emitter);
+    this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
       // The format first: an instance that listens for outcomes without one is taken for an earlier version.
       await waitForAll([this.#registerFormat(), this.mailbox.open(), this.outcomes.start()]);

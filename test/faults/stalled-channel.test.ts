@@ -82,7 +82,7 @@ describe('a publishing channel without confirms', () => {
     expect(bus.state).toBe('ready');
   });
 
-  it('is kept if the queue confirms on no channel, and only one message is copied', async () => {
+  it('copies only one message if the queue confirms on no channel', async () => {
     const seen = dropConfirms(() => true);
     const stalled = ['a', 'b', 'c'].map((id) => publish(id));
     await advance(2500);
@@ -93,6 +93,37 @@ describe('a publishing channel without confirms', () => {
     await advance(7750);
     expect(await Promise.all(stalled)).toEqual(Array(3).fill('CONFIRM_TIMEOUT'));
     expect(seen.publishes).toBe(4);
+  });
+
+  it('is replaced after a full window has timed out, and reports the timeout', async () => {
+    const reported: string[] = [];
+    bus.onConfirmTimeout!(({ routingKey }) => reported.push(routingKey));
+    let isDropping = true;
+    dropConfirms(() => isDropping);
+    const stalled = Array.from({ length: 1200 }, (_, n) => publish(`m${n}`));
+    await advance(10_250);
+    expect(await Promise.all(stalled)).not.toContain('confirmed');
+    isDropping = false;
+    expect([await advanceUntil(publish('later')), reported[0]]).toEqual(['confirmed', queue]);
+  });
+
+  it('lets messages for other queues pass a full window', async () => {
+    let isDropping = true;
+    const seen = dropConfirms(() => isDropping);
+    const stalled = Array.from({ length: 1200 }, (_, n) => publish(`m${n}`));
+    const other = publish('other', healthy);
+    await advance(2500);
+    // The window, the probe, and the other queue's message.
+    await eventually(
+      () => seen.publishes,
+      (count) => count === 1002,
+    );
+    expect(await eventually(() => bus.get(healthy), Boolean)).toMatchObject({
+      message: { messageId: 'other' },
+    });
+    await advance(8000);
+    isDropping = false;
+    await Promise.all([...stalled, other]);
   });
 
   it('is not probed during a broker alarm, nor in the first two seconds after it', async () => {

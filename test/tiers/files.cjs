@@ -10,6 +10,7 @@ const EXTENDED = [
   'faults/sentinel.test.ts',
   'modules/storage/partitions/partitions.live.test.ts',
   // Chaos, and the bugs that are injected to test the random tests.
+  'chaos/broker-kills.test.ts',
   'chaos/chaos.test.ts',
   'chaos/cluster.test.ts',
   '*/mutants.test.ts',

@@ -222,6 +222,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       // The second connection may be lost while the first one is being restored.
       for (const connection of [consuming, publishing, consuming]) await connection.firstAttempt;
     },
+    onConfirmTimeout: (listener) => publisher.onConfirmTimeout(listener),
     hasUnwritten: () => publisher.hasUnwritten || sender.hasUnwritten,
     declare: (topology, how) => declarer.declare(topology, how),
     forget: (topology) => declarer.forget(topology),

@@ -74,15 +74,7 @@ export class Declarer {
     const mode = whole.isOwn ? 'create' : this.#mode;
     const topology = mode === 'create' ? whole : ownedByProcess(whole);
     if (mode === 'check') await this.#check(whole);
-    // A manager that removes unused queues may delete each queue once, between its declaration and its bindings.
-    for (let retries = topology.queues.length; ; retries--) {
-      try {
-        await this.#connection.attempt(() => this.#declareNow(topology));
-        break;
-      } catch (error) {
-        if (retries === 0 || causeCode(error) !== 404) throw error;
-      }
-    }
+    await this.#connection.attempt(() => this.#declareNow(topology));
     for (const { name } of topology.exchanges) this.#seenExchanges.add(name);
     for (const { name } of topology.queues) this.#rememberQueue(name);
     if (how === 'once') return;
@@ -93,8 +85,19 @@ export class Declarer {
     for (const tap of topology.taps ?? []) this.#taps.set(tap.queue, tap);
   }
 
-  /** Any of the queues may be new, so each is connected to its tap through a bridge: see openBridgeSteps(). */
+  /** A manager that removes unused queues may delete each queue once, between its declaration and its bindings. */
   async #declareNow(topology: Topology): Promise<void> {
+    for (let retries = topology.queues.length; ; retries--) {
+      try {
+        return await this.#declareBridged(topology);
+      } catch (error) {
+        if (retries === 0 || causeCode(error) !== 404) throw error;
+      }
+    }
+  }
+
+  /** Any of the queues may be new, so each is connected to its tap through a bridge: see openBridgeSteps(). */
+  async #declareBridged(topology: Topology): Promise<void> {
     const bridged = (topology.taps ?? []).filter((tap) => topology.queues.some(({ name }) => name === tap.queue));
     try {
       await this.#declareWith(bridged, topology);
@@ -173,14 +176,17 @@ export class Declarer {
   /** Restores everything except instance queues, which the broker may still hold for the old connection. */
   async restoreShared(): Promise<void> {
     for (const exchange of this.#exchanges.values()) await this.#tryToRestore(() => this.#exchange(exchange));
-    for (const queue of this.#queues.values()) {
-      if (queue.kind !== 'instance') await this.#tryToRestore(() => this.#queue(queue));
+    const restored = new Set<string>();
+    for (const { name, kind } of this.#queues.values()) {
+      if (kind !== 'instance') await this.#tryToRestore(() => this.redeclare(name).then(() => restored.add(name)));
     }
-    for (const binding of this.#bindings.values()) {
-      if (!this.isInstanceQueue(binding.queue)) await this.#tryToRestore(() => this.#binding(binding));
-    }
+    // These belong to queues that another process declares, or whose arguments were changed.
+    const isLeft = ({ queue }: Binding | Tap): boolean => !restored.has(queue) && !this.isInstanceQueue(queue);
+    for (const binding of [...this.#bindings.values()].filter(isLeft))
+      await this.#tryToRestore(() => this.#binding(binding));
     for (const link of this.#links.values()) await this.#tryToRestore(() => this.#link(link));
-    for (const tap of this.#taps.values()) await this.#tryToRestore(() => this.#callAll(tapSteps(tap)));
+    for (const tap of [...this.#taps.values()].filter(isLeft))
+      await this.#tryToRestore(() => this.#callAll(tapSteps(tap)));
   }
 
   async restoreInstances(): Promise<void> {

@@ -187,6 +187,8 @@ export interface Bus {
   reconnected?(): Promise<void>;
   /** Whether a message waits for a connection, channel or exchange before it can be written. Only a bus with sockets has this. */
   hasUnwritten?(): boolean;
+  /** Reports a message that the broker has left unconfirmed without an alarm. Only a bus with sockets has this. */
+  onConfirmTimeout?(listener: (message: OutgoingMessage) => void): Cancel;
   /** Whether the queue has a message without this header, even an unacked one. Only the in-memory bus can see that. */
   hasMessageWithout?(queue: string, header: string): boolean;
   /**

@@ -1,6 +1,9 @@
 // Confirmed publishing. A publish resolves when the broker confirms that a queue has the message, and is retried after
 // a lost connection or a stalled channel.
 // States: waiting -> in flight -> confirmed | returned; back to waiting after a nack or a lost channel.
+//
+// Invariant: a queue that confirms nothing cannot stop the publisher. Its messages give up their slots in the window,
+// and its channel is replaced once one of them has timed out.
 
 import type { ConfirmChannel, Message } from 'amqplib';
 import { exponentialMs } from '../async/backoff.js';
@@ -24,7 +27,7 @@ import type { Connection } from './connection.js';
 import type { Declarer } from './declarer.js';
 import { isSame, type Pending, type PublishLimits, pendingOf } from './pending.js';
 import type { OutgoingMessage } from './port.js';
-import { StallDetector } from './stall-detector.js';
+import { STALL_MS, StallDetector } from './stall-detector.js';
 import { within } from './within.js';
 
 // Maximum messages in flight. A larger window is no faster, and leaves more outcomes unknown after an outage.
@@ -42,12 +45,16 @@ export class Publisher {
   readonly #limits: PublishLimits;
   readonly #acceptance: AcceptedMessages;
   readonly #stalls: StallDetector;
+  readonly #timeoutListeners = new Set<(message: OutgoingMessage) => void>();
   #channel: ConfirmChannel | undefined;
+  #openedAt = 0;
   /** amqplib refuses to write: the channel is closing, and its 'close' event will follow. */
   #isClosing = false;
   /** The broker numbers the publishes of a channel from 1, and confirms by that number. */
   #sequence = 0;
   readonly #inFlight = new InFlightMap<number, Pending>();
+  /** While the window is full: the routing keys whose confirms are overdue, and how many of their messages are in flight. */
+  #silent: { readonly keys: ReadonlySet<string>; readonly inFlight: number } | undefined;
   #waiting: Pending[] = [];
   #nacked: Pending[] = [];
   #pending = 0;
@@ -77,13 +84,21 @@ export class Publisher {
     this.#clock = clock;
     this.#limits = limits;
     this.#acceptance = acceptance;
-    const onStalled = (copied: Pending): void => this.#replaceChannel(copied);
+    const onStalled = (copied: Pending): void => {
+      this.#settle(copied);
+      this.#replaceChannel();
+    };
     this.#stalls = new StallDetector({ connection, clock, inFlight: this.#inFlight, onStalled });
   }
 
   /** A full window does not count, because under load it may never empty. */
   get hasUnwritten(): boolean {
     return this.#finding > 0 || (this.#inFlight.size < this.#window && this.#waiting.some(({ settled }) => !settled));
+  }
+
+  onConfirmTimeout(listener: (message: OutgoingMessage) => void): Cancel {
+    this.#timeoutListeners.add(listener);
+    return () => void this.#timeoutListeners.delete(listener);
   }
 
   publish(message: OutgoingMessage): Promise<void> {
@@ -118,14 +133,18 @@ export class Publisher {
       this.#pending += 1;
       this.#pendingBytes += message.body.length;
       this.#tick ??= this.#clock.after(TICK_MS, this.#onTick);
-      if (this.#waiting.length > 0 || !this.#canWrite()) this.#waiting.push(pending);
+      if (this.#waiting.length > 0 || !this.#canWrite() || this.#isSilent(pending)) this.#waiting.push(pending);
       else if (!this.#write(pending)) this.#waiting.push(pending);
     });
   }
 
   /** Opens a channel on the new connection. */
   async restore(): Promise<void> {
-    const channel = await this.#connection.openChannel('confirm');
+    this.#use(await this.#connection.openChannel('confirm'));
+  }
+
+  #use(channel: ConfirmChannel): void {
+    this.#openedAt = this.#clock.monotonic();
     this.#sequence = 0;
     this.#isClosing = false;
     // Late events of a replaced channel would be attributed to the messages of its successor.
@@ -162,18 +181,25 @@ export class Publisher {
 
   #canWrite(): boolean {
     const { state } = this.#connection;
-    return this.#channel !== undefined && !this.#isClosing && state === 'ready' && this.#inFlight.size < this.#window;
+    const hasRoom = this.#inFlight.size - (this.#silent?.inFlight ?? 0) < this.#window;
+    return this.#channel !== undefined && !this.#isClosing && state === 'ready' && hasRoom;
+  }
+
+  #isSilent({ message }: Pending): boolean {
+    return this.#silent?.keys.has(message.routingKey) === true;
   }
 
   /** Sends waiting messages, up to the window. */
   #flush(): void {
     const waiting = this.#waiting;
+    const passed: Pending[] = [];
     let next = 0;
     for (; next < waiting.length && this.#canWrite(); next++) {
       const pending = waiting[next]!;
-      if (!pending.settled && !this.#write(pending)) break;
+      if (this.#isSilent(pending)) passed.push(pending);
+      else if (!pending.settled && !this.#write(pending)) break;
     }
-    if (next > 0) this.#waiting = waiting.slice(next);
+    if (next > passed.length) this.#waiting = passed.concat(waiting.slice(next));
   }
 
   /** False if the channel is closing and the message was not written. */
@@ -317,12 +343,27 @@ export class Publisher {
     this.#window = WINDOW;
   }
 
-  #replaceChannel(copied: Pending): void {
-    const channel = this.#channel!;
-    this.#settle(copied);
-    this.#lost(channel);
-    // Fails if the channel is closing already.
-    channel.close().catch(() => {});
+  /** Opens the new channel first: if the whole connection is slow, the confirms arrive before it does. */
+  #replaceChannel(): void {
+    const silent = this.#channel!;
+    if (this.#opening) return;
+    this.#opening = true;
+    this.#connection
+      .openChannel('confirm')
+      .then((channel) => {
+        if (this.#channel !== silent) return channel.close();
+        this.#lost(silent);
+        this.#use(channel);
+        this.#flush();
+        // Fails if the channel is closing already.
+        silent.close().catch(() => {});
+      })
+      // The next timeout tries again.
+      .catch(() => {})
+      .finally(() => {
+        this.#opening = false;
+        this.resume();
+      });
   }
 
   #lost(channel: ConfirmChannel): void {
@@ -332,6 +373,7 @@ export class Publisher {
     const again = [...this.#inFlight.values()].filter((pending) => !pending.settled);
     for (const pending of again) pending.returned = false;
     this.#inFlight.clear();
+    this.#silent = undefined;
     this.#waiting = again.concat(this.#waiting);
     const pause = this.#faultFound ? 0 : REOPEN_PAUSE_MS;
     this.#faultFound = false;
@@ -352,22 +394,52 @@ export class Publisher {
   readonly #onTick = () => {
     this.#tick = this.#pending > 0 ? this.#clock.after(TICK_MS, this.#onTick) : undefined;
     const now = this.#clock.monotonic();
-    // A timed-out message keeps its slot in the window: the broker has yet to confirm it, and more messages would only
-    // add to the load.
-    for (const pending of this.#inFlight.values()) {
-      if (pending.deadline <= now) this.#settle(pending, this.#unknown(pending));
-    }
+    this.#expireInFlight(now);
+    this.#findSilentKeys(now);
     for (const pending of this.#nacked) {
       if (pending.dueAt <= now) this.#waiting.push(pending);
     }
     this.#nacked = this.#nacked.filter((pending) => pending.dueAt > now);
     for (const pending of this.#waiting) {
       if (pending.deadline <= now) this.#settle(pending, this.#expired(pending));
+      else if (this.#isSilent(pending) && this.#isHalfFull()) this.#settle(pending, this.#expired(pending));
     }
     this.#waiting = this.#waiting.filter((pending) => !pending.settled);
     this.#stalls.check(now);
     this.#flush();
   };
+
+  #expireInFlight(now: number): void {
+    const expired = [...this.#inFlight].filter(([, { deadline }]) => deadline <= now);
+    for (const [sequence, pending] of expired) {
+      this.#inFlight.delete(sequence);
+      this.#settle(pending, this.#unknown(pending));
+    }
+    // An alarm explains the silence, and so does a message that was written just before its deadline.
+    const unanswered = expired.find(
+      ([, { writtenAt }]) => now - writtenAt >= Math.min(STALL_MS, this.#limits.publishTimeoutMs),
+    )?.[1];
+    if (unanswered === undefined || this.#connection.state !== 'ready') return;
+    for (const listener of this.#timeoutListeners) listener(unanswered.message);
+    // At most once per timeout, because a new channel sends the unconfirmed messages again.
+    if (now - this.#openedAt >= this.#limits.publishTimeoutMs) this.#replaceChannel();
+  }
+
+  #findSilentKeys(now: number): void {
+    this.#silent = undefined;
+    if (this.#inFlight.size < WINDOW || this.#window < WINDOW) return;
+    const all = [...this.#inFlight.values()];
+    const keys = new Set(
+      all.filter(({ writtenAt }) => now - writtenAt >= STALL_MS).map(({ message }) => message.routingKey),
+    );
+    if (keys.size > 0)
+      this.#silent = { keys, inFlight: all.filter(({ message }) => keys.has(message.routingKey)).length };
+  }
+
+  /** The other half of the buffer is kept for the queues that confirm. */
+  #isHalfFull(): boolean {
+    return this.#pending > this.#limits.maxPending / 2 || this.#pendingBytes > this.#limits.maxPendingBytes / 2;
+  }
 
   #unknown(pending: Pending): Error {
     return ConfirmTimeout(pending.message.exchange, this.#limits.publishTimeoutMs);

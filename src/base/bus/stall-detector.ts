@@ -14,12 +14,12 @@ import type { Connection } from './connection.js';
 import type { Pending } from './pending.js';
 
 /** Longer than a leader election, and well below the default publish timeout. */
-const STALL_MS = 2000;
+export const STALL_MS = 2000;
 
 export interface StallDetectorDeps {
   readonly connection: Connection;
   readonly clock: Clock;
-  /** The unconfirmed messages of the channel by sequence number, including those that have timed out. */
+  /** The unconfirmed messages of the channel by sequence number. */
   readonly inFlight: InFlightMap<number, Pending>;
   /** Called with the message whose copy the queue has accepted. */
   readonly onStalled: (copied: Pending) => void;

@@ -1,4 +1,4 @@
-// Shares a resource alarm of RabbitMQ through Redis, because RabbitMQ tells only the connections that publish.
+// Shares resource alarms and lost confirms of RabbitMQ through Redis, because only a process that publishes notices them.
 import { inBackground } from '../../../base/async/service.js';
 import type { Bus, BusState } from '../../../base/bus/port.js';
 import type { ExpiringStore } from '../../../base/expiring.js';
@@ -6,16 +6,27 @@ import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 
 export type BrokerState = 'ready' | 'blocked' | 'unreachable';
-export type Alarms = ExpiringStore<true>;
+export type Alarms = ExpiringStore<true | FailedPublish>;
+
+export interface FailedPublish {
+  /** The instance that got no confirm. */
+  readonly process: string;
+  readonly exchange: string;
+  readonly routingKey: string;
+}
 
 const BROKER = 'broker';
+const PUBLISHER = 'publisher';
 const RECORD_EVERY_MS = 5000;
 const KEPT_MS = 15_000;
+/** Longer than the timeout of the next attempt. */
+const FAILED_PUBLISH_KEPT_MS = 25_000;
 
-/** Keeps the record while the connection of this process is blocked. */
+/** Keeps the record while the connection of this process is blocked, or its publishes time out. */
 export function recordAlarms(
   { bus, alarms, clock }: { bus: Bus; alarms: Alarms; clock: Clock },
   emitter: Emitter,
+  process: string,
 ): Cancel {
   let cancelNext: Cancel | undefined;
   const update = (): void => {
@@ -27,7 +38,18 @@ export function recordAlarms(
   };
   const unsubscribe = bus.onState(update);
   update();
+  let recordsAt = Number.NEGATIVE_INFINITY;
+  const stopRecording = bus.onConfirmTimeout?.(({ exchange, routingKey }) => {
+    if (clock.monotonic() < recordsAt) return;
+    recordsAt = clock.monotonic() + RECORD_EVERY_MS;
+    inBackground(
+      emitter,
+      'record an alarm',
+      alarms.put(PUBLISHER, { process, exchange, routingKey }, FAILED_PUBLISH_KEPT_MS),
+    );
+  });
   return () => {
+    stopRecording?.();
     unsubscribe();
     cancelNext?.();
   };
@@ -39,3 +61,6 @@ export const brokerStateOf = (state: BusState): BrokerState =>
 /** The state of RabbitMQ, given that of this process's own connection. */
 export const withAlarm = async (connection: BrokerState, alarms: Alarms): Promise<BrokerState> =>
   connection === 'ready' && (await alarms.find(BROKER)) ? 'blocked' : connection;
+
+/** The latest publish of any process that has recently timed out. */
+export const failedPublish = (alarms: Alarms) => alarms.find(PUBLISHER) as Promise<FailedPublish | undefined>;

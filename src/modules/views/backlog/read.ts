@@ -1,7 +1,7 @@
 // Reads the waiting and running work, for `muster status`, `muster doctor`, the dashboard and the metrics.
 
 import { readBacklog } from '../../../core/queue/backlog/store.js';
-import { type BrokerState, withAlarm } from '../../../core/runtime/outages/alarms.js';
+import { type BrokerState, failedPublish, withAlarm } from '../../../core/runtime/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
 import type { CrashingTask, Running } from '../overview/store.js';
 import { type Hung, HungAttempts, MIN_QUIET_MS } from './hung.js';
@@ -20,6 +20,8 @@ export interface Load extends Situation {
 
 export interface Work extends Load {
   readonly broker: BrokerState;
+  /** A process gets no confirms, so agents may not be receiving their tasks. */
+  readonly hasFailedPublish?: boolean;
   /** The slots reserved for P0 tasks, by agent. */
   readonly reserved: ReadonlyMap<string, number>;
   /** The approximate time of the latest completed task, by capability. */
@@ -64,6 +66,7 @@ export class WorkReader {
     return {
       ...load,
       broker,
+      hasFailedPublish: idle.length > 0 && (await failedPublish(stores.alarms)) !== undefined,
       hung,
       crashing,
       reserved: new Map(reserved.flatMap((agents) => [...agents])),

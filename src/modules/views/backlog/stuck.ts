@@ -191,7 +191,7 @@ function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): 
 
 function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
   const idle = waits.find((wait) => wait.kind === 'ready' && isIdleFor(STALL_MS, wait, work));
-  if (idle === undefined || work.broker !== 'ready') return undefined;
+  if (idle === undefined || work.broker !== 'ready' || work.hasFailedPublish) return undefined;
   const { capability, cause, release, version } = idle;
   const isFree = ({ agent_id, instance, in_flight, stuck_slots = 0, capacity, reserve_p0 }: AgentRecord): boolean => {
     // A frozen agent may have a reservation for each slot.

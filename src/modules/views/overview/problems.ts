@@ -8,6 +8,7 @@ import { count, list } from '../../../base/wording.js';
 import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/recovery/contract.js';
 import { formatProblems } from '../../../core/queue/formats/rules.js';
 import { STALL_ADVICE } from '../../../core/queue/registry/stalls.js';
+import { failedPublish } from '../../../core/runtime/outages/alarms.js';
 import { latestWait } from '../../../core/runtime/outages/waits.js';
 import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
@@ -56,6 +57,7 @@ export async function readProblems(
       archiveProblems(stores),
       formats,
       stallProblems(stores),
+      publisherProblems(stores),
       stores.tasks.overflows().then(overflowProblems),
       stores.tasks.waitlists().then(waitlistProblems),
     ])
@@ -77,6 +79,19 @@ async function waitProblems({ outageWaits }: OverviewStores): Promise<ServerProb
       effect: 'every task with this error repeats its call, and makes no progress',
       next: 'fix the cause, and the tasks continue automatically',
       command: `muster task why ${wait.task}`,
+    },
+  ];
+}
+
+async function publisherProblems({ alarms }: OverviewStores): Promise<ServerProblem[]> {
+  const failed = await failedPublish(alarms);
+  if (failed === undefined) return [];
+  return [
+    {
+      check: 'publisher',
+      cause: `Process ${failed.process} cannot publish to '${failed.routingKey}' on exchange '${failed.exchange}'`,
+      effect: 'RabbitMQ does not confirm these messages, so their tasks, replies or events are delayed',
+      next: 'the process retries on a new channel; if this persists, check the queue with rabbitmq-queues quorum_status, and restart its leader',
     },
   ];
 }
