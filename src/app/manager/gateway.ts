@@ -8,11 +8,14 @@ import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure, type Service } from '../../base/async/service.js';
 import { Turns } from '../../base/async/turns.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
+import { costOfMessage, messageMemory } from '../../base/bus/message-memory.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
+import { returnsOf } from '../../base/bus/returns.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { maxCost } from '../../base/process/memory-budget.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
 import { enlist, refusalTime, runEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
@@ -36,6 +39,23 @@ import { answerStart } from './on-behalf/start.js';
 import { rescueMessage } from './rescue-message.js';
 
 const PREFETCH = 64;
+/** The queue's own limit would let one message end 20 managers. */
+const MAX_RETURNS_OF_LARGE = 3;
+
+/** Throws for a large message that has probably exhausted the memory of the managers that took it before. */
+function refuseIfFatal(message: IncomingMessage): void {
+  const returns = returnsOf(message);
+  if (returns >= MAX_RETURNS_OF_LARGE && costOfMessage(message) > maxCost())
+    throw InvalidInput(
+      'The message',
+      `${returns} managers were lost while they held it; split it, or give them more memory`,
+    );
+}
+
+function readRun(message: IncomingMessage): RunSpec {
+  refuseIfFatal(message);
+  return decodeRun(message);
+}
 
 const orderKeysOf = (run: RunSpec | undefined): string[] =>
   run?.tasks.flatMap(({ order_key }) => order_key ?? []) ?? [];
@@ -84,19 +104,25 @@ class Gateway implements Service {
 
   async start(): Promise<void> {
     const { bus, prefix, held } = this.#deps;
-    const consume = async (queue: string, take: (delivery: Delivery) => unknown): Promise<void> => {
-      this.#subscriptions.push(await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => void take(delivery)));
+    const consume = async (queue: string, handle: (delivery: Delivery) => Promise<void>, isHeld = false) => {
+      const take = (delivery: Delivery): void => {
+        const handling = messageMemory(bus).run(queue, delivery.message, () => handle(delivery));
+        if (isHeld) held.add(handling);
+      };
+      this.#subscriptions.push(await bus.consume(queue, { prefetch: PREFETCH }, take));
     };
     const handling = (name: string, handle: (delivery: Delivery) => Promise<void>) => (delivery: Delivery) =>
       this.#handle(delivery, name, handle);
     await waitForAll([
-      consume(submitQueue(prefix), (delivery) => held.add(this.#takeRun(delivery))),
+      consume(submitQueue(prefix), (delivery) => this.#takeRun(delivery), true),
       consume(
         resultQueue(prefix),
         handling('result', (delivery) => this.#report(delivery)),
       ),
-      consume(unroutedQueue(prefix), (delivery) =>
-        held.add(this.#handle(delivery, 'unrouted', () => this.#parked.take(delivery))),
+      consume(
+        unroutedQueue(prefix),
+        handling('unrouted', (delivery) => this.#parked.take(delivery)),
+        true,
       ),
       consume(
         rescueQueue(prefix),
@@ -138,6 +164,7 @@ class Gateway implements Service {
 
   async #report(delivery: Delivery): Promise<void> {
     try {
+      refuseIfFatal(delivery.message);
       const response = await this.#reports.take(delivery, (request) => this.#start(request, delivery));
       if (response !== undefined) this.#reply(delivery, response, 'report_response');
     } catch (error) {
@@ -157,7 +184,7 @@ class Gateway implements Service {
   #takeRun(delivery: Delivery): Promise<void> {
     let run: RunSpec | undefined;
     try {
-      run = decodeRun(delivery.message);
+      run = readRun(delivery.message);
     } catch {
       // #submit() finds the same error, and reports it.
     }
@@ -168,7 +195,7 @@ class Gateway implements Service {
     const { message } = delivery;
     const isOrdered = orderKeysOf(run).length > 0;
     try {
-      const spec = run ?? decodeRun(message);
+      const spec = run ?? readRun(message);
       await submitPublishedRun(this.#instance, spec, message).catch((error) => {
         if (!isOrdered || errorRecord(error).code !== BacklogFull.code) throw error;
         // On a waitlist, it would lose its position. The first attempt has shown that Redis has room.

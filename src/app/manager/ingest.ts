@@ -8,6 +8,7 @@
 import { reportAndWait } from '../../base/async/retry-call.js';
 import { type Loop, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { Turns } from '../../base/async/turns.js';
+import { messageMemory } from '../../base/bus/message-memory.js';
 import { addressOf, plainKey } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
@@ -70,17 +71,17 @@ class Ingest implements Service {
   }
 
   #take(delivery: Delivery): void {
-    const task = this.#read(delivery.message);
-    if (task === undefined) {
-      delivery.ack();
-      return;
-    }
     const { ports, config } = this.#instance;
     // With its time in the queue, a copy stays younger than the retention period. An older one could store a task again
     // that has finished and been deleted.
     const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
-    const subjects = [`id ${task.id}`, ...orderedBy(task.message)];
-    this.#held.add(this.#turns.run(subjects, () => this.#handle(task, delivery, giveUpAt)));
+    const take = async (): Promise<void> => {
+      const task = this.#read(delivery.message);
+      if (task === undefined) return void delivery.ack();
+      const subjects = [`id ${task.id}`, ...orderedBy(task.message)];
+      return this.#turns.run(subjects, () => this.#handle(task, delivery, giveUpAt));
+    };
+    this.#held.add(messageMemory(ports.bus).run('ingest', delivery.message, take));
   }
 
   /** Returns undefined for a message that is left to the agent that takes it. */

@@ -3,6 +3,7 @@
 import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
+import { messageMemory } from '../../base/bus/message-memory.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { refusedTopology } from '../../base/bus/topology.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
@@ -67,7 +68,9 @@ async function drain(instance: Instance, list: string): Promise<{ taken: number;
         if (delivery === undefined) break;
         batch.push(delivery);
       }
-      const left = (await waitForAll(batch.map((delivery) => take(instance, delivery, list)))).filter(Boolean).length;
+      const takeOne = (delivery: Delivery) =>
+        messageMemory(bus).run('waitlist', delivery.message, () => take(instance, delivery, list));
+      const left = (await waitForAll(batch.map(takeOne))).filter(Boolean).length;
       taken += left;
       if (left < size) break;
     } finally {

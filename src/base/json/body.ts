@@ -2,11 +2,20 @@
 //
 // Invariant: every entrance reads outside JSON here, so the same bytes give the same value or the same problem everywhere.
 // Dead-letter fingerprints hash the problems, so do not reword them.
+
 import { inflateRawSync, unzipSync } from 'node:zlib';
 import type { IncomingMessage } from '../bus/port.js';
 import { Malformed } from '../errors/errors.js';
 import { errorMessage, propertyOf } from '../errors/record.js';
-import { type ReadJson, readJson } from './parse.js';
+import {
+  COST_OF_BYTE,
+  COST_OF_READ_BYTE,
+  COST_OF_READ_NODE,
+  costOfParsing,
+  memoryProblem,
+  SMALL_BYTES,
+} from '../process/memory-budget.js';
+import { measureJson, type ReadJson, readJson } from './parse.js';
 import { readStoredText } from './release-0.6/stored-text.js';
 
 export interface BodyOptions {
@@ -14,13 +23,15 @@ export interface BodyOptions {
   readonly contentEncoding?: string | undefined;
   /** Decompression stops at this size. The caller limits the size of the bytes that it receives. */
   readonly maxBytes: number;
+  /** The value will be validated and copied, which takes several times the memory of parsing it. */
+  readonly isValidated?: boolean;
 }
 
 export type EncodedMessage = Pick<IncomingMessage, 'body' | 'contentEncoding' | 'headers'>;
 
 export type PlainBody = { readonly bytes: Buffer } | { readonly problem: string; readonly isTooLarge?: true };
 
-/** The limit for a run or a report, and for code that only inspects a message. Parsing it takes about 200 MiB. */
+/** The limit for a run or a report, and for code that only inspects a message. */
 export const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
 const SUPPORTED = new Set(['gzip', 'x-gzip', 'deflate', 'zlib']);
@@ -30,13 +41,25 @@ const NO_COMPRESSION = /^(identity|none|binary|[78]bit|(us-)?ascii|(utf|ucs|iso|
 /** The JSON value of a body, or what is wrong with it. */
 export function readBody(body: Buffer, options: BodyOptions): ReadJson {
   const plain = decompress(body, options);
-  return 'problem' in plain ? { problem: plain.problem } : readPlainBody(plain.bytes);
+  return 'problem' in plain ? { problem: plain.problem } : readPlainBody(plain.bytes, options.isValidated);
 }
 
 /** The second half of readBody(), for a body that is not compressed. */
-export function readPlainBody(body: Buffer): ReadJson {
+export function readPlainBody(body: Buffer, isValidated = false): ReadJson {
   const read = readStoredText(body);
-  return 'problem' in read ? read : readJson(read.text);
+  return 'problem' in read ? read : (exceedsMemory(read.text, isValidated) ?? readJson(read.text));
+}
+
+/** The problem of JSON that this process cannot afford to parse. */
+export function exceedsMemory(text: string, isValidated = false): { readonly problem: string } | undefined {
+  if (text.length <= SMALL_BYTES) return undefined;
+  const size = measureJson(text);
+  const problem = memoryProblem(
+    isValidated
+      ? text.length * COST_OF_BYTE + costOfParsing(size)
+      : text.length * COST_OF_READ_BYTE + size.nodes * COST_OF_READ_NODE,
+  );
+  return problem === undefined ? undefined : { problem };
 }
 
 /** Like readBody(), with the compression that an AMQP message declares. */
@@ -65,9 +88,9 @@ export function fieldsOfBody(message: EncodedMessage, maxBytes = MAX_BODY_BYTES)
   return 'value' in read && typeof read.value === 'object' ? Object(read.value) : {};
 }
 
-/** Like readMessageBody(), but throws MALFORMED. `what` begins the error's message. */
+/** Like readMessageBody(), for a value that will be validated. Throws MALFORMED. `what` begins the error's message. */
 export function parseMessageBody(message: EncodedMessage, maxBytes: number, what: string): unknown {
-  const read = readMessageBody(message, maxBytes);
+  const read = readBody(message.body, { contentEncoding: compressionOf(message), maxBytes, isValidated: true });
   if ('problem' in read) throw Malformed(what, read.problem);
   return read.value;
 }

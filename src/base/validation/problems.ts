@@ -1,11 +1,18 @@
 // Formats zod issues: which field is invalid, and what is allowed.
+
 import type { z } from 'zod';
+import { clip } from '../clip.js';
 import { show } from '../names.js';
 import { type Alternatives, unknownName } from './closest.js';
 
 type Issue = z.core.$ZodRawIssue;
 
 const MAX_KEYS = 50;
+const MAX_KEY_LENGTH = 80;
+
+/** The input chooses its keys, and a refusal must not repeat megabytes of them. */
+export const shownKeys = (keys: readonly PropertyKey[]): string[] =>
+  keys.slice(0, 2 * MAX_KEYS).map((key) => clip(String(key), MAX_KEY_LENGTH));
 
 /** For `schema.safeParse(value, { error: explain })`. A message that the schema itself defines wins. */
 export function explain(issue: Issue): string | undefined {
@@ -27,7 +34,7 @@ export function problemsOf(issues: readonly z.core.$ZodIssue[]): string[] {
   return issues.map(({ code, path: full, message }) => {
     // The message of an invalid key names it. Redaction would take 'inputTokens: ...' for a secret.
     const path = code === 'invalid_key' ? full.slice(0, -1) : full;
-    return path.length === 0 ? message : `${path.map(String).join('.')}: ${message}`;
+    return path.length === 0 ? message : `${shownKeys(path).join('.')}: ${message}`;
   });
 }
 

@@ -4,7 +4,7 @@ import { markHandled } from '../async/mark-handled.js';
 import { InvalidInput, NotSupported } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
 import { jsonLoss } from '../json/loss.js';
-import { explain, problemsOf } from './problems.js';
+import { explain, problemsOf, shownKeys } from './problems.js';
 
 /** Deeper JSON is refused, since it would overflow the stack of recursive code. */
 export const MAX_DEPTH = 64;
@@ -21,9 +21,9 @@ export function validate<T>(schema: z.ZodType<T>, value: unknown, what: string):
   throw InvalidInput(what, problems.join('; ') + (rest > 0 ? `; and ${rest} more` : ''), {
     details: {
       issues: parsed.error.issues.slice(0, 50).map((issue) => ({
-        path: issue.path.map(String),
+        path: shownKeys(issue.path),
         message: issue.message,
-        ...(issue.code === 'unrecognized_keys' ? { keys: issue.keys } : {}),
+        ...(issue.code === 'unrecognized_keys' ? { keys: shownKeys(issue.keys) } : {}),
       })),
     },
   });

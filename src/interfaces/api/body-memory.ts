@@ -2,27 +2,13 @@
 //
 // Invariant: a body is charged before it is buffered and again before it is parsed, and the charges never exceed the
 // capacity. A caller gets only a share of what the others have left, so it cannot lock them out.
-import { getHeapStatistics } from 'node:v8';
 import { BodyMemoryFull } from '../../base/errors/http-errors.js';
-import type { JsonSize } from '../../base/json/parse.js';
+import { SHARE } from '../../base/process/memory-budget.js';
 import { BodyExceedsMemory } from '../../core/queue/values/errors.js';
-
-/** Peak bytes of memory per byte of a body: it is decoded, parsed, serialized and digested, possibly as UTF-16. */
-export const COST_OF_BYTE = 12;
-/** Further bytes per JSON value or field name. A list of empty objects takes far more memory than a string. */
-const COST_OF_NODE = 96;
-/** Validation stops at the first invalid record of a large body, but records an issue for each of its fields. */
-const COST_OF_ISSUE = 1024;
-
-export const costOfParsing = ({ nodes, widest }: JsonSize): number => nodes * COST_OF_NODE + widest * COST_OF_ISSUE;
 
 /** A signed body is only buffered until it is verified. Each chunk is an object of its own. */
 export const costOfUnverified = (chunk: Buffer): number => chunk.length + 512;
-/** It is then decoded, possibly as UTF-16, and parsed, but neither validated nor copied. */
-export const COST_OF_VERIFIED_BYTE = 2.5;
-export const COST_OF_VERIFIED_NODE = 32;
 
-const SHARE = 0.8;
 /** Small bodies have a larger share, so that an agent's results do not displace its own heartbeats. */
 const SMALL_SHARE = 0.9;
 const MAX_SMALL_COST = 262_144;
@@ -30,12 +16,6 @@ const MAX_SMALL_COST = 262_144;
 const ANONYMOUS_PART = 0.5;
 /** Larger signed bodies are processed one at a time, since their senders may not retry after a refusal. */
 const MAX_CONCURRENT_COST = 1_048_576;
-
-/** Leaves the rest of the heap, and of a container's memory, to the process itself and to responses. */
-export function defaultCapacity(): number {
-  const ofContainer = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-  return Math.min(getHeapStatistics().heap_size_limit * 0.75, ofContainer * 0.5);
-}
 
 /** The memory of one request. */
 export interface BodyAccount {

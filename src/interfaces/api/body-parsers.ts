@@ -1,4 +1,5 @@
 // Parses request bodies: JSON strictly, and NDJSON and bytes as a stream for the route to read.
+
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyRequest, RouteOptions } from 'fastify';
 import { PayloadTooLarge } from '../../base/errors/errors.js';
@@ -8,8 +9,9 @@ import { readText } from '../../base/files/read-text.js';
 import { decompress } from '../../base/json/body.js';
 import { measureJson, readJson, unsafeKeyIn } from '../../base/json/parse.js';
 import { charsetOf } from '../../base/net/media-type.js';
+import { COST_OF_BYTE, costOfParsing } from '../../base/process/memory-budget.js';
 import type { Clock } from '../../base/time/clock.js';
-import { type BodyAccount, COST_OF_BYTE, costOfParsing, costOfUnverified } from './body-memory.js';
+import { type BodyAccount, costOfUnverified } from './body-memory.js';
 import { withIdleTimeout } from './request-timeouts.js';
 
 export const JSON_TYPE = 'application/json';

@@ -8,6 +8,7 @@ import { exceeds, stringify } from '../../../base/json/encode.js';
 import { joinTaskId } from '../../../base/names.js';
 import { colocatedId } from '../../../base/partitions.js';
 import { toClass, toPriority } from '../../../base/priority.js';
+import { requireMemory } from '../../../base/process/memory-budget.js';
 import type { Names } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { limitText, writeUses } from '../limits/uses.js';
@@ -278,7 +279,12 @@ function unique(dependencies: NewTask['dependencies']): NewTask['dependencies'] 
   return [...byKey].map(([key, rule]) => ({ key, rule }));
 }
 
+/** Peak bytes of memory per task while a run is validated and stored. */
+const COST_OF_TASK = 3000;
+
 export function validateRunSpec(value: unknown): RunSpec {
+  const tasks = (value as Partial<RunSpec> | null | undefined)?.tasks;
+  if (Array.isArray(tasks)) requireMemory('The run', tasks.length * COST_OF_TASK);
   return validate(runSpec, value, 'The run');
 }
 

@@ -2,11 +2,11 @@
 
 import { z } from 'zod';
 import { measureJson } from '../../../base/json/parse.js';
+import { COST_OF_READ_BYTE, COST_OF_READ_NODE } from '../../../base/process/memory-budget.js';
 import { extrasIn } from '../../../base/telemetry/trace-extras.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { triggerDelivery, triggerName } from '../../../modules/automation/triggers/contract.js';
 import { receiveWebhook } from '../../../modules/automation/triggers/webhook.js';
-import { COST_OF_VERIFIED_BYTE, COST_OF_VERIFIED_NODE } from '../body-memory.js';
 import { ANY_TYPE, type RawBody } from '../body-parsers.js';
 import { route } from '../route.js';
 
@@ -64,9 +64,9 @@ export const receiveHook = route({
       traceExtras: extrasIn(headers),
       async beforeDecoding(bytes) {
         await account?.identify(`webhook ${params.name}`);
-        account?.charge(Math.ceil(bytes * COST_OF_VERIFIED_BYTE));
+        account?.charge(Math.ceil(bytes * COST_OF_READ_BYTE));
       },
-      beforeParsing: (json) => account?.charge(measureJson(json).nodes * COST_OF_VERIFIED_NODE),
+      beforeParsing: (json) => account?.charge(measureJson(json).nodes * COST_OF_READ_NODE),
     }).finally(() => account?.release());
     return {
       status: delivered.outcome === 'ignored' || delivered.outcome === 'duplicate' ? 200 : 202,

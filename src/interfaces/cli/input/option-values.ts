@@ -5,10 +5,11 @@ import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import type { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { readFileText } from '../../../base/files/read-file.js';
-import { parseJson } from '../../../base/json/parse.js';
+import { MAX_FILE_BYTES, readFileText } from '../../../base/files/read-file.js';
+import { measureJson, parseJson } from '../../../base/json/parse.js';
 import { limitKey, name, taskId } from '../../../base/names.js';
 import { type PriorityInput, priorityInput } from '../../../base/priority.js';
+import { costOfParsing, maxCost, requireMemory } from '../../../base/process/memory-budget.js';
 import { DURATION_HINT, durationMs } from '../../../base/time/duration.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { explain, problemsOf } from '../../../base/validation/problems.js';
@@ -72,9 +73,13 @@ export function readInputOnce(argument: string | undefined, option: string | und
   return readInput(argument ?? option);
 }
 
+/** Less than for a request's body, because a command reads only one input. */
+const COST_OF_FILE_BYTE = 8;
+
 export function readText(file: string | 0, what: string): string {
-  const read = readFileText(file);
+  const read = readFileText(file, Math.min(MAX_FILE_BYTES, maxCost() / COST_OF_FILE_BYTE));
   if ('problem' in read) throw InvalidInput(what, read.problem);
+  requireMemory(what, read.text.length * COST_OF_FILE_BYTE + costOfParsing(measureJson(read.text)));
   return read.text;
 }
 

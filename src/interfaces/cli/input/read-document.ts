@@ -4,7 +4,11 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { readJson } from '../../../base/json/parse.js';
 import { findPath, lineAndColumn, readYaml, type Yaml } from '../../../base/json/yaml.js';
+import { memoryProblem, requireMemory } from '../../../base/process/memory-budget.js';
 import { readText } from './option-values.js';
+
+/** The parser keeps an event for each key and value. */
+const COST_OF_YAML_BYTE = 40;
 
 interface Issue {
   readonly path: readonly string[];
@@ -36,7 +40,9 @@ export function readDocument<T>(
     const issues = error instanceof MusterError ? (error.details.issues as Issue[] | undefined) : undefined;
     if (issues === undefined) throw error;
     const problems = issues.slice(0, 10).map(({ path, message, keys = [] }) => {
-      const at = findPath(text, pathIn(value, [...path, ...keys.slice(0, 1)]));
+      const at = memoryProblem(text.length * COST_OF_YAML_BYTE)
+        ? undefined
+        : findPath(text, pathIn(value, [...path, ...keys.slice(0, 1)]));
       return `${at === undefined ? '' : `${lineAndColumn(text, at)}: `}${path.length === 0 ? '' : `${path.join('.')}: `}${message}`;
     });
     throw InvalidInput(name, problems.join('; '), { details: { issues } });
@@ -52,6 +58,7 @@ function parse(text: string, name: string): Yaml {
     if ('value' in read) return { value: read.value, notes: [] };
     if (isJson) throw InvalidInput(name, read.problem);
   }
+  requireMemory(name, text.length * COST_OF_YAML_BYTE);
   const read = readYaml(text);
   if ('problem' in read) throw InvalidInput(name, read.problem);
   return read;

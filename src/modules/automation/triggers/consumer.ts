@@ -6,13 +6,16 @@
 // Each return to the queue counts towards its delivery limit, and RabbitMQ closes a channel that holds a message for 30
 // minutes. So the consumer holds messages for MAX_HOLD_MS, and then returns them all. It keeps trying a copy of one, the
 // probe, and takes no others until that is stored. However long a wait lasts, it costs a message one return.
+
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import { ownHeaders } from '../../../base/bus/codec.js';
+import { messageMemory } from '../../../base/bus/message-memory.js';
 import { EXPIRES_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../../base/bus/port.js';
 import { within } from '../../../base/bus/within.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { defaultCapacity } from '../../../base/process/memory-budget.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { EventTrigger } from './contract.js';
 import { entryOf, type Incoming, isOutage, tryDelivery } from './deliver.js';
@@ -28,6 +31,8 @@ const MAX_HOLD_MS = 20 * 60_000;
  * message, well below RabbitMQ's default limit of 20.
  */
 export const SMALL_PREFETCH = 8;
+/** The part of the memory budget that the unparsed messages of one trigger may take. */
+const HELD_SHARE = 0.1;
 /** How long the tries in progress may take to finish before their messages are returned. */
 const FINISH_MS = 1000;
 /** The retries of a message slow down as it waits, up to this interval. */
@@ -77,6 +82,7 @@ export class Consumer {
   #prefetch = SMALL_PREFETCH;
   #hasReturned = false;
   #receivedAtMs = 0;
+  #largestBytes = 0;
   #probe: Held | undefined;
   /** The message of the last probe. It is stored, and the broker is about to deliver it again. */
   #probed: IncomingMessage | undefined;
@@ -123,7 +129,10 @@ export class Consumer {
   }
 
   /** Never lowers the prefetch, which would interrupt the consumer. After a return, it waits until the queue is empty. */
-  async raisePrefetch(prefetch: number, isEmpty: boolean): Promise<void> {
+  async raisePrefetch(wanted: number, isEmpty: boolean): Promise<void> {
+    // The size of the messages in a backlog is unknown until the first has arrived.
+    if (!isEmpty && this.#largestBytes === 0) return;
+    const prefetch = Math.min(wanted, Math.floor((defaultCapacity() * HELD_SHARE) / this.#largestBytes));
     if (isEmpty && this.#held.size === 0) this.#hasReturned = false;
     if (this.#hasReturned || prefetch <= this.#prefetch) return;
     this.#prefetch = prefetch;
@@ -157,6 +166,7 @@ export class Consumer {
   #receive(delivery: Delivery): void {
     const { clock, names } = this.#instance.ports;
     this.#receivedAtMs = clock.monotonic();
+    this.#largestBytes = Math.max(this.#largestBytes, delivery.message.body.length, 1);
     if (this.#probed !== undefined && isRedeliveryOf(this.#probed, delivery.message)) {
       this.#probed = undefined;
       delivery.ack();
@@ -208,7 +218,8 @@ export class Consumer {
     const { delivery } = held;
     const isProbe = held === this.#probe;
     try {
-      const wait = await this.#try(held);
+      const tryIfWanted = async () => (this.#isWanted(held) ? this.#try(held) : { ms: 0, reason: 'it was returned' });
+      const wait = await messageMemory(this.#instance.ports.bus).run(LOOP, delivery.message, tryIfWanted);
       if (wait !== undefined) return wait;
       if (isProbe) this.#probed = delivery.message;
       else delivery.ack();

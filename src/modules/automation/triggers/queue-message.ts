@@ -2,7 +2,7 @@
 // which a stored delivery keeps its bytes. Pure functions.
 import { isUtf8 } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
-import { decompress } from '../../../base/json/body.js';
+import { decompress, exceedsMemory } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { jsonLoss } from '../../../base/json/loss.js';
 import { quoteLongNumbers, type ReadJson, readJson, unsafeKeyIn } from '../../../base/json/parse.js';
@@ -29,7 +29,7 @@ export function readRawBody({ bytes, encoding }: RawBody, { properties }: QueueM
   const plain = decompress(bytes, { contentEncoding: encoding, maxBytes });
   if ('problem' in plain) return plain;
   const decoded = readStoredText(plain.bytes, charsetOf(textOf(properties.content_type)));
-  return 'problem' in decoded ? decoded : readSendersJson(decoded.text);
+  return 'problem' in decoded ? decoded : (exceedsMemory(decoded.text) ?? readSendersJson(decoded.text));
 }
 
 /** For a sender that knows nothing of Muster, and so cannot be asked to quote its 64-bit ids. */

@@ -26,7 +26,7 @@ export function validateRun(tasks: readonly RunShape[]): void {
     }
   }
   const cycle = findCycle(tasks, position);
-  if (cycle !== undefined) throw CyclicRun(cycle, { details: { path: cycle } });
+  if (cycle !== undefined) throw CyclicRun(shortCycle(cycle), { details: { path: shortCycle(cycle) } });
 }
 
 /** Limits for adding tasks to a run. An addition is one atomic step, which must not block the store for long. */
@@ -40,6 +40,12 @@ export function validateAddition(tasks: readonly { readonly dependencies: readon
   const max = `at most ${ADDED_TASKS} tasks with ${ADDED_DEPENDENCIES} dependencies can be added to a run per call`;
   throw InvalidInput('The run', `${max}, but ${tasks.length} with ${dependencies} were given`);
 }
+
+const MAX_SHOWN = 12;
+
+/** For a message: a cycle may have every task of the run. */
+export const shortCycle = (keys: readonly string[]): readonly string[] =>
+  keys.length <= MAX_SHOWN ? keys : [...keys.slice(0, MAX_SHOWN - 3), '...', ...keys.slice(-2)];
 
 /** A cycle among tasks whose keys and dependencies are valid. It ends with its first key. */
 export const cycleIn = (tasks: readonly RunShape[]): string[] | undefined =>

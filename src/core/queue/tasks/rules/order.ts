@@ -3,7 +3,7 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { NewTask } from '../store-types.js';
-import { ADDED_DEPENDENCIES, ADDED_TASKS, cycleIn } from './graph.js';
+import { ADDED_DEPENDENCIES, ADDED_TASKS, cycleIn, shortCycle } from './graph.js';
 
 /** The maximum number of unfinished tasks per order key. Must match MAX_TASKS in order.lua. */
 export const MAX_PER_ORDER_KEY = 10_000;
@@ -50,6 +50,6 @@ export function validateOrder(tasks: readonly NewTask[]): void {
   if (cycle !== undefined)
     throw InvalidInput(
       'The run',
-      `tasks with the same order key run in the order listed, so these would wait for each other: ${cycle.join(' -> ')}; list each task after those that it depends on`,
+      `tasks with the same order key run in the order listed, so these would wait for each other: ${shortCycle(cycle).join(' -> ')}; list each task after those that it depends on`,
     );
 }
