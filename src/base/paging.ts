@@ -1,6 +1,8 @@
 // Cursor pagination for HTTP lists. A cursor marks where a page ended, and is opaque to clients.
+
 import { z } from 'zod';
 import { InvalidInput } from './errors/errors.js';
+import type { NameRange } from './name-range.js';
 import { limitKey, runId } from './names.js';
 import { validate } from './validation/validate.js';
 
@@ -66,6 +68,21 @@ export function pageByKey<T>(
   const rest = after === undefined ? ordered : ordered.filter((item) => keyOf(item) > after);
   const items = rest.slice(0, limit);
   return rest.length > limit ? { items, next: toCursor(list, keyOf(items.at(-1)!)) } : { items };
+}
+
+/** Like pageByKey(), for a store that reads only a range. It may return more. */
+export async function pageInStore<T>(
+  list: string,
+  read: (range: NameRange) => Promise<readonly T[]>,
+  keyOf: (item: T) => string,
+  at: { readonly limit: number; readonly cursor?: string | undefined },
+): Promise<Page<T>> {
+  return pageByKey(
+    list,
+    await read({ after: fromCursor(list, z.string(), at.cursor), limit: at.limit + 1 }),
+    keyOf,
+    at,
+  );
 }
 
 /** A query parameter that may be repeated. */

@@ -13,6 +13,7 @@ import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 import { type DetailRequest, nextRequest, stepRequest, taskRequests } from '../../modules/views/details/requests.js';
 import type { ExecutionNode } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
+import { sharingReads } from '../../modules/views/why/read.js';
 import { operations } from '../operations/details.js';
 import { exportedPart } from './dashboard-files.js';
 
@@ -32,7 +33,7 @@ export async function runFile(stores: StoreReader, id: string, limits = LIMITS):
   const execution = await readExecution(stores, id);
   if (execution === undefined) throw TaskNotFound(id);
   const savedAt = isoTime(await stores.now());
-  const responses = new Responses(stores, limits.bytes);
+  const responses = new Responses(sharingReads(stores), limits.bytes);
   for (const node of byImportance(execution.nodes, id).slice(0, limits.nodes)) await responses.addNode(node);
   // The file is meant to be shared.
   const answers = redactPayload({

@@ -1,7 +1,9 @@
 // Operations on the caps of backlogs.
+
 import { z } from 'zod';
+import type { NameRange } from '../../base/name-range.js';
 import { name } from '../../base/names.js';
-import { pageByKey, pageQuery } from '../../base/paging.js';
+import { pageInStore, pageQuery } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { subjectOf } from '../../core/queue/backlog/caps.js';
@@ -34,8 +36,11 @@ const cap = gives(
   }),
 );
 
-export async function readCaps(tasks: Pick<BacklogStore, 'capStates' | 'waitlists'>): Promise<z.output<typeof cap>[]> {
-  const [states, waitlisted] = await Promise.all([tasks.capStates(), tasks.waitlists().then(totalsByCap)]);
+export async function readCaps(
+  tasks: Pick<BacklogStore, 'capStates' | 'waitlists'>,
+  range?: NameRange,
+): Promise<z.output<typeof cap>[]> {
+  const [states, waitlisted] = await Promise.all([tasks.capStates(range), tasks.waitlists().then(totalsByCap)]);
   return states.map((state) => {
     const { tasks = 0, runs = 0 } = waitlisted.get(state.name) ?? {};
     return { ...state, ...(tasks > 0 && { waitlisted: tasks }), ...(runs > 0 && { waitlisted_runs: runs }) };
@@ -45,7 +50,7 @@ export async function readCaps(tasks: Pick<BacklogStore, 'capStates' | 'waitlist
 const changed = (action: string, object: string): Change => ({
   action,
   object,
-  state: async ({ tasks }) => ({ max: (await tasks.caps()).find((one) => one.name === object)?.max ?? null }),
+  state: async ({ tasks }) => ({ max: (await tasks.caps(object))[0]?.max ?? null }),
 });
 
 export const listCaps = sdkOperation({
@@ -58,7 +63,13 @@ export const listCaps = sdkOperation({
   output: page('BacklogCapPage', cap),
   answer: 'A page of caps, sorted by name.',
   errors: [],
-  run: async ({ client }, at) => pageByKey('caps', await readCaps(client.instance.ports.tasks), (one) => one.name, at),
+  run: async ({ client }, at) =>
+    pageInStore(
+      'caps',
+      (range) => readCaps(client.instance.ports.tasks, range),
+      (one) => one.name,
+      at,
+    ),
 });
 
 export const setCap = sdkOperation({
@@ -76,7 +87,7 @@ export const setCap = sdkOperation({
   async run({ client }, { name, max }) {
     const { tasks } = client.instance.ports;
     await tasks.setCap(name, max);
-    return { name, max, waiting: (await tasks.capStates()).find((one) => one.name === name)?.waiting ?? 0 };
+    return { name, max, waiting: (await tasks.capStates(name))[0]?.waiting ?? 0 };
   },
 });
 
@@ -93,7 +104,7 @@ export const removeCap = sdkOperation({
   changes: ({ name }) => changed('queue.uncap', name),
   async run({ client }, { name }) {
     const { tasks } = client.instance.ports;
-    const existed = (await tasks.caps()).some((one) => one.name === name);
+    const existed = (await tasks.caps(name)).length > 0;
     await tasks.setCap(name, undefined);
     return { name, existed };
   },

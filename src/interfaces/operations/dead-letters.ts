@@ -1,7 +1,7 @@
 // Read-only operations that list, group, count and show dead letters. They remove no messages from the queues. The
 // mutating operations are in dead-letter-changes.ts.
 import { z } from 'zod';
-import { fromCursor, pageByKey, pageQuery, toCursor } from '../../base/paging.js';
+import { fromCursor, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
 import {
   deadLetter,
@@ -87,9 +87,13 @@ const groupDeadLetters = sdkOperation({
   answer: 'A page of groups, ordered by fingerprint.',
   errors: [],
   async run(caller, { limit, cursor, ...given }) {
-    const range = { after: fromCursor('groups', z.string(), cursor), limit: limit + 1 };
-    const groups = await (await deadLettersOf(caller)).groups(toFilter(given), range);
-    return pageByKey('groups', groups, ({ fingerprint }) => fingerprint, { limit, cursor });
+    const deadLetters = await deadLettersOf(caller);
+    return pageInStore(
+      'groups',
+      (range) => deadLetters.groups(toFilter(given), range),
+      ({ fingerprint }) => fingerprint,
+      { limit, cursor },
+    );
   },
 });
 

@@ -1,7 +1,7 @@
 // Operations on limits: list, show, set, clear, pause and resume them.
 import { z } from 'zod';
 import { limitKey, limitKeyOrPattern } from '../../base/names.js';
-import { pageByKey, pageQuery } from '../../base/paging.js';
+import { pageInStore, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { toLimit } from '../../core/queue/limits/client.js';
 import { BURST_PROBLEM, isBurstValid, limit, limitSpec, MAX_PAUSE_MS } from '../../core/queue/limits/contract.js';
@@ -46,7 +46,13 @@ export const listLimits = storeQuery({
   output: page('LimitPage', stored),
   answer: 'A page of limits, in the order of their keys.',
   errors: [],
-  run: async ({ limits }, at) => pageByKey('limits', (await limits.list()).map(toLimit), ({ key }) => key, at),
+  run: async ({ limits }, at) =>
+    pageInStore(
+      'limits',
+      async (range) => (await limits.list(range)).map(toLimit),
+      ({ key }) => key,
+      at,
+    ),
 });
 
 export const showLimit = storeQuery({

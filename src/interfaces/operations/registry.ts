@@ -3,8 +3,9 @@
 
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
+import type { NameRange } from '../../base/name-range.js';
 import { agentName, name, taskId } from '../../base/names.js';
-import { flag, fromCursor, many, pageByKey, pageQuery, toCursor } from '../../base/paging.js';
+import { flag, fromCursor, many, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { isStoreUnavailable } from '../../core/queue/journal/record.js';
 import {
@@ -161,10 +162,12 @@ const listAgents = storeQuery({
   answer: 'A page of agents.',
   errors: [],
   async run({ agents }, { status, capability: capabilities, tag: tags, schemas, ...at }) {
-    const found = matchAgents(await agents.all(), { capabilities, tags, include_offline: true })
-      .map(({ agent }) => agent)
-      .filter((agent) => status?.includes(agent.status) ?? true);
-    const { items, next } = pageByKey('agents', found, ({ agent_id }) => agent_id, at);
+    const isFiltered = (status ?? capabilities ?? tags) !== undefined;
+    const read = async (range: NameRange) =>
+      matchAgents(await agents.all(isFiltered ? {} : range), { capabilities, tags, include_offline: true })
+        .map(({ agent }) => agent)
+        .filter((agent) => status?.includes(agent.status) ?? true);
+    const { items, next } = await pageInStore('agents', read, ({ agent_id }) => agent_id, at);
     return { items: schemas === false ? items.map(withoutSchemas) : items, ...(next !== undefined && { next }) };
   },
 });

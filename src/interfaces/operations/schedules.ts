@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { digestOf } from '../../base/json/digest.js';
 import { taskId } from '../../base/names.js';
-import { pageByKey, pageQuery, tenantFilter } from '../../base/paging.js';
+import { pageInStore, pageQuery, tenantFilter } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { nextMoments } from '../../core/queue/schedules/client.js';
 import { schedule, scheduleName, scheduleSpec } from '../../core/queue/schedules/contract.js';
@@ -59,7 +59,12 @@ export const listSchedules = storeQuery({
   answer: 'A page of schedules.',
   errors: [],
   run: async ({ schedules }, { tenant, ...at }) =>
-    pageByKey('schedules', await schedulesOf(schedules, tenant), ({ name }) => name, at),
+    pageInStore(
+      'schedules',
+      (range) => schedulesOf(schedules, tenant, range),
+      ({ name }) => name,
+      at,
+    ),
 });
 
 export const putSchedule = operation({

@@ -1,7 +1,8 @@
 // Applies one change to every unfinished task that matches a filter.
 //
 // Invariant: a task changes only if it was submitted by the cutoff and still matches at its turn, which the store
-// checks together with the change. The repair stores nothing else, so it may be interrupted and repeated at any point.
+// checks together with the change. A task that it takes from a waitlist is held by a delay until it has been changed, and
+// every repair treats a held task as ready. So a repair may be interrupted and repeated at any point.
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { CoreInstance } from '../../core/instance.js';
@@ -103,7 +104,7 @@ export async function repair(
 }
 
 /** Ends a batch of large tasks early, since their bodies are in memory together. */
-function withinBytes(tasks: readonly PagedTask[]): readonly Task[] {
+function withinBytes(tasks: readonly PagedTask[]): readonly PagedTask[] {
   let bytes = 0;
   for (const [i, task] of tasks.entries()) {
     bytes += task.bytes ?? 0;
@@ -120,7 +121,7 @@ interface Job {
   readonly tally: Tally;
 }
 
-async function changeStored(job: Job, found: Task[]): Promise<void> {
+async function changeStored(job: Job, found: PagedTask[]): Promise<void> {
   const { instance, change, tally } = job;
   const ordered = (await change.order?.(found)) ?? found;
   tally.select(ordered);
@@ -128,6 +129,11 @@ async function changeStored(job: Job, found: Task[]): Promise<void> {
     const batch = withinBytes(ordered.slice(from, from + Math.min(BATCH, tally.room)));
     await instance.dispatcher.waitForCapacity();
     tally.add(batch, await changeBatch(job, batch));
+    if (!job.isDryRun)
+      await resume(
+        instance,
+        batch.filter(({ id, isHeld }) => isHeld && tally.hasChanged(id)),
+      );
     tally.advance(batch.length);
     from += batch.length;
   }
@@ -171,28 +177,35 @@ async function changeHeld(job: Job, stored: readonly Admitted[], heldUntil: numb
   const { tasks } = instance.ports;
   const records = (await waitForAll(stored.map(({ id }) => tasks.find(id)))).filter((task) => task !== undefined);
   const isHeld = ({ due_at = '' }: Task): boolean => Date.parse(due_at) === heldUntil;
-  const asSelected = (task: Task): Task => (isHeld(task) ? { ...task, status: 'ready' } : task);
+  const selected = records.map((task) => asSelected({ ...task, isHeld: isHeld(task) }));
   // A run counts as submitted now, and its message has passed the cutoff already.
   const filter = { ...job.filter, since: undefined, until: undefined };
-  const matching = tally.unselected(records.filter((task) => isWantedTask(asSelected(task), filter)));
+  const matching = tally.unselected(selected.filter((task) => isWantedTask(task, filter)));
   const batch = (await change.order?.(matching)) ?? matching;
   tally.select(batch);
-  const states = [...new Set([...filter.states, 'scheduled'])];
-  tally.add(batch.map(asSelected), await changeBatch({ ...job, filter: { ...filter, states } }, batch));
-  const resume = ({ id }: Task) => tasks.runNow(id, { backlogStates: ['scheduled'] });
-  const resumed = await waitForAll(records.filter(isHeld).map(resume));
-  instance.taskCommands.release(resumed.flatMap(({ ready }) => ready));
+  tally.add(batch, await changeBatch({ ...job, filter }, batch));
+  await resume(instance, records.filter(isHeld));
   instance.taskCommands.release(stored.flatMap(({ id, ready }) => (ready && !tally.hasChanged(id) ? ready : [])));
 }
 
+const asSelected = (task: PagedTask): PagedTask =>
+  task.isHeld && task.status === 'scheduled' ? { ...task, status: 'ready' } : task;
+
+async function resume({ ports, taskCommands }: CoreInstance, held: readonly Task[]): Promise<void> {
+  const resumed = await waitForAll(held.map(({ id }) => ports.tasks.runNow(id, { backlogStates: ['scheduled'] })));
+  taskCommands.release(resumed.flatMap(({ ready }) => ready));
+}
+
 /** A refusal may be due to a change since the selection, so only the refused tasks are read again. */
-async function changeBatch(job: Job, batch: readonly Task[]): Promise<Verdict[]> {
+async function changeBatch(job: Job, batch: readonly PagedTask[]): Promise<Verdict[]> {
   const verdicts = await apply(job, batch);
   const refused = batch.filter((_, i) => typeof verdicts[i] !== 'string');
   const current = await waitForAll(refused.map(({ id }) => job.instance.ports.tasks.find(id)));
   // These two cannot change, and `root` may name any member of the tree.
   const changeable = { ...job.filter, root: undefined, text: undefined };
-  const matching = current.filter((task): task is Task => task !== undefined && isWantedTask(task, changeable));
+  const matching = current
+    .flatMap((task, i) => (task === undefined ? [] : asSelected({ ...task, isHeld: refused[i]!.isHeld })))
+    .filter((task) => isWantedTask(task, changeable));
   const second = new Map((await apply(job, matching)).map((verdict, i) => [matching[i]!.id, verdict]));
   return verdicts.map((verdict, i) =>
     typeof verdict === 'string' ? verdict : (second.get(batch[i]!.id) ?? 'skipped'),
@@ -200,14 +213,15 @@ async function changeBatch(job: Job, batch: readonly Task[]): Promise<Verdict[]>
 }
 
 /** All plans come first, so that the changes reach the store in order. */
-async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonly Task[]): Promise<Verdict[]> {
+async function apply({ instance, filter, change, isDryRun }: Job, tasks: readonly PagedTask[]): Promise<Verdict[]> {
   const plans = await waitForAll(tasks.map(change.plan));
   const backlogStates = filter.states.map((state) => (state === 'dispatched' ? 'ready' : state));
-  const carryOut = async (plan: Plan, { capability, assigned_to, agent }: Task): Promise<Outcome> => {
+  const carryOut = async (plan: Plan, { capability, assigned_to, agent, isHeld }: PagedTask): Promise<Outcome> => {
     if (typeof plan !== 'function') return { verdict: plan };
     if (isDryRun) return { verdict: 'changed' };
     const holder = filter.agent === undefined ? undefined : agent;
-    return plan({ backlogStates, seen: { capability, assignedTo: assigned_to, holder } });
+    const states = isHeld ? [...backlogStates, 'scheduled'] : backlogStates;
+    return plan({ backlogStates: states, seen: { capability, assignedTo: assigned_to, holder } });
   };
   const outcomes = plans.map((plan, i) => carryOut(plan, tasks[i]!));
   const dispatchInOrder = async (): Promise<void> => {
@@ -225,12 +239,22 @@ function statesOf({ states }: RepairFilter, change: TaskChange): readonly string
 }
 
 /** The matching tasks, oldest first, and the names of the schedules that have submitted them. */
-async function select({ ports }: CoreInstance, filter: RepairFilter, signal: AbortSignal | undefined) {
+async function select({ ports }: CoreInstance, filter: Job['filter'], signal: AbortSignal | undefined) {
   const found: PagedTask[] = [];
   const sources = new Set<string | undefined>();
-  for await (const task of eachTask(ports.tasks, { ...filter, outline: true, forRepair: true, limit: PAGE })) {
-    found.push(task);
-    sources.add(scheduleOfTask(rootOfTask(task)));
+  const states = filter.states.includes('ready') ? [...new Set([...filter.states, 'scheduled'])] : filter.states;
+  for await (const stored of eachTask(ports.tasks, {
+    ...filter,
+    states,
+    outline: true,
+    forRepair: true,
+    limit: PAGE,
+  })) {
+    const task = asSelected(stored);
+    if (filter.states.includes(task.status)) {
+      found.push(task);
+      sources.add(scheduleOfTask(rootOfTask(task)));
+    }
     if (signal?.aborted) break;
   }
   return { found: found.sort(byAge), sources };

@@ -1,5 +1,6 @@
 // The BacklogStore on Redis.
 
+import { loadRange } from '../../../base/name-range.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { loadReader, loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -48,7 +49,11 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
     await writeAll(redis, keys.prefix, [value === undefined ? ['HDEL', key, field] : ['HSET', key, field, value]]);
   }
 
-  async function caps(): Promise<Cap[]> {
+  async function caps(only?: string): Promise<Cap[]> {
+    if (only !== undefined) {
+      const max = await withStoreErrors(() => redis.hget(keys.backlogCaps, only), 'caps');
+      return max === null ? [] : [{ name: only, max: Number(max) }];
+    }
     const stored = await withStoreErrors(() => redis.hgetall(keys.backlogCaps), 'caps');
     return Object.keys(stored)
       .sort()
@@ -62,7 +67,7 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
       withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),
     caps,
 
-    async capStates() {
+    async capStates(which = {}) {
       let backlog: Promise<Backlog> | undefined;
       const waitingUnder = async (name: string): Promise<number> => {
         const subject = subjectOf(name);
@@ -71,7 +76,10 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
         backlog ??= read(0);
         return tasksIn((await backlog).groups.filter(({ capability }) => capability === subject.capability));
       };
-      return Promise.all((await caps()).map(async (cap) => ({ ...cap, waiting: await waitingUnder(cap.name) })));
+      const [only, range] = typeof which === 'string' ? [which, {}] : [undefined, which];
+      const maxima = new Map((await caps(only)).map(({ name, max }) => [name, max]));
+      const stateOf = async (name: string) => ({ name, max: maxima.get(name)!, waiting: await waitingUnder(name) });
+      return loadRange([...maxima.keys()], range, (some) => Promise.all(some.map(stateOf)));
     },
 
     async fullCap(tasks) {

@@ -1,5 +1,6 @@
 // The methods of TaskStore for the backlog index.
 
+import type { NameRange } from '../../../base/name-range.js';
 import type { Cap, Capped, CapState, CapSubject } from './caps.js';
 import type { Backlog } from './groups.js';
 import type { WaitlistStore } from './waitlist/store.js';
@@ -12,8 +13,9 @@ export interface BacklogStore extends WaitlistStore {
   /** Checks every entry, ready task and timer in small batches, if the index is out of date or `isForced`. */
   repairBacklog(signal: AbortSignal, isForced: boolean): Promise<void>;
   /** Sorted by name. */
-  caps(): Promise<readonly Cap[]>;
-  capStates(): Promise<readonly CapState[]>;
+  caps(only?: string): Promise<readonly Cap[]>;
+  /** Of one cap, or of a range. */
+  capStates(which?: string | NameRange): Promise<readonly CapState[]>;
   /** The cap that would refuse these tasks of one run now. */
   fullCap(tasks: readonly CapSubject[]): Promise<Capped | undefined>;
   /** By capability: about how many published tasks a cap has left in their task queues, and on no waitlist. */

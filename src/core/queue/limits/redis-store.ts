@@ -1,5 +1,7 @@
 // The LimitStore on Redis: definitions and wait queues. The task scripts admit waiting tasks (limits.lua).
+
 import type { ChainableCommander, Redis } from 'ioredis';
+import { loadRange, type NameRange } from '../../../base/name-range.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readHash, type Values } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -98,9 +100,9 @@ export class RedisLimitStore implements LimitStore {
     return ms > 0 ? ms : undefined;
   }
 
-  async list(): Promise<readonly LimitState[]> {
+  async list(range: NameRange = {}): Promise<readonly LimitState[]> {
     const keys = await this.#call(() => this.#redis.smembers(this.#keys.limits));
-    return (await this.#load(keys.sort())).filter(exists);
+    return loadRange(keys, range, async (some) => (await this.#load(some)).filter(exists));
   }
 
   async backlog(): Promise<LimitBacklog> {

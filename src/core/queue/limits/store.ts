@@ -1,4 +1,5 @@
 // The interface of the store of limits (docs/internals/adr/0009).
+import type { NameRange } from '../../../base/name-range.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { ReadyTask } from '../tasks/store-types.js';
 
@@ -123,7 +124,7 @@ export interface LimitStore {
   /** The `pausedMs` of find(), without reading the tasks that wait. */
   pausedMs(key: string): Promise<number | undefined>;
   /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */
-  list(): Promise<readonly LimitState[]>;
+  list(range?: NameRange): Promise<readonly LimitState[]>;
   /** Counts the tasks that wait at limits, at a bounded cost. */
   backlog(): Promise<LimitBacklog>;
   /** The limit at which a task or the head of its lane waits, and its position there. undefined if there is none. */

@@ -2,6 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { isAlive, keepsStoreConnection } from '../../../base/instances.js';
+import type { NameRange } from '../../../base/name-range.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
@@ -247,7 +248,7 @@ export class RedisAgentStore implements AgentStore {
     return (await this.#run('popExpiredAddresses', [ttlMs, limit])) as string[];
   }
 
-  async all(): Promise<readonly AgentRecord[]> {
+  async all({ after = '', limit }: NameRange = {}): Promise<readonly AgentRecord[]> {
     const keys = this.#keys;
     const [now, json, leases, health, draining, open, stalled] = await this.#call(() =>
       Promise.all([
@@ -264,7 +265,13 @@ export class RedisAgentStore implements AgentStore {
     for (let i = 0; i < leases.length; i += 2) ends.set(leases[i]!, Number(leases[i + 1]));
     const drained = new Set(draining);
     const broken = openBreakers(open);
-    const known = this.#parse(json);
+    const first = new Set(
+      Object.keys(json)
+        .filter((id) => id > after)
+        .sort()
+        .slice(0, limit),
+    );
+    const known = this.#parse(json).filter(({ stored }) => first.has(stored.agent_id));
     const records: AgentRecord[] = [];
     for (let from = 0; from < known.length; from += AGENTS_PER_CALL) {
       const some = known.slice(from, from + AGENTS_PER_CALL);

@@ -1,5 +1,6 @@
 // The registry store interface: agents, their leases and their queues.
 
+import type { NameRange } from '../../../base/name-range.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { UntrustedGuard } from '../tasks/untrusted/contract.js';
@@ -73,7 +74,7 @@ export interface AgentStore {
    * the time for which its event loop has been blocked, an agent is stalled until a renewal without it.
    */
   beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']>;
-  all(): Promise<readonly AgentRecord[]>;
+  all(range?: NameRange): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. If `instance` is registered, its record instead. */
   find(agentId: string, instance?: string): Promise<AgentRecord | undefined>;
   /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_LEFT_MS. Default: all. */

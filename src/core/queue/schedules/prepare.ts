@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
+import type { NameRange } from '../../../base/name-range.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { BudgetTerms } from '../budgets/contract.js';
@@ -84,6 +85,12 @@ export function toSchedule(stored: StoredSchedule): Schedule {
 }
 
 /** The schedules whose tasks belong to the tenant, or all of them. */
-export async function schedulesOf(store: ScheduleStore, tenant: string | undefined): Promise<Schedule[]> {
-  return (await store.list()).map(toSchedule).filter(({ task }) => tenant === undefined || task.tenant === tenant);
+export async function schedulesOf(
+  store: ScheduleStore,
+  tenant: string | undefined,
+  range: NameRange = {},
+): Promise<Schedule[]> {
+  return (await store.list({ ...range, tenant }))
+    .map(toSchedule)
+    .filter(({ task }) => tenant === undefined || task.tenant === tenant);
 }

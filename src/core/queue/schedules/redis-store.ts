@@ -1,6 +1,7 @@
 // The ScheduleStore on Redis, with one script for each method. The scripts are beside this file.
 
 import type { Redis } from 'ioredis';
+import { loadRange } from '../../../base/name-range.js';
 import { type Command, mayRun } from '../../../base/redis/commands.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { storeFull, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
@@ -52,12 +53,15 @@ export class RedisScheduleStore implements ScheduleStore {
     return (await this.#load([name]))[0];
   }
 
-  async list(): Promise<readonly StoredSchedule[]> {
+  async list({ tenant, ...range }: Parameters<ScheduleStore['list']>[0] = {}): Promise<readonly StoredSchedule[]> {
     const names = await this.#call(() => this.#redis.zrange(this.#keys.schedules, 0, '-1'));
-    // A roster may grant a login only some of them.
-    const reads = names.map((name): Command => ['HGETALL', this.#keys.schedule(name)]);
-    const isAllowed = await mayRun(this.#redis, this.#keys.prefix, reads);
-    return this.#load(names.filter((_, i) => isAllowed[i]).sort());
+    return loadRange(names, range, async (some) => {
+      // A roster may grant a login only some of them.
+      const reads = some.map((name): Command => ['HGETALL', this.#keys.schedule(name)]);
+      const isAllowed = await mayRun(this.#redis, this.#keys.prefix, reads);
+      const loaded = await this.#load(some.filter((_, i) => isAllowed[i]));
+      return loaded.filter(({ spec }) => tenant === undefined || spec.task.tenant === tenant);
+    });
   }
 
   async remove(name: string): Promise<boolean> {

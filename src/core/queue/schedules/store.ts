@@ -1,5 +1,6 @@
 // The interface of the store of schedules.
 
+import type { NameRange } from '../../../base/name-range.js';
 import type { Capped } from '../backlog/caps.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
@@ -76,8 +77,8 @@ export interface ScheduleStore {
     replace: boolean,
   ): Promise<'stored' | 'exists'>;
   find(name: string): Promise<StoredSchedule | undefined>;
-  /** All schedules, sorted by name. */
-  list(): Promise<readonly StoredSchedule[]>;
+  /** Sorted by name. */
+  list(range?: NameRange & { readonly tenant?: string | undefined }): Promise<readonly StoredSchedule[]>;
   /** Resolves to false if the schedule does not exist. Its tasks are kept. */
   remove(name: string): Promise<boolean>;
   pause(name: string): Promise<boolean>;

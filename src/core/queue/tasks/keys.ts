@@ -217,6 +217,7 @@ export const TASK = defineHash('TASK', {
   submitted_at: time('t0', 'ms when it was stored'),
   timeout: number('n', 'timeout per attempt, in ms'),
   not_before: time('nb', 'ms before which it must not start'),
+  is_held: flag('hr', '1: a repair has stored it from a waitlist, and only that has set `not_before`'),
   deadline_at: time('d', 'ms after which it is dead'),
   start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),

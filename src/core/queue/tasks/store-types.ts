@@ -36,6 +36,8 @@ export interface NewTask {
   readonly risk?: number;
   readonly timeoutMs?: number;
   readonly notBefore?: number;
+  /** Only a repair has set `notBefore`, so other repairs treat the task as ready. */
+  readonly isHeld?: boolean;
   readonly deadlineAt?: number;
   readonly assignedTo?: string;
   readonly leastConnections?: boolean;
@@ -1038,6 +1040,8 @@ export interface TaskCursor {
 export interface PagedTask extends Task {
   /** Orders the standalone tasks of one ms. Unset if their ids do that, or if an earlier version stored them. */
   readonly arrival?: number | undefined;
+  /** See NewTask. */
+  readonly isHeld?: boolean | undefined;
   /** The size of its body and outcome. */
   readonly bytes?: number;
 }

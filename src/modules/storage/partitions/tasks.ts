@@ -266,7 +266,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       };
     },
     waitingIn: async (...args) => (await router.all((store) => store.waitingIn(...args))).flat(),
-    caps: () => router.first.caps(),
+    caps: (only) => router.first.caps(only),
     fullCap: (tasks) => router.of(tasks[0]!.id).fullCap(tasks),
     overflows: () => router.first.overflows(),
     addOverflow: (...args) => router.first.addOverflow(...args),
@@ -282,8 +282,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       await router.all((store) => store.clearWaitlist(list));
     },
     setCap: (...args) => router.first.setCap(...args),
-    async capStates() {
-      const all = await router.all((store) => store.capStates());
+    async capStates(which) {
+      const all = await router.all((store) => store.capStates(which));
       const fullest = new Map(
         all
           .flat()

@@ -19,6 +19,7 @@ import { findSupersededTask } from '../../../core/queue/tasks/replay/superseded.
 import { quotedFailure } from '../../../core/queue/tasks/rules/error-line.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { eachTask } from '../../../core/queue/tasks/views/list.js';
 import { withMaxAttempts } from '../../../core/queue/tasks/views/max-attempts.js';
 import { withAlarm } from '../../../core/runtime/outages/alarms.js';
 import type { CoreReader } from '../../../core/stores.js';
@@ -33,15 +34,30 @@ import { splitByFit } from './rules/unfit.js';
 import { why } from './rules/why.js';
 
 const MAX_RELATIVES = 100;
-/** How many dependencies to follow in search of the root cause of a failure. */
-const MAX_HOPS = 1000;
+
+interface Shared {
+  readonly ancestry: Ancestry;
+  /** By task that has ended with a dependency: the task that failed first. */
+  readonly origins: Map<string, Task>;
+}
+
+const shared = new WeakMap<CoreReader, Shared>();
+const sharedBy = (stores: CoreReader): Shared =>
+  shared.get(stores) ?? { ancestry: new Ancestry(stores), origins: new Map() };
+
+/** For explaining many tasks of one run at one moment: explanations from these stores share what they have read. */
+export function sharingReads<Stores extends CoreReader>(given: Stores): Stores {
+  const stores = { ...given };
+  shared.set(stores, sharedBy(stores));
+  return stores;
+}
 
 /** Explains a task's state. Given a run id, explains the task that is delaying the run. */
 export async function explain(stores: CoreReader, id: string): Promise<Why> {
   const run = await stores.tasks.findRun(id.split('.', 1)[0]!);
   const task = run?.status === 'open' ? undefined : await findOrSurvivor(stores.tasks, id);
   if (task === undefined && run !== undefined && run.status !== 'open' && !id.includes('.')) {
-    const cause = findBlocker(await stores.tasks.outlines({ run: id, limit: 1000 }));
+    const cause = await findBlocker(stores, id);
     const whole = cause === undefined ? undefined : await stores.tasks.find(cause.id);
     if (whole !== undefined) return why(await snapshotOf(stores, whole.id, whole));
   }
@@ -80,13 +96,21 @@ const isBehindAnother = ({ status, waiting_for: targets }: Task): boolean =>
   status === 'blocked' && targets.length > 0 && !targets.some((target) => target.startsWith('#'));
 
 /** The task that a run waits for. If the run has ended, the task that failed first. */
-function findBlocker(tasks: readonly Task[]): Task | undefined {
-  for (const state of BLOCKING_STATES) {
-    const found = tasks.find((task) => task.status === state && !isBehindAnother(task));
-    if (found !== undefined) return found;
+async function findBlocker({ tasks }: CoreReader, run: string): Promise<Task | undefined> {
+  let best: Task | undefined;
+  for await (const task of eachTask(tasks, { run, outline: true, limit: Number.POSITIVE_INFINITY })) {
+    if (best === undefined || rankOf(task) < rankOf(best) || best.status === 'completed') best = task;
+    if (rankOf(best) === 0) break;
   }
-  const failed = tasks.find((task) => task.status !== 'completed' && task.reason?.startsWith('dependency_') !== true);
-  return failed ?? tasks.at(-1);
+  return best;
+}
+
+/** Lower for a task that says more about its run. */
+function rankOf(task: Task): number {
+  const { length } = BLOCKING_STATES;
+  if (task.status === 'completed') return length + 2;
+  if (isBehindAnother(task) || task.reason?.startsWith('dependency_')) return length + 1;
+  return isFinal(task.status) ? length : BLOCKING_STATES.indexOf(task.status as never);
 }
 
 type Fleet = Pick<WhySnapshot, 'nowMs' | 'agents' | 'managers' | 'leaseMs' | 'heartbeatMs'>;
@@ -157,7 +181,7 @@ async function supersededOf(
 ): Promise<Pick<WhySnapshot, 'superseded' | 'awaitsSuperseded'>> {
   if (task.status !== 'dead' || task.retired_by !== undefined) return {};
   try {
-    const superseded = await findSupersededTask(new Ancestry(stores), task.id);
+    const superseded = await findSupersededTask(sharedBy(stores).ancestry, task.id);
     return superseded ? { superseded } : { awaitsSuperseded: await awaitsSuperseded(stores, task) };
   } catch (error) {
     if (errorRecord(error).code === 'STORE_UNAVAILABLE') return {};
@@ -255,20 +279,30 @@ async function dependenciesOf(stores: CoreReader, task: Task): Promise<Relative[
 
 /** Follows failed dependencies back to the task that failed first. */
 async function firstFailure(stores: CoreReader, task: Task): Promise<Task | undefined> {
+  const { origins } = sharedBy(stores);
+  const passed = new Set<string>();
   let at = task;
-  for (let hop = 0; hop < MAX_HOPS; hop++) {
-    const failed = (
-      await load(
-        stores,
-        at.run,
-        at.after.map((edge) => edge.task),
-      )
-    ).filter(({ status }) => status === 'dead' || status === 'cancelled');
-    const next = failed.find(({ reason }) => reason?.startsWith('dependency_') !== true) ?? failed[0];
-    if (next === undefined) break;
-    at = next;
+  while (!origins.has(at.id) && !passed.has(at.id)) {
+    passed.add(at.id);
+    at = (await failedDependency(stores, at)) ?? at;
   }
-  return at.id === task.id ? undefined : at;
+  const origin = origins.get(at.id) ?? at;
+  for (const id of passed) origins.set(id, origin);
+  return origin.id === task.id ? undefined : origin;
+}
+
+/** Prefers a dependency that has failed by itself. */
+async function failedDependency(stores: CoreReader, { run, after }: Task): Promise<Task | undefined> {
+  for (let from = 0; from < after.length; from += MAX_RELATIVES) {
+    const some = await load(
+      stores,
+      run,
+      after.slice(from, from + MAX_RELATIVES).map((edge) => edge.task),
+    );
+    const failed = some.filter(({ status }) => status === 'dead' || status === 'cancelled');
+    if (failed.length > 0) return failed.find(({ reason }) => reason?.startsWith('dependency_') !== true) ?? failed[0];
+  }
+  return undefined;
 }
 
 const needsRemedy = ({ id, reason, error }: Task): boolean =>

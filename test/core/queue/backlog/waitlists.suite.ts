@@ -278,6 +278,23 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   );
 
   it(
+    'cancels the queued tasks that an interrupted repair has stored, and no delayed ones',
+    () =>
+      tell(async (stage) => {
+        const { operator, app } = stage;
+        await fill(stage, 'capability:job');
+        await publish(app, ['held']);
+        await until(operator, () => waitlisted(operator));
+        const held = await HeldWaitlists.open(operator.instance, { capability: 'job' });
+        for await (const { found } of held.matches(10)) await held.store(found, await held.holdingTime());
+        held.close();
+        expect(await operator.backlog.cancel({ capability: 'job', states: ['ready'] })).toMatchObject({ changed: 1 });
+        expect(await operator.task('held')).toMatchObject({ status: 'cancelled' });
+      }),
+    90_000,
+  );
+
+  it(
     'gives room to an urgent task first, and stays within the cap',
     () =>
       tell(async (stage) => {

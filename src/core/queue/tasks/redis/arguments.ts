@@ -81,6 +81,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     max_attempts: task.maxAttempts,
     timeout: task.timeoutMs,
     not_before: task.notBefore,
+    is_held: task.isHeld,
     deadline_at: task.deadlineAt,
     start_by: task.startBy,
     published_in: task.publishedIn,

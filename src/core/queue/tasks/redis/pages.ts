@@ -1,7 +1,7 @@
 // Lists task ids in an order independent of task state, so that paging is stable while tasks change.
 
 import type { Redis } from 'ioredis';
-import { joinTaskId } from '../../../../base/names.js';
+import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import { runScript } from '../../../../base/redis/script.js';
 import type { CoreKeys } from '../../../catalog.js';
 import { EPOCH } from '../keys.js';
@@ -42,12 +42,24 @@ export async function indexedTenant(
 export async function* taskPages(
   redis: Redis,
   keys: CoreKeys,
-  { run, from, ...bounds }: Bounds & { readonly run?: string | undefined; readonly from?: TaskCursor | undefined },
+  {
+    run,
+    from,
+    among,
+    ...bounds
+  }: Bounds & {
+    readonly run?: string | undefined;
+    readonly from?: TaskCursor | undefined;
+    /** Without `run`: reads only the runs of these tasks. */
+    readonly among?: ReadonlySet<string> | undefined;
+  },
 ): AsyncGenerator<readonly TaskPosition[]> {
   const found: TaskPosition[] = [];
   const pages =
     run === undefined
-      ? runPages(redis, keys, from, bounds)
+      ? among
+        ? pagesAmong(redis, keys, among, from)
+        : runPages(redis, keys, from, bounds)
       : [await ofTenant(redis, keys, [{ at: '', run }], bounds.tenant)];
   for await (const runs of pages) {
     const firstOf = (name: string): number => (from?.run === name ? from.offset : 0);
@@ -88,6 +100,23 @@ export async function* runPages(
       ? indexPages(redis, await smallestIndex(redis, keys, bounds), from, bounds)
       : treePages(redis, keys, root, from, bounds);
   for await (const places of pages) yield await ofTenant(redis, keys, places, tenant);
+}
+
+/** Like runPages(), for the runs of these tasks. */
+async function* pagesAmong(
+  redis: Redis,
+  keys: CoreKeys,
+  ids: ReadonlySet<string>,
+  from: RunCursor | undefined,
+): AsyncGenerator<readonly RunCursor[]> {
+  // A standalone task may have the id of a task in a run.
+  const runs = [...new Set([...ids].flatMap((id) => [id, splitTaskId(id).run]))];
+  const scores = runs.length === 0 ? [] : await redis.zmscore(keys.runs, runs);
+  const places = runs
+    .flatMap((run, i) => (scores[i] === null ? [] : { run, at: scores[i]! }))
+    .filter((place) => from === undefined || !isNewer(place, from))
+    .sort((a, b) => (isNewer(a, b) ? -1 : 1));
+  while (places.length > 0) yield places.splice(0, PAGE);
 }
 
 /** Keeps the runs that have a task of the tenant. */

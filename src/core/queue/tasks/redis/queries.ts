@@ -76,6 +76,8 @@ const PAGE = 100;
 const MIN_PAGE = 20;
 /** The same for a long page. That takes Redis about 3 ms. */
 const MAX_PAGE = 250;
+/** With more tasks in the wanted states, a scan soon fills a page. */
+const MAX_INDEXED = 5000;
 /** The maximum number of effect keys that answerKeys() reads. */
 const MAX_EFFECT_KEYS = 5000;
 
@@ -224,21 +226,14 @@ export function taskQueries(connection: TaskConnection) {
 
   /** Pages of ids, from the smallest index that contains all matching tasks. */
   async function* candidateIds(filter: TaskFilter): AsyncGenerator<readonly string[]> {
-    const states = filter.states ?? [];
-    const only = (...names: string[]) => states.length > 0 && states.every((state) => names.includes(state));
+    const indexes = sortedIndexesOf(filter);
     if (filter.run !== undefined) {
       yield* pages(await runTasks(filter.run));
-    } else if (only('ready', 'dispatched')) {
-      for (const priority of CLASSES) yield* pagesOf(keys.ready(priority));
-    } else if (only('running')) {
-      for (const instance of await redis.zrange(keys.instances, 0, '-1')) {
-        yield* pages(await redis.smembers(keys.held(instance)));
-      }
-    } else if (only('scheduled', 'retrying')) {
-      yield* pagesOf(keys.timers);
-    } else if (only('suspended')) {
-      yield* pagesOf(keys.suspended);
-    } else if (only('limited')) {
+    } else if (indexes !== undefined) {
+      for (const index of indexes) yield* pagesOf(index);
+    } else if (hasOnly(filter, 'running')) {
+      yield* pages(await runningIds());
+    } else if (hasOnly(filter, 'limited')) {
       yield* limitedIds();
     } else {
       for await (const places of taskPages(redis, keys, {})) {
@@ -250,6 +245,27 @@ export function taskQueries(connection: TaskConnection) {
         );
       }
     }
+  }
+
+  function sortedIndexesOf(filter: TaskFilter): string[] | undefined {
+    if (hasOnly(filter, 'ready', 'dispatched')) return CLASSES.map((priority) => keys.ready(priority));
+    if (hasOnly(filter, 'scheduled', 'retrying')) return [keys.timers];
+    return hasOnly(filter, 'suspended') ? [keys.suspended] : undefined;
+  }
+
+  async function runningIds(): Promise<string[]> {
+    const instances = await redis.zrange(keys.instances, 0, '-1');
+    return (await Promise.all(instances.map((instance) => redis.smembers(keys.held(instance))))).flat();
+  }
+
+  /** All tasks in the filter's states, if an index has them and they are few. A repair must not depend on an index. */
+  async function fewInState(filter: PageFilter): Promise<ReadonlySet<string> | undefined> {
+    if ((filter.run ?? filter.root ?? filter.tenant ?? filter.forRepair) !== undefined) return undefined;
+    const reads = hasOnly(filter, 'running')
+      ? [runningIds()]
+      : sortedIndexesOf(filter)?.map((index) => redis.zrange(index, 0, String(MAX_INDEXED)));
+    const ids = reads && (await Promise.all(reads)).flat();
+    return ids !== undefined && ids.length <= MAX_INDEXED ? new Set(ids) : undefined;
   }
 
   async function* limitedIds(): AsyncGenerator<readonly string[]> {
@@ -432,19 +448,23 @@ export function taskQueries(connection: TaskConnection) {
         };
         const { run, since, until: latest, root, labels } = filter;
         const tenant = await indexedTenant(redis, keys, filter.tenant);
-        const which = { run, since, until: latest, root, labels, tenant, from };
+        const among = await fewInState(filter);
+        const which = { run, since, until: latest, root, labels, tenant, from, among };
         for await (const places of taskPages(redis, keys, which)) {
           const before = wanted.length;
           const placeOf = new Map(places.map((place) => [place.id, place]));
-          const found = await prefilter([...placeOf.keys()], filter);
+          const found = await prefilter(
+            [...placeOf.keys()].filter((id) => among?.has(id) ?? true),
+            filter,
+          );
           for (const some of pages(found, Math.min(MAX_PAGE, Math.max(MIN_PAGE, filter.limit)))) {
             const outlines = await reader.outline(some);
-            for (const { task, bytes, arrival } of outlines) {
+            for (const { task, ...details } of outlines) {
               if (!isWantedTask(task, rest)) continue;
               const { at, run, offset } = placeOf.get(task.id)!;
-              if (filter.outline !== true) held += bytes;
+              if (filter.outline !== true) held += details.bytes;
               if (held > PAGE_BYTES && wanted.length > 0) return until({ at, run, offset });
-              wanted.push(filter.forRepair === true ? Object.assign(task, { arrival, bytes }) : task);
+              wanted.push(filter.forRepair === true ? Object.assign(task, details) : task);
               if (wanted.length === filter.limit) return until({ at, run, offset: offset + 1 });
             }
           }
@@ -611,6 +631,9 @@ export function taskQueries(connection: TaskConnection) {
 
 /** Runs a query, converting connection errors to STORE_UNAVAILABLE. */
 const query = <T>(what: string, query: () => Promise<T>): Promise<T> => withStoreErrors(query, what);
+
+const hasOnly = ({ states = [] }: TaskFilter, ...names: string[]): boolean =>
+  states.length > 0 && states.every((state) => names.includes(state));
 
 function isWanted(task: Task, { states, capability }: TaskFilter): boolean {
   return (

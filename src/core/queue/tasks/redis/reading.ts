@@ -31,6 +31,7 @@ export interface Outline {
   readonly bytes: number;
   /** See PagedTask. */
   readonly arrival: number | undefined;
+  readonly isHeld: boolean | undefined;
 }
 
 export class TaskReader {
@@ -81,7 +82,7 @@ export class TaskReader {
         dueAt: toScore(timer),
         dispatchAt: toScore(ready),
       });
-      return [{ task, bytes, arrival: fields.arrival }];
+      return [{ task, bytes, arrival: fields.arrival, isHeld: fields.is_held }];
     });
   }
 

@@ -1,4 +1,5 @@
 // Reads the tasks above dead tasks, which may have expired and left only a history or a dead letter.
+
 import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import { type HistorySummary, summarizeHistory } from '../../../runtime/workflows/history-summary.js';
 import type { CoreStores } from '../../../stores.js';
@@ -6,6 +7,7 @@ import type { DeadLetter, LetterEdit } from '../../dead-letters/contract.js';
 import { deadLetterIdOf } from '../attempts/dead-letter.js';
 import { isFinal, type Task, type TaskMessage } from '../contract.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
+import { eachTask } from '../views/list.js';
 import { adoptersAmong } from './client-waits.js';
 
 export type { Awaited } from '../../../runtime/workflows/history-summary.js';
@@ -104,16 +106,16 @@ export class Ancestry {
     const total = (await this.stores.tasks.findRun(run))?.total ?? 0;
     if (total < 2) return new Map();
     if (this.#edges.size >= MAX_SUMMARIES) this.#edges.clear();
-    if (this.#edges.get(run)?.total !== total) this.#edges.set(run, { total, edges: this.#readEdges(run, total) });
+    if (this.#edges.get(run)?.total !== total) this.#edges.set(run, { total, edges: this.#readEdges(run) });
     return this.#edges.get(run)!.edges;
   }
 
-  async #readEdges(run: string, total: number): Promise<Edges> {
+  async #readEdges(run: string): Promise<Edges> {
     const edges = new Map<string, { id: string; continues: boolean }[]>();
-    const tasks = await this.stores.tasks.outlines({ run, limit: total });
+    const tasks = eachTask(this.stores.tasks, { run, outline: true, limit: Number.POSITIVE_INFINITY });
     // A workflow that is replayed after its compensation repeats what was undone.
-    for (const { id, after } of tasks.filter(({ id }) => !hasUndoKey(id)))
-      for (const { task, on_failure: rule } of after) {
+    for await (const { id, after } of tasks)
+      for (const { task, on_failure: rule } of hasUndoKey(id) ? [] : after) {
         const from = joinTaskId(run, task);
         if (!edges.has(from)) edges.set(from, []);
         edges.get(from)!.push({ id, continues: rule === 'continue' });

@@ -73,7 +73,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     let spec = placed!;
     if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const record = prepareTask(id, spec, origin.traceparent, limits);
-    if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil });
+    if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil, isHeld: true });
     const arrival: Partial<NewTask> = {
       hasMessage,
       publishedIn,

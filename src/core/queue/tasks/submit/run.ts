@@ -107,7 +107,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     const now = await this.#writer.deps.storeTime();
     const mayStart = ({ dependencies, requiresApproval, notBefore = 0 }: NewTask): boolean =>
       dependencies.length === 0 && !requiresApproval && notBefore <= now;
-    return records.map((record) => (mayStart(record) ? { ...record, notBefore: until } : record));
+    return records.map((record) => (mayStart(record) ? { ...record, notBefore: until, isHeld: true } : record));
   }
 
   store({ id, origin }: Placed, records: readonly NewTask[], { watermark }: Entrance): Promise<Answer> {

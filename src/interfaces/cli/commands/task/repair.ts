@@ -79,6 +79,8 @@ async function repair<In>(
     output.redactedResult(report, (shown) => reportLines(shown, done));
     if (report.left > 0 || interruption.isRequested) output.note(`To keep the cutoff, add --until ${report.until}`);
     if (interruption.isRequested) return EXITS.interrupted.code;
-    return (report.refused > 0 && !isDryRun ? EXITS.conflict : EXITS.ok).code;
+    if (isDryRun) return EXITS.ok.code;
+    if ((report.unstored ?? report.unrouted) !== undefined) return EXITS.failed.code;
+    return (report.refused > 0 ? EXITS.conflict : EXITS.ok).code;
   });
 }
