@@ -45,6 +45,7 @@ const figures = {
   ...require('./figures/histories.cjs'),
   ...require('./figures/partitions.cjs'),
   ...require('./figures/memory.cjs'),
+  ...require('./figures/wide.cjs'),
 };
 
 const { values: flags } = parseArgs({

@@ -7,7 +7,7 @@ function short(value) {
 }
 
 function table(rows) {
-  const head = ['figure', 'unit', 'Muster', 'compared', 'with', 'ratio', 'target', 'ok', 'rounds', 'others'];
+  const head = ['figure', 'unit', 'Muster', 'compared', 'with', 'ratio', 'target', 'ok', 'rounds', 'others', 'note'];
   const lines = rows.map((row) => [
     row.figure,
     row.unit,
@@ -19,6 +19,7 @@ function table(rows) {
     row.ok ? 'yes' : 'NO',
     String(row.rounds),
     row.others_cpu === undefined ? '' : `${Math.round(row.others_cpu * 100)} %`,
+    row.note?.slice(0, 80) ?? '',
   ]);
   const widths = head.map((title, i) => Math.max(title.length, ...lines.map((line) => line[i].length)));
   const render = (cells) => `| ${cells.map((cell, i) => cell.padEnd(widths[i])).join(' | ')} |\n`;
