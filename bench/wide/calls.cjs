@@ -1,5 +1,8 @@
 // The calls of the wide benchmark. Every route and command is called, unless it is listed in UNMEASURED: a new one that
 // needs input fails the benchmark until it has an entry here.
+const { mkdtempSync } = require('node:fs');
+const { tmpdir } = require('node:os');
+const { join } = require('node:path');
 const { ROUTES } = require('../../dist/interfaces/api/routes.js');
 const { createProgram } = require('../../dist/interfaces/cli/main.js');
 const { FEATURES, operationsOf } = require('../../dist/interfaces/operations/catalog.js');
@@ -19,7 +22,7 @@ const UNMEASURED = {
   ],
   'it works on files or on the servers’ users': commands(
     'init, run, pattern check, workflow check, workflow rehearse, topology apply, access render, access apply, doctor',
-    'access keys create, access keys rotate, access keys revoke',
+    'access keys create, access keys rotate, access keys revoke, dlq import',
   ),
   'it belongs to a running attempt, which the figures python-* measure': words(
     'claimRequests endAttempts dependencyResults uploadArtifact readRecentOutcomes reportProgress reportWarning',
@@ -28,9 +31,10 @@ const UNMEASURED = {
     'endModelCallOfRequest takeTurn resumeCachedWorkflow continueUndo outlineSteps recordEffect handOffAttempt openGraph',
     'saveGraph readGraph respondToRequest claimEvents acknowledgeEvents failEvent requestHandoff',
   ),
+  'the installation has no such record when commands run': commands('breaker show'),
   'the installation has no such record': words(
     'showMcpOauthMetadata showOauthMetadata downloadArtifact showRelease promoteRelease rollBackRelease moveRelease',
-    'receiveWebhook showLock freeLock showReplay stopReplay showConversation deleteConversation acceptHandoff declineHandoff',
+    'receiveWebhook showLock freeLock freeLocksOf showReplay stopReplay showConversation deleteConversation acceptHandoff declineHandoff',
     'showA2aCard downloadA2aArtifact showErasure callApprovalWrong unbindPattern deleteSubscription subscribe unsubscribe',
     'saveCheckpoint findCheckpoint deleteCheckpoints validateHypothesis approveAction rejectAction finishAction readMessage',
     'importDeadLetters showPattern runPattern castBallot voteResult waitForMessages waitForVotes restoreWorkflow',
@@ -56,7 +60,7 @@ function parameterOf(name, subject, ids) {
     [/trigger/i, 't-0'],
     [/cap\b/i, 'tenant:t-0'],
     [/notification/i, 'rule'],
-    [/thread/i, ids.thread],
+    [/thread|listMessages/i, ids.thread],
     [/vote/i, ids.vote],
     [/agent/i, 'a-0'],
   ];
@@ -113,6 +117,7 @@ function inputsOf(ids) {
     showWaterfall: ofRuns,
     exportRun: { '': {}, 'a failed chain': { params: { run_id: ids.failedChain }, isWhole: true } },
     showStepDetails: one({ params: { task_id: ids.workflow } }),
+    searchCapabilities: one({ query: { q: 'remote' } }),
     listAgents: one({ query: { limit: 3 } }),
     listTriggers: one({ query: { limit: 10 } }),
     listDeadLetters: { '': {}, 'of a capability': { query: { capability: 'broken' } } },
@@ -136,7 +141,7 @@ function inputsOf(ids) {
     setTrigger: one({ body: { name: 't-0', when: { topic: 'orders.new' }, task } }),
     testTrigger: one({ body: { event: {} } }),
     removeTrigger: one({ params: { name: 't-1' } }),
-    setNotificationRule: one({ body: { name: 'rule', on: ['task.dead'], url_env: 'MUSTER_NOTIFY_URL' } }),
+    setNotificationRule: one({ body: { name: 'rule', on: ['task.dead'], url_env: 'MUSTER_SECRET_URL' } }),
     removeAgent: one({ params: { agent_id: 'a-1' } }),
     setCap: one({ body: { max: 5 } }),
     openBreaker: one(because),
@@ -145,7 +150,6 @@ function inputsOf(ids) {
     setLimit: one({ body: { concurrency: 2 } }),
     clearLimit: one({ params: { key: 'key-1' } }),
     pauseLimit: one({ body: { for_seconds: 1 } }),
-    freeLocksOf: one({ body: { agent: 'a-0', reason: 'a benchmark' } }),
     editDeadLetter: one({ params: { letter_id: edited }, body: { input: { n: 1 } } }),
     planReplay: one({ body: { select: { ids: [replayed] } } }),
     replayDeadLetters: one({ body: { select: { ids: [replayed] }, force: 'no agent runs' } }),
@@ -228,7 +232,7 @@ function cliCalls(ids) {
   };
   const given = {
     submit: ['echo'],
-    'run export': [ids.run, '--output', `${process.env.TMPDIR ?? '/tmp'}/muster-bench-run-${process.pid}.html`],
+    'run export': [ids.run, '--out', join(mkdtempSync(join(tmpdir(), 'muster-bench-')), 'run.html')],
     'tenant export': ['large'],
     'handoff list': ['--task', ids.task],
   };

@@ -106,12 +106,7 @@ async function addRecords(http, size) {
     (n) => `/triggers/t-${n}`,
     (n) => ({ name: `t-${n}`, when: { topic: `orders.${n}` }, task }),
   );
-  await each(
-    size / 50,
-    'POST',
-    () => '/register',
-    (n) => cardOf(`a-${n}`),
-  );
+  await times(size / 50, (n) => http('POST', '/register', cardOf(`a-${n}`)));
   const votes = await each(
     some,
     'POST',

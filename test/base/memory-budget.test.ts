@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { validateRunSpec } from '../../src/core/queue/tasks/prepare.js';
-import { checkRun } from '../../src/core/queue/tasks/rules/graph.js';
+import { validateRun } from '../../src/core/queue/tasks/rules/graph.js';
 
 const PROGRAM = `
   const { decodeRun } = require('./src/core/queue/tasks/dispatch/read-message.ts');
@@ -31,7 +31,7 @@ it.each<[string, () => unknown]>([
   ],
   [
     'a cycle',
-    () => checkRun(Array.from({ length: 5000 }, (_, n) => ({ key: `k${n}`, after: [`k${(n + 1) % 5000}`] }))),
+    () => validateRun(Array.from({ length: 5000 }, (_, n) => ({ key: `k${n}`, after: [`k${(n + 1) % 5000}`] }))),
   ],
 ])('does not repeat %s in its refusal', (_, refuse) => {
   let refusal = '';

@@ -79,7 +79,8 @@ const COST_OF_FILE_BYTE = 8;
 export function readText(file: string | 0, what: string): string {
   const read = readFileText(file, Math.min(MAX_FILE_BYTES, maxCost() / COST_OF_FILE_BYTE));
   if ('problem' in read) throw InvalidInput(what, read.problem);
-  requireMemory(what, read.text.length * COST_OF_FILE_BYTE + costOfParsing(measureJson(read.text)));
+  if (/^\s*[[{]/.test(read.text))
+    requireMemory(what, read.text.length * COST_OF_FILE_BYTE + costOfParsing(measureJson(read.text)));
   return read.text;
 }
 
