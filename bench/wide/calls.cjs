@@ -1,8 +1,5 @@
 // The calls of the wide benchmark. Every route and command is called, unless it is listed in UNMEASURED: a new one that
 // needs input fails the benchmark until it has an entry here.
-const { mkdtempSync } = require('node:fs');
-const { tmpdir } = require('node:os');
-const { join } = require('node:path');
 const { ROUTES } = require('../../dist/interfaces/api/routes.js');
 const { createProgram } = require('../../dist/interfaces/cli/main.js');
 const { FEATURES, operationsOf } = require('../../dist/interfaces/operations/catalog.js');
@@ -232,7 +229,7 @@ function cliCalls(ids) {
   };
   const given = {
     submit: ['echo'],
-    'run export': [ids.run, '--out', join(mkdtempSync(join(tmpdir(), 'muster-bench-')), 'run.html')],
+    'run export': [ids.run],
     'tenant export': ['large'],
     'handoff list': ['--task', ids.task],
   };
