@@ -180,6 +180,7 @@ export class RunningAgent {
       throw InvalidInput(`Agent '${id}'`, 'it offers a capability twice');
     const agent = new RunningAgent(id, offers, options, instance, closePorts);
     try {
+      for (const offer of offers) offer.checkSettings?.(instance.config);
       await agent.#begin();
     } catch (error) {
       // Roll back the partial start. An agent that stays registered would still be chosen for work.

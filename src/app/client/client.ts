@@ -65,7 +65,7 @@ import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
 import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results/read.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import { checkInput } from '../../core/queue/tasks/typed.js';
-import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { markOfResult, strictest, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
 import { forOperators, requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
 import { chainText } from '../../core/queue/tasks/untrusted/rules.js';
@@ -790,7 +790,7 @@ export class Client {
     checkFilter('tasks', filter);
     await this.#awaitRelay([filter.run, filter.root]);
     const found = await listTasks(this.#instance.ports.tasks, filter);
-    await this.callerContext.read(found.map(markOfResult).find(Boolean));
+    await this.callerContext.read(strictest(found.map(markOfResult)));
     return found;
   }
 
@@ -887,6 +887,7 @@ export class Client {
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
     const { hops = 0, asked = 0, source, parent } = this.#origin ?? {};
+    this.callerContext.requireOwnClient();
     this.callerContext.requireTreeBudget();
     const { mark: untrusted, tenant, payer = parent } = this.callerContext;
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
@@ -979,7 +980,10 @@ export class Client {
     if (typeof options === 'object') checkOptions('publish', options, { transaction: true, tenant: true });
     if (typeof topic === 'object') checkData(topic, data);
     const stated = validate(limitKey.optional(), options?.tenant, 'The tenant');
-    const { mark: untrusted, tenant = stated } = this.callerContext;
+    if (stated === undefined) this.callerContext.requireOwnClient();
+    const untrusted = this.callerContext.mark;
+    const tenant =
+      this.#origin === undefined ? (stated ?? this.callerContext.tenant) : (this.callerContext.tenant ?? stated);
     if (stated !== undefined && stated !== tenant)
       throw InvalidInput('The tenant', `work of '${tenant}' cannot publish for '${stated}'`);
     const { root, traceparent, traceExtras } = this.#origin ?? {};

@@ -345,6 +345,10 @@ export const settings = z.object({
     description:
       'A YAML file with the options of a coding agent. With it, the sample agent feature-dev offers `implement`.',
   }),
+  MUSTER_ISOLATION: z.enum(['container', 'vm', 'none']).optional().meta({
+    description:
+      "What separates this agent from other files and credentials. Required to run a coding agent, or a pull request's code. `none` accepts the risk.",
+  }),
   MUSTER_GIT_HOSTS: z
     .string()
     .max(4000)

@@ -6,6 +6,7 @@ import type { Carried, Origin } from '../queue/tasks/origin.js';
 import type { TaskLookup } from '../queue/tasks/store.js';
 import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
 import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
+import { strictest } from '../queue/tasks/untrusted/contract.js';
 import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';
 import { currentWork, type RunningWork, refusal, runAs } from './running-work.js';
 
@@ -29,7 +30,7 @@ export class CallerContext {
 
   /** The mark of what the caller writes now. Do not keep it: one client serves many handlers. */
   get mark(): Untrusted | undefined {
-    return this.#origin?.untrusted ?? currentWork()?.untrusted;
+    return strictest([this.#origin?.untrusted, currentWork()?.untrusted]);
   }
 
   /** undefined: the caller is no handler, so its login decides. */
@@ -50,6 +51,22 @@ export class CallerContext {
       NotSupported(
         "This call would escape the budget of the running task, because it does not use the task's client",
         "Use context.client, or submit a task with its own 'budget'",
+      ),
+    );
+  }
+
+  /**
+   * Call before starting work that names no tenant. Throws NOT_SUPPORTED in a tenant's handler, unless this is its own
+   * client: a limiter that handlers share can run one tenant's code in the asynchronous context of another.
+   */
+  requireOwnClient(): void {
+    const work = currentWork();
+    if (this.#origin !== undefined || work?.context === undefined || work.tenant === undefined || work.hasReturned)
+      return;
+    throw refusal(
+      NotSupported(
+        "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the task's client",
+        "Use context.client, or add 'tenant: context.tenant' to the call",
       ),
     );
   }
@@ -89,6 +106,7 @@ export class CallerContext {
   /** For new tasks. What their submission states wins over the running work. */
   carriedTo({ parent, tenant, hasBudget }: Stated): Carried {
     const isNamed = (parent ?? tenant) !== undefined;
+    if (!isNamed) this.requireOwnClient();
     const inherited = isNamed ? this.#origin?.tenant : this.tenant;
     if (parent === undefined && !hasBudget) this.requireTreeBudget();
     return { untrusted: this.mark, tenant: inherited, payer: this.payer };
@@ -118,14 +136,15 @@ export class CallerContext {
   /** Resolves to the record or records, once the caller has their mark. */
   async pass<T extends Marked | readonly Marked[] | undefined>(found: T): Promise<T> {
     const records: readonly (Marked | undefined)[] = Array.isArray(found) ? found : [found];
-    await this.read(records.find((record) => record?.untrusted !== undefined)?.untrusted);
+    await this.read(strictest(records.map((record) => record?.untrusted)));
     return found;
   }
 
   readonly readTasks: OnRead = async (ids) => {
     if (!this.isReader) return;
     // A concurrent read may have marked the caller, and still be waiting for its guard.
-    await this.read(this.mark ?? (await markOfTasks(this.#store, ids)));
+    const { mark } = this;
+    await this.read(mark?.read_by === undefined ? strictest([mark, await markOfTasks(this.#store, ids)]) : mark);
   };
 
   /**
@@ -197,7 +216,7 @@ class Delivery implements RunningWork {
   }
 
   get untrusted(): Untrusted | undefined {
-    return this.#owner?.untrusted ?? this.#own;
+    return strictest([this.#owner?.untrusted, this.#own]);
   }
 
   get context(): object | undefined {
@@ -218,7 +237,7 @@ class Delivery implements RunningWork {
   }
 
   async onUntrusted(mark: Untrusted): Promise<void> {
-    this.#own ??= mark;
+    this.#own = strictest([this.#own, mark]);
     await this.#owner?.onUntrusted(mark);
   }
 }

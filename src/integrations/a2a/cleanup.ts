@@ -19,6 +19,7 @@ export const cleanupOffer = (name: string, peer: Peer): Offer =>
     // About a day, since the remote agent's outage may be the reason why the task died.
     retry: { max_attempts: 100, cap_ms: 1_800_000 },
     breaker: false,
+    untrusted: 'allow',
   }).handle(async ({ task, remote_task: remoteTask }, context) => {
     let state: string | undefined;
     do {

@@ -7,6 +7,7 @@ import { inspect } from 'node:util';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
+import { CHAT_SOURCE } from '../../core/queue/tasks/untrusted/contract.js';
 import { decodeValue, historiesOf } from '../../core/runtime/adapter/history.js';
 import {
   type ApprovalStepOptions,
@@ -389,12 +390,19 @@ export class ToolRun {
           tool[RETRY],
         ),
       );
+    if (recorded === undefined) await this.#markChoice();
     const output =
       recorded === undefined
         ? await steps.task(step, task!.capability, task!.inputOf(input), this.#subtaskOptions()).catch(failed)
         : taskResult(await steps.recall(step), task?.capability);
     await this.#report((id) => toolOutput(id, output));
     return { output, told: null };
+  }
+
+  /** Outside text may have made the model choose this capability. A chat has chosen its tools for outside users. */
+  async #markChoice(): Promise<void> {
+    const { untrusted: mark, markUntrusted } = this.#steps.context;
+    if (mark !== undefined && !mark.source.startsWith(CHAT_SOURCE)) await markUntrusted(mark.source);
   }
 
   async #runCode(tool: Tool, input: unknown, options: CallOptions): Promise<Exact<ToolRecord>> {

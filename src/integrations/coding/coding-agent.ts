@@ -16,6 +16,7 @@ import {
 } from '../../core/runtime/adapter/index.js';
 import { branchName, diffstatOf } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { requireIsolation } from '../repositories/isolation.js';
 import { Checkout, type Position } from './checkout.js';
 import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
 import { Environment } from './environment.js';
@@ -48,7 +49,7 @@ interface TurnRecord {
 
 /**
  * Defines a capability that has a coding agent implement a request in a git repository, and returns a commit. Muster
- * supplies no sandbox: the program runs with the permissions of this process.
+ * supplies no sandbox: the program runs with the permissions of this process, so its agent needs MUSTER_ISOLATION.
  */
 export function codingAgent(
   name: string,
@@ -59,11 +60,12 @@ export function codingAgent(
   const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
     Object.fromEntries(others);
   const { input, output } = codingCapability;
-  return workflow(
+  const offer = workflow(
     capability(name, { ...codingCapability, ...ofCapability, input, output }),
     (request, flow) => new Work(request, flow, program).run(),
     { version, previous, errors, strict, renewKeys: false },
   );
+  return { ...offer, checkSettings: (config) => requireIsolation(config, `The coding agent ${show(name)}`) };
 }
 
 class Work {

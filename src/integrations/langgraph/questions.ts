@@ -214,6 +214,13 @@ export class Questions {
       if (!decision.approved && !this.#beganAtLevel02 && !expectsRefusal(question))
         return { question, value: false, refusal: decision.comment ?? decision.outcome };
       const answer = answerOf(question, decision);
+      if (
+        'value' in answer &&
+        answer.value === false &&
+        !this.#beganAtLevel02 &&
+        question.response_schema === undefined
+      )
+        return { question, value: false, refusal: decision.comment ?? 'the answer was false' };
       if ('value' in answer) return { question, value: answer.value };
       const release = history.hold();
       await this.#drop(question, answer.problem).finally(release);

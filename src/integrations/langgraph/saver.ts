@@ -27,6 +27,7 @@ import { tenantName } from '../../core/ports/tenants/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { strictest } from '../../core/queue/tasks/untrusted/contract.js';
 import { type Marked, marked } from '../../core/queue/tasks/untrusted/marked.js';
 import { servicesOf } from '../../core/runtime/adapter/index.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
@@ -268,7 +269,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async #markOf({ text, writes }: StoredCheckpoint): Promise<Untrusted | undefined> {
     const marks = writes.map(async (write) => ((await this.#load(write.text)) as StoredWrite)[3]);
-    return [((await this.#load(text)) as StoredText).untrusted, ...(await Promise.all(marks))].find(Boolean);
+    return strictest([((await this.#load(text)) as StoredText).untrusted, ...(await Promise.all(marks))]);
   }
 
   /** Stores the writes of a node under its checkpoint. */

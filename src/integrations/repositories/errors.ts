@@ -9,6 +9,7 @@ const failures = {
   UNSAFE_REF: { status: 422, retryable: false },
   UNSAFE_URL: { status: 422, retryable: false },
   HOST_NOT_ALLOWED: { status: 403, retryable: false },
+  ISOLATION_UNDECLARED: { status: 403, retryable: false },
   UNSAFE_PATH: { status: 422, retryable: false },
   COMMIT_MISSING: { status: 422, retryable: false },
   COMMITS_DISAGREE: { status: 422, retryable: false },

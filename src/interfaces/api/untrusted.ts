@@ -9,7 +9,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/queue/access/contract.js';
 import { isOnly, missingPermission } from '../../core/queue/access/rules.js';
 import { chainOf, readChain } from '../../core/queue/requests/chain.js';
-import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { markOfResult, strictest, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { markOfTasks } from '../../core/queue/tasks/untrusted/marked.js';
 import { authorizeMarked, isOperatorAction, markOfRead, markShownIn } from '../operations/untrusted.js';
 import type { Call, Route, RouteResponse } from './route.js';
@@ -30,7 +30,7 @@ export async function admitMarked(
   const chain = readChain(String(headers['muster-chain'] ?? '0.0'));
   const named = headers['muster-task'];
   const task = named === undefined ? undefined : await ownTask(tasks, principal, named);
-  const mark = (task && markOfResult(task)) ?? chain.untrusted;
+  const mark = strictest([task && markOfResult(task), chain.untrusted]);
   const parent = isOperatorAction(route) ? taskId.safeParse(Object(body).parent).data : undefined;
   authorizeMarked(route, mark ?? (parent === undefined ? undefined : await markOfTasks(tasks, [parent])));
   const ofTask = task?.tenant && { 'muster-tenant': task.tenant };
@@ -63,7 +63,7 @@ export class ResponseMark {
 
   /** For the origin of the route's client. */
   readonly onUntrusted = async (mark: Untrusted): Promise<void> => {
-    this.#read ??= mark;
+    this.#read = strictest([this.#read, mark]);
   };
 
   async addTo(response: RouteResponse, route: Route, { client, params, query }: Call): Promise<RouteResponse> {

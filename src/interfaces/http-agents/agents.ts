@@ -33,6 +33,8 @@ import { removeFromRegistry } from '../../core/queue/tasks/recovery/remove-agent
 import type { AttemptEnd } from '../../core/queue/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../core/queue/tasks/store-types.js';
 import type { Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { readBy } from '../../core/queue/tasks/untrusted/contract.js';
+import { acquiredBy } from '../../core/queue/tasks/untrusted/rules.js';
 import { dependenciesOf } from '../../core/runtime/agent/attempt/dependencies.js';
 import { acquireMark } from '../../core/runtime/agent/attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
@@ -291,7 +293,14 @@ export class HttpAgents {
     const guarded = { id: task.id, token, message: task, agent: attempt.agent };
     // The agent repeats its request after an outage, and learns from the error that it has lost the task.
     const deps = { instance: this.#instance, attempt: guarded, abandon: () => undefined, suspend };
-    await acquireMark({ ...deps, retry: (call) => call() }, mark);
+    await acquireMark({ ...deps, retry: (call) => call() }, acquiredBy(task.capability, mark));
+  }
+
+  /** markUntrusted() for what an agent posts. That is its handler's own mark, unless Muster has given it to the agent. */
+  async markPosted(attempt: AttemptRef, mark: Untrusted): Promise<void> {
+    const { task } = await this.running(attempt);
+    const isRelayed = mark.via !== undefined || mark.source === task.untrusted?.source;
+    await this.markUntrusted(attempt, isRelayed ? mark : readBy(task.capability, mark));
   }
 
   /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */

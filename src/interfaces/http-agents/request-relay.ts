@@ -29,6 +29,7 @@ import { BUSY, refusesForCallback } from '../../core/queue/requests/reply.js';
 import { sendReply } from '../../core/queue/requests/send-reply.js';
 import { termsIn } from '../../core/queue/requests/terms.js';
 import { UntrustedRefused } from '../../core/queue/tasks/errors.js';
+import { strictest } from '../../core/queue/tasks/untrusted/contract.js';
 import { chainText, guardOf } from '../../core/queue/tasks/untrusted/rules.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
@@ -160,7 +161,7 @@ function refusalOf(agent: AgentRecord, request: RequestEvent, check: InputCheck 
   try {
     if (!offered.includes(request.action))
       throw NotSupported(`Agent '${id}' does not offer '${request.action}'`, `It offers: ${offered.join(', ')}`);
-    if (request.untrusted !== undefined && guardOf([agent], request.action) !== undefined)
+    if (request.untrusted !== undefined && guardOf([agent], request.action, request.untrusted) !== undefined)
       throw UntrustedRefused(request.action, chainText(request.untrusted), true);
     check?.(request.action, request.parameters);
     return undefined;
@@ -215,7 +216,7 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     ...(status === 'success'
       ? { result }
       : { result: result ?? undefined, error: error && { code: error.code, message: redactText(error.message) } }),
-    untrusted: address.untrusted ?? outcome.untrusted,
+    untrusted: strictest([address.untrusted, outcome.untrusted]),
     ...(!address.strict && { retryable, retry_after_ms: seconds && seconds * 1000 }),
     duration_ms,
     created_at: isoTime(now),

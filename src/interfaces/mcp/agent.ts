@@ -12,7 +12,13 @@ import type { RunningWork } from '../../core/context/running-work.js';
 import type { Handoff } from '../../core/ports/handoffs/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
 import type { Origin } from '../../core/queue/tasks/origin.js';
-import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import {
+  isStricter,
+  markOfResult,
+  readBy,
+  strictest,
+  type Untrusted,
+} from '../../core/queue/tasks/untrusted/contract.js';
 import { waitForAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
 import { type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 
@@ -78,7 +84,10 @@ export class McpAgent implements RunningWork {
    * therefore untrusted while it holds any untrusted task.
    */
   get untrusted(): Untrusted | undefined {
-    return [...this.#held].map(([id, { untrusted }]) => markOfResult({ id, untrusted })).find(Boolean);
+    const marks = [...this.#held].map(([id, { task, untrusted }]) =>
+      markOfResult({ id, untrusted: untrusted && readBy(task.capability, untrusted) }),
+    );
+    return strictest(marks);
   }
 
   /** With tasks of several tenants, only `parent` can say for whom the model acts. */
@@ -104,7 +113,7 @@ export class McpAgent implements RunningWork {
   /** Marks all tasks of the model before it gets untrusted data. Rejects with SUSPENDED if one of them is guarded. */
   async onUntrusted(mark: Untrusted): Promise<void> {
     for (const [id, held] of this.#held) {
-      if (held.untrusted !== undefined) continue;
+      if (!isStricter(mark, held.untrusted)) continue;
       try {
         await this.#agents.markUntrusted(this.#attempt(id, held.task.token), mark);
         held.untrusted = mark;

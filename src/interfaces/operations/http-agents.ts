@@ -362,7 +362,7 @@ export const operations = [
     'markUntrusted',
     'Mark a task as untrusted, because its handler reads text from outside the fleet',
     marking,
-    (agents, attempt, { source, via, omitted }) => agents.markUntrusted(attempt, { source, via, omitted }),
+    (agents, attempt, given) => agents.markPosted(attempt, untrusted.parse(given)),
     { errors: ['SUSPENDED'] },
   ),
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>

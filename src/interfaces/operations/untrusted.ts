@@ -1,9 +1,10 @@
 // What the untrusted mark means for operations, over HTTP and as MCP tools.
+
 import { z } from 'zod';
 import type { Stores } from '../../app/stores.js';
 import { taskId } from '../../base/names.js';
 import type { Role } from '../../core/queue/access/contract.js';
-import { passedOn, type Untrusted, untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { passedOn, strictest, type Untrusted, untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { markOfTasks } from '../../core/queue/tasks/untrusted/marked.js';
 import { requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
 
@@ -50,13 +51,13 @@ function recordsIn(answer: unknown): z.infer<typeof record>[] {
   return [answer, ...lists.flatMap(([, items]) => items)].flatMap((each) => record.safeParse(each).data ?? []);
 }
 
-/** The first mark that a response or the details of an error show. `given`: the parameters of the call. */
+/** The strictest mark that a response or the details of an error show. `given`: the parameters of the call. */
 export function markShownIn(answer: unknown, given: object = {}): Untrusted | undefined {
-  const found = recordsIn(answer).find((each) => each.untrusted !== undefined);
-  if (found?.untrusted === undefined) return undefined;
-  const { id, capability } = found;
-  const isTask = id !== undefined && (capability !== undefined || id === subject.parse(given).task_id);
-  return isTask ? passedOn(id, found.untrusted) : found.untrusted;
+  const marks = recordsIn(answer).map(({ id, capability, untrusted: mark }) => {
+    if (mark === undefined || id === undefined) return mark;
+    return capability !== undefined || id === subject.parse(given).task_id ? passedOn(id, mark) : mark;
+  });
+  return strictest(marks);
 }
 
 /**

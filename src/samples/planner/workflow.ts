@@ -45,6 +45,7 @@ const contract = capability(PLAN_AND_RUN, {
   input: planRequest,
   output: planResult,
   description: 'Has a language model plan a request in plain language, and runs the plan once it is approved',
+  untrusted: 'allow',
 });
 
 export function plannerWorkflow(options: PlannerOptions) {

@@ -24,6 +24,7 @@ export const codeReviewContract = capability('code-review', {
     'Reviews the changes between two commits: syntax, types, configured linters, whitespace and risky patterns',
   costEstimate: '~5s compute',
   tags: ['git', 'read'],
+  untrusted: 'allow',
 });
 export const runTestsContract = capability('run-tests', {
   input: runTestsInput,
@@ -31,6 +32,7 @@ export const runTestsContract = capability('run-tests', {
   description: 'Checks out one commit and runs its tests',
   costEstimate: '~60s compute',
   tags: ['git', 'execute'],
+  untrusted: 'allow',
 });
 export const writeDocsContract = capability('write-docs', {
   input: writeDocsInput,
@@ -38,6 +40,7 @@ export const writeDocsContract = capability('write-docs', {
   description: 'Writes API documentation from the source of one commit',
   costEstimate: '~2s compute',
   tags: ['git', 'read'],
+  untrusted: 'allow',
 });
 export const deploySiteContract = capability('deploy-site', {
   input: deploySiteInput,
@@ -45,6 +48,7 @@ export const deploySiteContract = capability('deploy-site', {
   description: 'Builds the site of one commit, serves it on this machine and checks its health',
   costEstimate: '~5s compute',
   tags: ['git', 'execute', 'serve'],
+  untrusted: 'ask',
 });
 export const checkSiteContract = capability('check-site', {
   input: checkSiteInput,
@@ -52,6 +56,7 @@ export const checkSiteContract = capability('check-site', {
   description: 'Requests the pages of a deployed site and reports any problems',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 });
 export const repairSiteContract = capability('repair-site', {
   input: repairSiteInput,
@@ -59,6 +64,7 @@ export const repairSiteContract = capability('repair-site', {
   description: 'Restarts a deployed site, restores its files, or rolls back to the previous release',
   costEstimate: '~1s compute',
   tags: ['serve'],
+  untrusted: 'allow',
 });
 export const breakDemoSiteContract = capability('break-demo-site', {
   input: breakDemoSiteInput,
@@ -73,6 +79,7 @@ export const diagnoseHealthContract = capability('diagnose-health', {
   description: 'Diagnoses a broken site from its HTTP responses',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 });
 export const diagnoseLogContract = capability('diagnose-log', {
   input: diagnoseInput,
@@ -80,6 +87,7 @@ export const diagnoseLogContract = capability('diagnose-log', {
   description: 'Diagnoses a broken site from its log',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 });
 export const diagnoseChangesContract = capability('diagnose-changes', {
   input: diagnoseInput,
@@ -87,6 +95,7 @@ export const diagnoseChangesContract = capability('diagnose-changes', {
   description: 'Diagnoses a broken site from its latest changes',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 });
 export const writeUserGuideContract = capability('write-user-guide', {
   input: writeGuideInput,
@@ -94,6 +103,7 @@ export const writeUserGuideContract = capability('write-user-guide', {
   description: 'Writes a user guide from the README, --help output and examples of one commit',
   costEstimate: '~2s compute',
   tags: ['git', 'execute'],
+  untrusted: 'allow',
 });
 export const writeDeploymentGuideContract = capability('write-deployment-guide', {
   input: writeGuideInput,
@@ -101,4 +111,5 @@ export const writeDeploymentGuideContract = capability('write-deployment-guide',
   description: 'Writes a deployment guide from the scripts, images, manifests and environment variables of one commit',
   costEstimate: '~2s compute',
   tags: ['git', 'read'],
+  untrusted: 'allow',
 });

@@ -1,10 +1,12 @@
 // The run-tests capability: checks out a commit into the task's workspace and runs its tests. This executes the
 // repository's code with the agent's permissions, so use it only for trusted repositories.
+
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../../integrations/repositories/errors.js';
 import { checkout } from '../../integrations/repositories/repository.js';
 import {
+  checkExecution,
   commitFields,
   deliver,
   headField,
@@ -77,6 +79,7 @@ type Verdict = Omit<RunTestsOutput, 'repo' | 'commit' | 'dependencies' | 'files'
  */
 export async function runTests(input: RunTestsInput, context: ReferenceContext): Promise<RunTestsOutput> {
   const { signal } = context;
+  checkExecution(context);
   if (input.command !== undefined) assertAllowed(input.command);
   const { source, commit } = await targetOf(input, context);
   const project = await projectOf(

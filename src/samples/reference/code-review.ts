@@ -1,5 +1,6 @@
 // The code-review capability: runs a repository's checkers on the changes between two commits and scans for risky
 // patterns. It executes code from the reviewed commit only if `execute` is set.
+
 import { mkdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
@@ -15,6 +16,7 @@ import { checkers, nodeCheck, syntaxError } from './checkers.js';
 import { type CheckReport, runChecker } from './checks.js';
 import { contentCheck } from './content-check.js';
 import {
+  checkExecution,
   commitFields,
   deliver,
   headField,
@@ -101,6 +103,7 @@ export async function codeReview(
   model?: LanguageModel,
 ): Promise<CodeReviewOutput> {
   const { signal } = context;
+  if (input.execute) checkExecution(context);
   const { source, commit: head } = await targetOf(input, context);
   const tip = await resolveCommit(source, input.base, signal);
   const base = (await mergeBase(source, tip, head, signal)) ?? tip;

@@ -4,7 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { readFileText } from '../../base/files/read-file.js';
 import { readYaml } from '../../base/json/yaml.js';
 import { validate } from '../../base/validation/validate.js';
-import { untrustedGuard } from '../../core/queue/tasks/untrusted/contract.js';
+import { untrustedOption } from '../../core/queue/tasks/untrusted/contract.js';
 import { capability, type Offer } from '../../core/runtime/agent/capability.js';
 import { codingAgent } from '../../integrations/coding/coding-agent.js';
 import { codingCapability } from '../../integrations/coding/contract.js';
@@ -14,7 +14,7 @@ const MAX_FILE_BYTES = 1_000_000;
 
 export const implementContract = capability('implement', codingCapability);
 
-const coderFile = programOptions.omit({ next: true }).extend({ untrusted: untrustedGuard.optional() }).strict();
+const coderFile = programOptions.omit({ next: true }).extend({ untrusted: untrustedOption.optional() }).strict();
 
 /** Throws INVALID_INPUT if the file is missing or wrong. */
 export function configuredCoder(file: string): Offer {

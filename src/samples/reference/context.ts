@@ -1,9 +1,12 @@
 // The task context of the reference handlers. A handler takes its target commit from its input or from the results of
 // its dependencies.
+
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import type { Config } from '../../base/process/config.js';
 import { quoted, ReferenceFailure } from '../../integrations/repositories/errors.js';
+import { requireIsolation } from '../../integrations/repositories/isolation.js';
 import { pruneBeside } from '../../integrations/repositories/prune.js';
 import { openRepository, resolveCommit, type SourceRepository } from '../../integrations/repositories/repository.js';
 
@@ -17,6 +20,8 @@ export interface ReferenceContext {
   readonly signal: AbortSignal;
   /** Absolute path of a directory that only this task uses. It may be removed when the handler returns. */
   readonly workspace: string;
+  /** Set if the work came from outside, as a pull request does. */
+  readonly untrusted?: { readonly source: string } | undefined;
   /** `fraction` from 0 to 1. */
   progress(fraction: number, note?: string): Promise<void>;
   readonly log: { info(message: string, fields?: object): void };
@@ -24,7 +29,7 @@ export interface ReferenceContext {
     readonly instance: {
       readonly config: {
         readonly [Name in 'MUSTER_PROJECTS' | 'MUSTER_PREFIX' | 'WORKSPACE_DIR']?: string | undefined;
-      };
+      } & Partial<Pick<Config, 'MUSTER_ISOLATION'>>;
       /** `redis` is undefined in memory. */
       readonly ports?: { readonly redis?: unknown };
     };
@@ -81,6 +86,11 @@ export async function targetOf(
   const other = named.find((each) => each.commit !== first.commit);
   if (other !== undefined) throw commitsDisagree(first, other);
   return open(first.repo ?? input.repo, first.commit);
+}
+
+/** Call it before a handler executes a commit's code. Throws ISOLATION_UNDECLARED. */
+export function checkExecution({ untrusted, client }: ReferenceContext): void {
+  if (untrusted !== undefined) requireIsolation(client.instance.config, `Code from ${quoted(untrusted.source)}`);
 }
 
 /**

@@ -1,9 +1,11 @@
 // The write-user-guide and write-deployment-guide capabilities. Each generates a Markdown page from a commit's files.
+
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { checkout } from '../../integrations/repositories/repository.js';
 import {
+  checkExecution,
   commitFields,
   headField,
   keptDirectory,
@@ -59,8 +61,10 @@ export interface Section {
 }
 
 /** Writes a user guide from the README, the examples and the --help output of the package's programs, which it runs. */
-export const writeUserGuide = (input: WriteGuideInput, context: ReferenceContext): Promise<WriteGuideOutput> =>
-  writeGuide(input, context, 'User guide', userSections);
+export async function writeUserGuide(input: WriteGuideInput, context: ReferenceContext): Promise<WriteGuideOutput> {
+  checkExecution(context);
+  return writeGuide(input, context, 'User guide', userSections);
+}
 
 /** Writes a guide for operators: scripts, images, Compose, Kubernetes and environment variables. */
 export const writeDeploymentGuide = (input: WriteGuideInput, context: ReferenceContext): Promise<WriteGuideOutput> =>

@@ -1,5 +1,6 @@
 // The deploy-site capability: builds a commit, and either serves its site locally or runs the project's deploy command.
 // Invariant: it deploys the commit's own site, or fails with the cause. The commands execute the repository's code.
+
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -9,6 +10,7 @@ import { quoted, ReferenceFailure } from '../../integrations/repositories/errors
 import { checkout, FULL_ID } from '../../integrations/repositories/repository.js';
 import { isUntested, runTestsOutput } from './cicd.js';
 import {
+  checkExecution,
   commitFields,
   headField,
   outputDirectoryField,
@@ -155,6 +157,7 @@ export async function deploySite(
   earlier?: LiveCommits,
 ): Promise<DeploySiteOutput> {
   const results = await context.dependencies();
+  checkExecution(context);
   if (input.requireTests) assertTestsPassed(results);
   const { source, commit } = await targetOf(input, context);
   if (input.requireTests) assertTestsAreCurrent(results, commit);

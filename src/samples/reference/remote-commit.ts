@@ -1,6 +1,8 @@
 // Finds the commit that an input names by `repo_url`, for the actions and the workflows.
+
 import { z } from 'zod';
 import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { requireIsolation } from '../../integrations/repositories/isolation.js';
 import { type Mirror, mirrorOf, pullRequestCommit, remoteCommit } from '../../integrations/repositories/remote.js';
 import { git } from '../../integrations/repositories/repository.js';
 
@@ -26,26 +28,41 @@ export interface WantedCommit {
   readonly pr_number?: number | null | undefined;
 }
 
-/**
- * Fetches the commit, by default that of the default branch. Marks the work as untrusted if no branch or tag contains
- * the commit, because anyone who can fork the repository may have written it.
- */
-export async function fetchWanted(
-  { repo_url, ref, pr_number }: WantedCommit,
-  context: Context,
-): Promise<{ readonly source: Mirror; readonly commit: string }> {
+interface Fetched {
+  readonly source: Mirror;
+  readonly commit: string;
+}
+
+/** Fetches the commit, by default that of the default branch, and marks the work with markIfUnnamed(). */
+export async function fetchWanted(wanted: WantedCommit, context: Context): Promise<Fetched> {
+  const { source, commit } = await fetchCommit(wanted, context);
+  await markIfUnnamed(source, commit, context);
+  return { source, commit };
+}
+
+/** For a guarded capability, whose caller has chosen the commit: a mark would only ask that caller again. */
+export async function fetchChosen(wanted: WantedCommit, context: Context): Promise<Fetched> {
+  const { source, commit } = await fetchCommit(wanted, context);
+  if (await isUnnamed(source, commit, context))
+    requireIsolation(context.client.instance.config, 'A commit that is on no branch or tag');
+  return { source, commit };
+}
+
+async function fetchCommit({ repo_url, ref, pr_number }: WantedCommit, context: Context): Promise<Fetched> {
   const { workspace, signal, client } = context;
   const source = await mirrorOf(repo_url, { workspace, signal, rules: client.instance.config });
   const commit =
     ref == null && pr_number != null
       ? await pullRequestCommit(source, pr_number, signal)
       : await remoteCommit(source, ref ?? 'HEAD', signal);
-  await markIfUnnamed(source, commit, context);
   return { source, commit };
 }
 
+/** Anyone who can fork the repository may have written a commit that no branch or tag contains. */
+const isUnnamed = async ({ path }: Mirror, commit: string, { signal }: Context): Promise<boolean> =>
+  (await git(path, ['rev-list', '-1', commit, '--not', '--all', '--'], signal)) !== '';
+
 /** Marks the work as untrusted if no branch or tag of the mirror contains the commit. */
-export async function markIfUnnamed({ path, url }: Mirror, commit: string, context: Context): Promise<void> {
-  const unnamed = await git(path, ['rev-list', '-1', commit, '--not', '--all', '--'], context.signal);
-  if (unnamed !== '') await context.markUntrusted(`git:${url}`);
+export async function markIfUnnamed(source: Mirror, commit: string, context: Context): Promise<void> {
+  if (await isUnnamed(source, commit, context)) await context.markUntrusted(`git:${source.url}`);
 }

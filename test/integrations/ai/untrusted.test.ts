@@ -74,3 +74,24 @@ it('marks a task that gets the cached answer of a marked task', async () => {
     sources.push(await result(await start('ask', input)));
   expect(sources).toEqual([null, null, 'web', 'web']);
 });
+
+it.each([
+  ['webhook:pr', 1],
+  ['chat:shop', 0],
+])('for work from %s, asks %i times before a capability that the model has chosen', async (source, asked) => {
+  const deploy = capability('deploy').handle(() => 'done');
+  const model = scripted(({ results }) => (results.length === 0 ? [['deploy', {}]] : results.join()));
+  const assist = workflow('assist', async (_, flow) => {
+    const ai = durable(flow);
+    const tools = ai.tools({}, { capabilities: [deploy] });
+    return (await generateText({ model: ai.model(model), tools, stopWhen: stepCountIs(3), prompt: 'go' })).text;
+  });
+  await offer(assist, deploy);
+  const outside = world.client.onBehalfOf({ traceparent: '', untrusted: { source } });
+  const { id } = await world.until(outside.submit('assist'));
+  await world.advance(1000);
+  const held = await world.until(world.client.approvals());
+  expect(held).toHaveLength(asked);
+  for (const { task } of held) await world.until(world.client.approve(task));
+  expect(await result(id)).toBe('done');
+});

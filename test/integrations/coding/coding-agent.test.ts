@@ -19,7 +19,12 @@ beforeEach(async () => {
   workspaces = await aDirectory();
   client = await connect({
     memory: true,
-    settings: { WORKSPACE_DIR: workspaces, MUSTER_MAX_WORKSPACE: 20_000, MUSTER_LOG_LEVEL: 'silent' },
+    settings: {
+      MUSTER_ISOLATION: 'none',
+      WORKSPACE_DIR: workspaces,
+      MUSTER_MAX_WORKSPACE: 20_000,
+      MUSTER_LOG_LEVEL: 'silent',
+    },
   });
 });
 afterEach(async () => {
@@ -412,4 +417,12 @@ it.each([
   [undefined, 'options'],
 ])('refuses the options %j', (options, message) => {
   expect(() => codingAgent('implement', options as never)).toThrow(message);
+});
+
+it('does not start in an agent whose isolation is not declared', async () => {
+  const bare = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const starting = agent('coder', codingAgent('implement', { command: ['true'] })).start(bare);
+  await expect(starting).rejects.toThrow('set MUSTER_ISOLATION=container');
+  expect(await bare.agents()).toEqual([]);
+  await bare.close();
 });

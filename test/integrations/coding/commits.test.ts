@@ -14,7 +14,7 @@ jest.setTimeout(300_000);
 /** The script keeps its position outside the checkout, where no command affects it. */
 async function implement(repo: string, actions: Action[]) {
   const progress = join(await aDirectory(), 'progress');
-  const settings = { WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' };
+  const settings = { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' };
   const client = await connect({ memory: true, settings });
   const offer = codingAgent('implement', {
     command: (await aScript([...actions, { write: ['done', ''] }], { progress })).command,

@@ -32,7 +32,11 @@ async function startWorker(options: object, isMoved = false): Promise<void> {
   w.note('feature-dev', ['implement', 'apply-change', 'diagnose-changes']);
   const program = ['-r', join(ROOT, 'test/support/register.cjs'), join(ROOT, 'src/interfaces/cli/reference-agent.ts')];
   const start = (count: number): void => {
-    const own = { MUSTER_CODING_AGENT: join(folder, 'coder.yaml'), WORKSPACE_DIR: join(folder, `${isMoved && count}`) };
+    const own = {
+      MUSTER_ISOLATION: 'none',
+      MUSTER_CODING_AGENT: join(folder, 'coder.yaml'),
+      WORKSPACE_DIR: join(folder, `${isMoved && count}`),
+    };
     const env = { ...process.env, ...environmentOf(w), ...own };
     const child = spawn(process.execPath, [...program, 'feature-dev'], { env, stdio: ['ignore', 'ignore', 'inherit'] });
     child.once('exit', () => worker === child && start(count + 1));

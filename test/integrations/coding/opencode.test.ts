@@ -59,7 +59,10 @@ async function start(reply: Parameters<typeof modelServer>[0], bash: string, opt
   };
   const session = { paths: ['.local/share/opencode'], cost: 'per-session' } as const;
   const implement = codingAgent('implement', { command: [program!, 'acp'], env, session, ...options });
-  client = await connect({ memory: true, settings: { WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' } });
+  client = await connect({
+    memory: true,
+    settings: { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' },
+  });
   coder = await agent('coder', implement).start(client);
   return client.submit(implement, { repo: await aRepository({ 'a.txt': 'a\n' }), request: 'Add b' });
 }

@@ -28,7 +28,7 @@ let infrastructure: ChildProcess;
 
 beforeAll(async () => {
   server = await aGitServer();
-  const settings = { WORKSPACE_DIR: await aDirectory(), MUSTER_GIT_HOSTS: server.host };
+  const settings = { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory(), MUSTER_GIT_HOSTS: server.host };
   w = await world({ settings, random: () => 0 });
   await w.manager();
   api = await serving(await w.connect('api'));

@@ -24,6 +24,7 @@ async function aTeam(actions: Action[] = []) {
   const settings = {
     WORKSPACE_DIR: await aDirectory(),
     MUSTER_LOG_LEVEL: 'silent',
+    MUSTER_ISOLATION: 'none',
     MUSTER_CODING_AGENT: join(folder, 'coder.yaml'),
   } as const;
   await writeFile(settings.MUSTER_CODING_AGENT, JSON.stringify({ command }));

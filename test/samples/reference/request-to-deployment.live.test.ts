@@ -25,7 +25,10 @@ let w: World;
 let server: Awaited<ReturnType<typeof aGitServer>>;
 beforeEach(async () => {
   server = await aGitServer();
-  w = await world({ settings: { WORKSPACE_DIR: await aDirectory(), MUSTER_GIT_HOSTS: server.host }, random: () => 0 });
+  w = await world({
+    settings: { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory(), MUSTER_GIT_HOSTS: server.host },
+    random: () => 0,
+  });
   await w.manager();
   for (const id of ['code-review', 'cicd', 'infrastructure', 'orchestrator'])
     await w.join(id, referenceAgents.get(id)!.definition.offers);

@@ -65,7 +65,8 @@ def _record(
         tags=list(tags),
         retry=retry and retry.to_json(),
         expose=expose,
-        untrusted=untrusted,
+        untrusted=None if untrusted == "allow" else untrusted,
+        accepts_untrusted=untrusted == "allow" or None,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
         route_by=route_by,
         breaker=breaker and breaker.to_json(),
@@ -186,7 +187,8 @@ class Agent(Listeners):
 
         With `executor="process"`, the function runs in a child process, which a timeout or cancellation kills.
 
-        With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
+        With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails,
+        and with "allow", it runs. By default, it waits once another handler or a model has read the outside text.
         Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
         `route_by` names a label, for each value of which learned routing compares the agents separately.
         `breaker` adjusts the circuit breakers of the capability, and False turns them off.

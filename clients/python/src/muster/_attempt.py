@@ -18,7 +18,7 @@ from ._settings import Endpoint
 from ._tracing import SpanSeries
 from ._transport import Transport, awaited_outage, log, segment
 from ._unawaited import Operations
-from ._untrusted import Mark, current_work, passed_on, tenant_headers
+from ._untrusted import Mark, current_work, passed_on, strictest, tenant_headers
 from .errors import LeaseLost, MusterError, Suspended, TaskTimeout
 
 _ACTIVITY_INTERVAL = 60
@@ -238,7 +238,7 @@ class Attempt:
 
     async def read_untrusted(self, mark: Mark) -> None:
         """Marks the task. Await it before the handler gets untrusted data."""
-        self.untrusted = self.untrusted or mark
+        self.untrusted = strictest(self.untrusted, mark)
         if not self.has_returned:
             await self.call("untrusted", mark)
 

@@ -134,7 +134,8 @@ class Context(TaskInfo, Durable):
 
     async def mark_untrusted(self, source: str) -> None:
         """Marks the task as untrusted. Call it before using text from outside, such as a web page from `source`."""
-        await self._attempt.read_untrusted({"source": source[:200] or "unknown"})
+        mark = {"source": source[:200] or "unknown", "read_by": self._attempt.task["capability"]}
+        await self._attempt.read_untrusted(mark)
 
     async def progress(self, fraction: float, note: str | None = None) -> None:
         """Reports progress from 0 to 1."""

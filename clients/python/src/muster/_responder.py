@@ -13,7 +13,7 @@ from ._session import Session, survive
 from ._slots import Slots
 from ._tracing import span
 from ._transport import log, request_chain
-from ._untrusted import Mark
+from ._untrusted import Mark, strictest
 from ._worker import Offer
 from .errors import MusterError, NonRetryable, TaskTimeout
 
@@ -55,7 +55,7 @@ class RequestAttempt(Attempt):
         self.fence = {"request": served, "instance": self.instance}
 
     async def read_untrusted(self, mark: Mark) -> None:
-        self.untrusted = self.untrusted or mark
+        self.untrusted = strictest(self.untrusted, mark)
         if self.is_guarded:
             raise NonRetryable(
                 f"'{self.task['capability']}' refuses untrusted requests, and has read work from {mark['source']!r}. "

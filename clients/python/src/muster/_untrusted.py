@@ -16,7 +16,7 @@ from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
 from .errors import MusterError
 
-Guard = Literal["ask", "refuse"]
+Guard = Literal["ask", "refuse", "allow"]
 Mark = Mapping[str, Any]
 Send = Callable[[Mapping[str, str]], Awaitable[httpx.Response]]
 
@@ -88,6 +88,19 @@ def _refuse_if_late() -> None:
         )
 
 
+def _require_own_client(path: str, stated: Mapping[str, Any]) -> None:
+    """A queue or pool that handlers share can run one tenant's code in the context of another."""
+    work = current_work.get()
+    if work is None or isinstance(work, Delivery) or work.began_at_0_2 or "muster-tenant" not in work.headers:
+        return
+    if (_STARTS_WORK.fullmatch(path) or path.startswith("/api/v1/topics")) and not stated.get("parent"):
+        raise MusterError(
+            "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the task's "
+            "client. Next: use context.client, or submit a task with tenant=context.tenant.",
+            code="NOT_SUPPORTED",
+        )
+
+
 def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
     """Raises if the call starts work that would not draw on the budget of the handler's tree."""
     work = current_work.get()
@@ -129,13 +142,19 @@ class Delivery:
         """A listener is never suspended."""
 
     async def read_untrusted(self, mark: Mark) -> None:
-        self.outgoing_mark = self.outgoing_mark or mark
+        self.outgoing_mark = strictest(self.outgoing_mark, mark)
 
 
 def tenant_headers(tenant: object) -> Mapping[str, str]:
     """Any program can publish an event with any `tenant`."""
     is_valid = isinstance(tenant, str) and _TENANT.fullmatch(tenant)
     return {"muster-tenant": str(tenant)} if is_valid else {}
+
+
+def strictest(*marks: Mark | None) -> Mark | None:
+    """The mark to keep of several: the first that a handler or model has read, or else the first."""
+    given = [mark for mark in marks if mark]
+    return next((mark for mark in given if "read_by" in mark), given[0] if given else None)
 
 
 def passed_on(task: str, mark: Mark) -> Mark:
@@ -166,7 +185,7 @@ class MarkedTransport:
 
     @property
     def mark(self) -> Mark | None:
-        return next(filter(None, (work.outgoing_mark for work in self.callers)), None)
+        return strictest(*(work.outgoing_mark for work in self.callers))
 
     @property
     def work_headers(self) -> Mapping[str, str]:
@@ -179,6 +198,7 @@ class MarkedTransport:
         if self._own is None:
             if not _names_tenant(stated):
                 _refuse_if_late()
+                _require_own_client(path, stated)
             _require_tree_budget(path, stated)
 
     async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:

@@ -51,6 +51,10 @@ export const capabilityRecord = z.looseObject({
   }),
   expose: exposure.optional(),
   untrusted: untrustedGuard.optional(),
+  // Not a value of `untrusted`, because agents of format 3 take every such value for a guard.
+  accepts_untrusted: z.boolean().optional().meta({
+    description: 'Without a guard, it runs even the untrusted work that another handler or a model has read.',
+  }),
   workflow_versions: z.array(z.string()).optional().meta({
     description:
       'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities, and if an earlier version of Muster runs the agent.',

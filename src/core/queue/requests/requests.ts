@@ -17,6 +17,7 @@ import type { NamesOf } from '../../../base/validation/options.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
 import type { Emitter } from '../../emitter.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { strictest } from '../tasks/untrusted/contract.js';
 import { Balance, countsForLatency } from './balance.js';
 import type { RequestBreakers } from './breakers.js';
 import type { Sponsor } from './chain.js';
@@ -394,7 +395,7 @@ export class Requests {
         const response = await (isPersistent(options)
           ? this.#call(call, async () => [current(candidate)]).catch(withoutReply)
           : this.#sendUnderBreaker(sent, options));
-        if (typeof response !== 'string') untrusted ??= response.untrusted;
+        if (typeof response !== 'string') untrusted = strictest([untrusted, response.untrusted]);
         if (response === 'blocked') errors[agent] = this.#deps.breakers.refusal({ capability: action, agent }).message;
         else if (typeof response === 'string' || (candidate.isPresumed && isUnanswered(response))) silent.push(agent);
         else if (response.status === 'success') replies[candidate.agentId] = response.result;

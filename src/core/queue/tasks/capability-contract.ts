@@ -36,9 +36,10 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
   readonly expose?: Exposure;
   /**
    * Guards the handler against work that came from outside the fleet. 'ask' holds such a task until a person approves
-   * it, and 'refuse' fails it. Default: it runs (docs/guides/untrusted.md).
+   * it, 'refuse' fails it, and 'allow' runs it. Default: 'ask' once another handler or a model has read the outside text,
+   * and 'allow' before that or with `expose` (docs/guides/untrusted.md).
    */
-  readonly untrusted?: UntrustedGuard;
+  readonly untrusted?: UntrustedGuard | 'allow';
   /**
    * The limits that every task of this capability counts towards, in addition to the task's own. They apply once an
    * agent offers the capability (docs/guides/limits.md).

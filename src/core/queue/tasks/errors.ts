@@ -136,7 +136,7 @@ export const UntrustedRefused = defineError(
   'UNTRUSTED_REFUSED',
   { status: 403, retryable: false },
   (capability: string, chain: string, isRequest?: boolean) =>
-    `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? 'A request cannot wait for an approval: submit a task instead' : 'Review the input, and submit it yourself if it is safe'}.`,
+    `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? "A request cannot wait for an approval: submit a task instead, or add untrusted: 'allow' to a capability that has no effects" : 'Review the input, and submit it yourself if it is safe'}.`,
 );
 
 const WHY_FIXED: Readonly<Record<string, string>> = {

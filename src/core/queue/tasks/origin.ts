@@ -6,6 +6,7 @@ import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
 import type { Untrusted } from './untrusted/contract.js';
+import { strictest } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -61,7 +62,7 @@ export interface Origin {
 export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'payer'>;
 
 export const carriedBy = (origin: Origin | undefined, work: Carried): Carried => ({
-  untrusted: origin?.untrusted ?? work.untrusted,
+  untrusted: strictest([origin?.untrusted, work.untrusted]),
   tenant: origin?.tenant ?? work.tenant,
   payer: origin?.payer ?? work.payer,
 });

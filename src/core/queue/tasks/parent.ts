@@ -15,7 +15,7 @@ import type { Origin } from './origin.js';
 import { rootOfTask } from './records.js';
 import { levelOfTask } from './rules/level.js';
 import type { TaskLookup } from './store.js';
-import { markOfResult } from './untrusted/contract.js';
+import { markOfResult, strictest } from './untrusted/contract.js';
 
 type ParentStore = TaskLookup & Pick<CancellationStore, 'expectChildren'>;
 
@@ -45,7 +45,7 @@ export async function originOfParent(tasks: ParentStore, parent: string, caller:
     traceExtras:
       caller?.traceExtras === undefined ? below.traceExtras : { ...below.traceExtras, ...caller.traceExtras },
     defaults: levelOfTask(task, message).defaults,
-    untrusted: markOfResult(task) ?? caller?.untrusted,
+    untrusted: strictest([markOfResult(task), caller?.untrusted]),
   };
 }
 

@@ -52,7 +52,15 @@ function debounceScope(message: TaskMessage): string {
   return canonical({
     capability,
     key: unique!.key,
-    owner: { tenant, labels, budgeted, submitted_by, untrusted: message.untrusted?.source, ...tiesToTree(message) },
+    owner: {
+      tenant,
+      labels,
+      budgeted,
+      submitted_by,
+      untrusted: message.untrusted?.source,
+      read_by: message.untrusted?.read_by,
+      ...tiesToTree(message),
+    },
     needs: {
       order_key,
       assigned_to,

@@ -7,6 +7,7 @@ import { dateRestorer } from '../../../base/json/dates.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
 import { variationOf } from '../../../base/json/schema-variation.js';
 import { name as nameSchema } from '../../../base/names.js';
+import type { Config } from '../../../base/process/config.js';
 import { checkOptions, type NamesOf, refuseOptions } from '../../../base/validation/options.js';
 import { requireZod } from '../../../base/validation/require-zod.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -18,7 +19,7 @@ import { limitText } from '../../queue/limits/uses.js';
 import { type CapabilityRecord, routeBy } from '../../queue/registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/capability-contract.js';
 import { limitKeys } from '../../queue/tasks/contract.js';
-import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
+import { untrustedOption } from '../../queue/tasks/untrusted/contract.js';
 import type { Attempt } from './attempt/attempt.js';
 import type { Context } from './attempt/context.js';
 import { pulse } from './lease/pulse.js';
@@ -66,6 +67,8 @@ export interface Offer {
   readonly chunk?: z.ZodType | undefined;
   /** Whether the handler may decide approvals. */
   readonly mayDecide?: boolean;
+  /** @internal Called when an agent starts. Throws if its settings do not permit the offer. */
+  readonly checkSettings?: (config: Config) => void;
   /** @internal Whether the input matches its schema. */
   readonly accepts?: (input: unknown) => boolean;
   /**
@@ -92,7 +95,7 @@ export function capability<
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
-  validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
+  validate(untrustedOption.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
   const expose = validate(exposureOption.optional(), options.expose, `The option 'expose' of '${name}'`);
@@ -134,7 +137,9 @@ function offer(
       retry: options.retry,
       ...(options.timeoutMs === undefined ? {} : { timeout_ms: options.timeoutMs }),
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
-      ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
+      ...(options.untrusted === 'allow'
+        ? { accepts_untrusted: true }
+        : options.untrusted && { untrusted: options.untrusted }),
       ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),
       ...(options.routeBy === undefined ? {} : { route_by: options.routeBy }),
       ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),

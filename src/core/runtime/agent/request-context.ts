@@ -19,8 +19,8 @@ import type { Terms } from '../../queue/requests/terms.js';
 import type { ServedRequest } from '../../queue/tasks/budget/requests.js';
 import { UntrustedRefused } from '../../queue/tasks/errors.js';
 import type { Origin } from '../../queue/tasks/origin.js';
-import { type Untrusted, untrustedFrom } from '../../queue/tasks/untrusted/contract.js';
-import { chainText } from '../../queue/tasks/untrusted/rules.js';
+import { readBy, strictest, type Untrusted, untrustedFrom } from '../../queue/tasks/untrusted/contract.js';
+import { acquiredBy, chainText, guardOf } from '../../queue/tasks/untrusted/rules.js';
 import type { Context, Log } from './attempt/context.js';
 import type { Offer } from './capability.js';
 import type { requestSteps } from './durable/request-steps.js';
@@ -69,8 +69,7 @@ class RequestWork implements RunningWork {
   }
 
   async onUntrusted(mark: Untrusted): Promise<void> {
-    this.#context.untrusted ??= mark;
-    this.#context.checkGuard();
+    this.#context.acquire(mark);
   }
 }
 
@@ -194,8 +193,15 @@ export class RequestContext implements Context {
 
   /** Throws UNTRUSTED_REFUSED. */
   checkGuard(): void {
-    if (this.untrusted !== undefined && this.#offer.record.untrusted !== undefined)
-      throw UntrustedRefused(this.#offer.name, chainText(this.untrusted), true);
+    const { name, record } = this.#offer;
+    if (this.untrusted !== undefined && guardOf([{ capabilities: [record] }], name, this.untrusted) !== undefined)
+      throw UntrustedRefused(name, chainText(this.untrusted), true);
+  }
+
+  /** Marks the request before its handler gets the data. Throws UNTRUSTED_REFUSED. */
+  acquire(mark: Untrusted): void {
+    this.untrusted = strictest([this.untrusted, acquiredBy(this.#offer.name, mark)]);
+    this.checkGuard();
   }
 
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
@@ -208,7 +214,7 @@ export class RequestContext implements Context {
   };
 
   readonly markUntrusted = async (source: string): Promise<void> =>
-    this.work.onUntrusted(untrustedFrom(String(source)));
+    this.acquire(readBy(this.#offer.name, untrustedFrom(String(source))));
 
   async dependencies(): Promise<Record<string, unknown>> {
     return {};

@@ -2,12 +2,13 @@
 //
 // The journal and the dead letters have the same facts, but an agent's Redis user cannot read them, and they lack the
 // marks of their tasks. An outcome therefore lasts as long as its task, and is erased with it.
+
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Task } from '../../queue/tasks/contract.js';
 import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
 import type { PageFilter, TaskCursor } from '../../queue/tasks/store-types.js';
-import { markOfResult, type Untrusted } from '../../queue/tasks/untrusted/contract.js';
+import { markOfResult, strictest, type Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import { DEFAULT_OUTCOMES, type OutcomeOptions, outcomeOptions, type RecentOutcome } from './contract.js';
 import {
   hasEndedBadly,
@@ -76,7 +77,7 @@ export async function readOutcomes(
     const at = new Date(lesson.at).toISOString();
     outcomes.push({ ...lesson, at, task: task.id, capability: listed.capability, ...(mark && { untrusted: mark }) });
   }
-  const mark = outcomes.find((outcome) => outcome.untrusted)?.untrusted;
+  const mark = strictest(outcomes.map(({ untrusted }) => untrusted));
   if (mark !== undefined) await onUntrusted(mark);
   return outcomes;
 }

@@ -19,6 +19,7 @@ import type { SubmitOptions, TaskHandle } from '../../queue/tasks/client.js';
 import type { TaskCursor } from '../../queue/tasks/store-types.js';
 import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
+import { strictest } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
 import { requireTrusted } from '../../queue/tasks/untrusted/operator-actions.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
@@ -246,7 +247,7 @@ export class Workflows {
         // The pause is stored separately, so that the workflow is running again after resume().
         ...(status && { status: status === 'paused' ? 'running' : status, ...pause }),
         ...(agents && { agents }),
-        ...marked(before.untrusted ?? this.#callerContext.mark),
+        ...marked(strictest([before.untrusted, this.#callerContext.mark])),
       };
       const written = await this.#tryWrite(id, { version: before.version, entries: [JSON.stringify(entry)], set });
       if (written !== undefined) return this.#view(written);
@@ -262,7 +263,8 @@ export class Workflows {
     const id = idOf(workflow);
     validate(stepName, name, 'The name of the checkpoint');
     for (let tries = 1; tries <= TRIES; tries++) {
-      const { state, version, untrusted = this.#callerContext.mark } = await this.#find(id);
+      const { state, version, ...found } = await this.#find(id);
+      const untrusted = strictest([found.untrusted, this.#callerContext.mark]);
       const entry: Entry = { kind: 'checkpoint', name, agent: this.#identity, state };
       const written = await this.#tryWrite(id, { version, entries: [JSON.stringify(entry)], set: marked(untrusted) });
       if (written !== undefined) return this.#view(written);

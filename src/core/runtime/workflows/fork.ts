@@ -18,7 +18,7 @@ import { placeOf } from '../../queue/tasks/lineage.js';
 import type { Origin } from '../../queue/tasks/origin.js';
 import { idOfKey } from '../../queue/tasks/prepare.js';
 import { levelField } from '../../queue/tasks/rules/level.js';
-import { markOfResult } from '../../queue/tasks/untrusted/contract.js';
+import { markOfResult, strictest } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
 import { CannotFork, WorkflowFull, WorkflowNotFound } from './errors.js';
 import { ForkHistory } from './fork-history.js';
@@ -75,7 +75,7 @@ export async function fork(instance: CoreInstance, request: ForkRequest, forker:
   const { name = named } = progress.pointAt(to) as { readonly name?: string };
   const isBeingUndone = history.undo !== undefined && statusOf(history, task) === 'failed';
   const copy = new ForkHistory(instance, id, { original: history, point, name, isBeingUndone, by: forker.identity });
-  const mark = task?.untrusted ?? original.message.untrusted ?? progress.untrusted ?? history.untrusted;
+  const mark = strictest([task, original.message, progress, history].map((each) => each?.untrusted));
   const untrusted = markOfResult({ id: workflow, untrusted: mark });
   const spec = await specOf(instance, original, request);
 

@@ -17,6 +17,7 @@ import { findBudgets } from '../../queue/budgets/reservations.js';
 import type { Task, TaskMessage } from '../../queue/tasks/contract.js';
 import { CALL } from '../../queue/tasks/rules/reserved-keys.js';
 import { findInScope } from '../../queue/tasks/scope.js';
+import { strictest } from '../../queue/tasks/untrusted/contract.js';
 import { VALUE_ERRORS } from '../../queue/values/errors.js';
 import { blobBytes, loadValues } from '../../queue/values/values.js';
 import type { CoreStores } from '../../stores.js';
@@ -267,7 +268,7 @@ async function recordOf(blobs: () => Blobs, draft: Draft): Promise<WorkflowRecor
     version: versionOf(stored, head.type),
     labels: task.labels,
     defaults: stored.defaults,
-    untrusted: task.untrusted ?? stored.untrusted,
+    untrusted: strictest([task.untrusted, stored.untrusted]),
     dependencies: objectOf(dependencies),
     calls: objectOf([...effects].filter(([key]) => key.startsWith(CALL))),
     subtasks: objectOf(subtasks),

@@ -5,7 +5,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import type { Task } from '../../queue/tasks/contract.js';
 import { RUN_PATTERN } from '../../queue/tasks/rules/of-pattern.js';
 import { APPROVAL } from '../../queue/tasks/rules/reserved-keys.js';
-import { markOfResult } from '../../queue/tasks/untrusted/contract.js';
+import { markOfResult, strictest } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
 import type { Values } from '../../queue/values/values.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
@@ -55,7 +55,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     updated_at: isoTime(updatedAt),
     ...(isOver(status) && endedAt !== undefined && { completed_at: endedAt }),
     ...(status === 'failed' && error !== undefined && { error }),
-    ...marked(stored.untrusted ?? (task && markOfResult(task))),
+    ...marked(strictest([stored.untrusted, task && markOfResult(task)])),
   };
 }
 

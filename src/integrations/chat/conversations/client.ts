@@ -4,7 +4,7 @@ import type { Page } from '../../../base/paging.js';
 import { checkFilter } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
-import { untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import { type Conversation, conversationId, conversationQuery, type Transcript, transcriptQuery } from './contract.js';
 import type { ChatDeps } from './ports.js';
 import { deleteConversation, readTurns } from './turns.js';
@@ -72,6 +72,6 @@ export class Conversations {
 
   /** End users write the messages and the title. */
   #markReader(conversation: Conversation | undefined): Promise<void> {
-    return this.#callerContext.read(conversation && untrustedFrom(`chat:${conversation.chat}`));
+    return this.#callerContext.read(conversation && untrustedFrom(CHAT_SOURCE + conversation.chat));
   }
 }

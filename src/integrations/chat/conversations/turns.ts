@@ -6,7 +6,7 @@
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { LOST } from '../../../core/queue/output/markers.js';
 import { isFinal, type SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import { readMessage } from '../../ai/web/read.js';
 import type { ChatMessage, Turn, TurnMemory } from './contract.js';
 import { delayPart, isDelayed, withDecision } from './delays.js';
@@ -77,7 +77,7 @@ async function settleTurn(deps: ChatDeps, id: string, turn: Turn): Promise<Turn 
 export async function submitTurn(deps: ChatDeps, id: string, turn: Turn): Promise<Turn | undefined> {
   const { spec } = submissionOf(turn);
   try {
-    await deps.submit(spec, { id: turn.task, untrusted: untrustedFrom(`chat:${spec.capability}`) });
+    await deps.submit(spec, { id: turn.task, untrusted: untrustedFrom(CHAT_SOURCE + spec.capability) });
     return turn;
   } catch (error) {
     const status = propertyOf(error, 'status');

@@ -13,5 +13,5 @@ export const QuestionRefused = defineError(
   'QUESTION_REFUSED',
   { status: 409, retryable: false },
   (question: string, reason: string) =>
-    `The question '${question}' was not approved (${reason}), so its node was not resumed. Replay the task to ask again. To continue the graph with the answer no, approve that question with the data false.`,
+    `The question '${question}' was not approved (${reason}), so its node was not resumed. Replay the task to ask again. To continue the graph with the answer no, write interrupt(question, { responseSchema: z.boolean() }), and approve it with the data false.`,
 );

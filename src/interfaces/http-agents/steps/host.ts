@@ -15,6 +15,8 @@ import { isUnderBudget, originBelow, placeOf } from '../../../core/queue/tasks/l
 import type { Origin } from '../../../core/queue/tasks/origin.js';
 import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
 import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { isStricter } from '../../../core/queue/tasks/untrusted/contract.js';
+import { acquiredBy } from '../../../core/queue/tasks/untrusted/rules.js';
 import type { Log } from '../../../core/runtime/agent/attempt/context.js';
 import { Effects } from '../../../core/runtime/agent/attempt/effects.js';
 import { RecordedCalls } from '../../../core/runtime/agent/attempt/recorded-calls.js';
@@ -188,11 +190,12 @@ export class RemoteHost implements Host {
     return false;
   }
 
-  readUntrusted(mark: Untrusted): Promise<void> {
+  readUntrusted(read: Untrusted): Promise<void> {
     // Also for a task that has a mark: an earlier request may have stored it, and failed before it asked the guard.
-    if (this.#marking !== undefined) return this.#marking;
-    this.untrusted ??= mark;
+    if (this.#marking !== undefined && !isStricter(read, this.untrusted)) return this.#marking;
     const { id, token, message, agent } = this;
+    const mark = acquiredBy(message.capability, read);
+    if (isStricter(mark, this.untrusted)) this.untrusted = mark;
     const deps: AcquiringDeps = {
       instance: this.client.instance,
       attempt: { id, token, message, agent },
@@ -204,7 +207,7 @@ export class RemoteHost implements Host {
         return why;
       },
     };
-    this.#marking = acquireMark(deps, mark);
+    this.#marking = acquireMark(deps, mark, this.#marking);
     return this.#marking;
   }
 

@@ -22,6 +22,7 @@ const runPattern = capability(RUN_PATTERN, {
   input: z.object({ pattern: z.unknown(), input: z.unknown().optional() }),
   output: json,
   description: 'Runs a pattern: a multi-agent workflow defined in a YAML file',
+  untrusted: 'allow',
 });
 
 /** Finishes the runs that began under version 1, whose check accepted more patterns and whose decisions differ. */

@@ -15,6 +15,7 @@
 
 -- @include base/redis/digits
 -- @include common
+-- @include core/queue/tasks/untrusted/keep-mark
 
 local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted, tenant = unpack(ARGV, 4, 13)
 local function has(list, wanted)
@@ -72,7 +73,7 @@ if not round.passed and number ~= last then
   local arrived = cjson.decode(round.arrived)
   arrived[#arrived + 1] = party
   redis.call('HSET', round_key, ROUND.closes_at, digits(round.closes_at), ROUND.arrived, cjson.encode(arrived))
-  if untrusted ~= '' then redis.call('HSETNX', round_key, ROUND.untrusted, untrusted) end
+  if untrusted ~= '' then keep_mark(round_key, ROUND.untrusted, untrusted) end
   keep(round_key, round.closes_at)
   if #arrived >= tonumber(at_least) then
     completes = cjson.encode(arrived)

@@ -12,6 +12,7 @@
 --   {"unknown"}: there is no such vote
 
 -- @include common
+-- @include core/queue/tasks/untrusted/keep-mark
 
 local id, voter, choice, ballot, untrusted, accepts_late = unpack(ARGV, 4, 9)
 local key = KEY.vote(id)
@@ -26,7 +27,7 @@ end
 if (vote.decision and accepts_late ~= '1') or now >= tonumber(vote.closes_at) then return { 'over' } end
 
 redis.call('HSET', KEY.ballots(id), voter, string.format('%.0f', now) .. ' ' .. ballot)
-if untrusted ~= '' then redis.call('HSETNX', key, VOTE.untrusted_ballot, untrusted) end
+if untrusted ~= '' then keep_mark(key, VOTE.untrusted_ballot, untrusted) end
 redis.call('ZREM', KEY.votesDue(voter), place_of(id, vote.opened_at))
 redis.call('HINCRBY', key, VOTE.silent, -1)
 redis.call('HINCRBY', key, choice == 'yes' and VOTE.yes or choice == 'no' and VOTE.no or VOTE.abstain, 1)

@@ -12,7 +12,8 @@ import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js'
 import type { BallotSpec, Decision, Quorum } from '../../../core/ports/votes/contract.js';
 import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { strictest } from '../../../core/queue/tasks/untrusted/contract.js';
+import { type Marked, marked } from '../../../core/queue/tasks/untrusted/marked.js';
 import type { VoteKeys } from './keys.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
@@ -144,7 +145,7 @@ const ballotText = ({ choice, confidence, reason }: BallotSpec): string =>
 function toVote(id: string, hash: Hash): StoredVote {
   const stored = readHash(VOTE, hash);
   const { yes = 0, no = 0, abstain = 0, silent = 0, decision, ended_at: endedAt } = stored;
-  const untrusted = stored.untrusted ?? (decision === undefined ? undefined : stored.untrusted_ballot);
+  const untrusted = strictest([stored.untrusted, decision && stored.untrusted_ballot] as Marked['untrusted'][]);
   return {
     id,
     question: stored.question!,

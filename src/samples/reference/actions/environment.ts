@@ -8,7 +8,7 @@ import { deploySite, deploySiteInput, deploySiteOutput, liveAtFirstAttempt } fro
 import { exists } from '../paths.js';
 import { environmentField as projectEnvironment, repositoryIdentity } from '../project/settings.js';
 import { lineageOf } from '../project/tree.js';
-import { fetchWanted, repoUrlField } from '../remote-commit.js';
+import { fetchChosen, repoUrlField } from '../remote-commit.js';
 import { checkSite, type SiteState, servedRelease } from '../sites.js';
 import { siteLock } from '../workflows/pr-deployment.js';
 import { versionField, versionOf } from './repository.js';
@@ -44,13 +44,14 @@ export const deployService = capability('deploy_service', {
     commit: commitFields.commit,
     ...health.shape,
   }),
-  description: 'Deploys a version of a remote repository to an environment, without review, tests or approval',
+  description: 'Deploys a version of a remote repository to an environment, without review or tests',
   costEstimate: '~30s compute',
   tags: ['git', 'execute', 'serve'],
+  untrusted: 'ask',
 }).handle(({ repo_url, environment, version, replace }, context) =>
   context.lock(siteLock(environment), async () => {
     const earlier = await liveAtFirstAttempt(context);
-    const { source, commit: current } = await fetchWanted({ repo_url, ...versionOf(version) }, context);
+    const { source, commit: current } = await fetchChosen({ repo_url, ...versionOf(version) }, context);
     // A release has the id of its task, so all attempts must deploy the same commit.
     const head = await context.once('commit', () => current);
     const served = servedRelease(environment, context);
@@ -71,6 +72,7 @@ export const healthCheck = capability('health_check', {
   description: 'Checks the site of an environment, and lists its issues',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 }).handle(async ({ environment }, context) => {
   const state = await stateOf(environment, context);
   const latest = state?.releases.at(-1);

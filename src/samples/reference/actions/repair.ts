@@ -40,6 +40,7 @@ const diagnose = capability('diagnose', {
   description: 'Finds the cause of an issue of health_check, and proposes a fix',
   costEstimate: '~1s compute',
   tags: ['read'],
+  untrusted: 'allow',
 });
 
 const applyFix = capability('apply_fix', {

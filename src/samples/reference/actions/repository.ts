@@ -27,6 +27,7 @@ export const reviewPr = capability('review_pr', {
   description: 'Reviews a pull request of a remote repository against the default branch',
   costEstimate: '~10s compute',
   tags: ['git', 'read'],
+  untrusted: 'allow',
 }).handle(async (input, context) => {
   const { source, commit } = await fetchWanted(input, context);
   const base = await defaultBase(source, commit, context.signal);
@@ -51,6 +52,7 @@ export const runRemoteTests = capability('run_tests', {
   description: 'Installs the packages of a pull request or commit of a remote repository, and runs its tests',
   costEstimate: '~60s compute',
   tags: ['git', 'execute'],
+  untrusted: 'allow',
 }).handle(async (input, context) => {
   const { source, commit } = await fetchWanted({ ...input, ref: input.commit_sha }, context);
   const base = await defaultBase(source, commit, context.signal);
@@ -95,6 +97,7 @@ function generator(
     description: `Returns ${what} of a remote repository as Markdown`,
     costEstimate: '~5s compute',
     tags: ['git', access],
+    untrusted: 'allow',
   }).handle(async ({ repo_url, version }, context) => {
     const { source, commit } = await fetchWanted({ repo_url, ...versionOf(version) }, context);
     const wanted = { repo: source.path, head: commit, outputDirectory: await keptDirectory(context) };

@@ -33,6 +33,7 @@ export const parallelDocumentationContract = capability('parallel-documentation'
   description: 'Writes API documentation, a user guide and a deployment guide in parallel, and merges them',
   costEstimate: '~10s compute',
   tags: ['git', 'read'],
+  untrusted: 'allow',
 });
 
 export const parallelDocumentation = workflow(parallelDocumentationContract, async (input, flow) => {

@@ -122,6 +122,7 @@ export const prDeploymentContract = capability('pr-deployment', {
     'Reviews and tests a change, waits for approval, deploys it, and rolls it back if the site is not healthy',
   costEstimate: '~60s compute',
   tags: ['git', 'serve'],
+  untrusted: 'allow',
 });
 
 export const prDeployment = workflow(prDeploymentContract, async (input, flow) => {

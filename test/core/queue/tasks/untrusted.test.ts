@@ -1,4 +1,5 @@
 // The mark of untrusted work, and the guards of capabilities.
+
 import { Readable } from 'node:stream';
 import { agent } from '../../../../src/app/agent/define.js';
 import type { Client } from '../../../../src/app/client/client.js';
@@ -7,6 +8,7 @@ import type { TopicEvent } from '../../../../src/core/queue/events/topics.js';
 import { chainOf } from '../../../../src/core/queue/requests/chain.js';
 import { passedOn, type Untrusted, untrustedFrom } from '../../../../src/core/queue/tasks/untrusted/contract.js';
 import { chainText } from '../../../../src/core/queue/tasks/untrusted/rules.js';
+import type { Context } from '../../../../src/core/runtime/agent/attempt/context.js';
 import { capability, type Offer } from '../../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../../src/core/runtime/agent/workflow/workflow.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
@@ -36,7 +38,7 @@ async function start(id: string, ...offers: Offer[]) {
   stops.push(() => running.stop());
   return running;
 }
-const deploy = (untrusted?: 'ask' | 'refuse') =>
+const deploy = (untrusted?: 'ask' | 'refuse' | 'allow') =>
   capability('deploy', { untrusted }).handle((_, { id }) => ran.push(id) && 'deployed');
 const browse = capability('browse').handle(async (_, context) => {
   await context.markUntrusted('web');
@@ -59,6 +61,65 @@ const markOf = async (task: unknown): Promise<Untrusted | undefined> => (await c
 it('bounds the chain, and keeps both of its ends', () => {
   const mark = [...'abcdefghijk'].reduce((before, id) => passedOn(id, before), HOOK);
   expect(chainText(mark)).toBe('"webhook:pr" -> a -> (3 more) -> e -> f -> g -> h -> i -> j -> k');
+});
+
+describe('a capability that says nothing about outside work', () => {
+  const relay = (name: string, read: (context: Context) => Promise<unknown>) =>
+    capability(name).handle(async (_, context) => {
+      await read(context);
+      return context.subtask('ship', 'deploy');
+    });
+  const readers = [
+    relay('marks', (context) => context.markUntrusted('web')),
+    relay('subtask', (context) => context.subtask('page', 'browse')),
+    relay('requests', (context) => context.client.request('any', 'browse')),
+  ];
+
+  describe.each(['inside', 'outside'])('below a task from %s', (from) => {
+    const submitter = () => (from === 'inside' ? client : outside);
+
+    it.each(readers.map(({ name }) => name))('asks after %s, and nobody is asked about the reader', async (name) => {
+      await start('ann', ...readers, browse, deploy());
+      const top = await submitter().submit(name);
+      const id = await held();
+      expect([(await client.task(id))!.capability, ran]).toEqual(['deploy', []]);
+      await client.approve(id);
+      expect([await client.result(top), ran]).toEqual(['deployed', [id]]);
+    });
+
+    it('asks after a dependency has read the text', async () => {
+      await start('ann', browse, deploy());
+      const tasks = [{ capability: 'browse' }, { capability: 'deploy', after: ['browse'] }];
+      await submitter().run({ id: 'fix', tasks });
+      expect([await held(), ran]).toEqual(['fix.deploy', []]);
+    });
+  });
+
+  it("runs a trigger's own task, and what its code submits", async () => {
+    await start(
+      'ann',
+      relay('plain', async () => undefined),
+      deploy(),
+    );
+    expect(await client.result(await outside.submit('plain'))).toBe('deployed');
+  });
+
+  it("runs such work once it declares 'allow'", async () => {
+    await start('ann', ...readers, deploy('allow'));
+    expect(await client.result(await client.submit('marks'))).toBe('deployed');
+  });
+
+  it('refuses such a request, which cannot wait', async () => {
+    const asks = capability('asks').handle(async (_, context) => {
+      await context.markUntrusted('web');
+      return context.client.request('any', 'deploy').catch((error) => error.message);
+    });
+    await start('ann', asks, deploy());
+    expect([await client.result(await client.submit('asks')), ran]).toEqual([
+      expect.stringContaining("untrusted: 'allow'"),
+      [],
+    ]);
+  });
 });
 
 describe('a guard', () => {

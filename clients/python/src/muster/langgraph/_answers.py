@@ -70,7 +70,14 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
     return answer
 
 
-def expects_refusal(question: Interrupt) -> bool:
+def is_refusal(question: Interrupt, decision: Mapping[str, Any]) -> bool:
+    """Whether a decision must not resume the node. Only a question with a schema expects the answer False."""
+    if decision["outcome"] != "approved":
+        return not _expects_refusal(question)
+    return decision.get("data") is False and question.response_schema is None
+
+
+def _expects_refusal(question: Interrupt) -> bool:
     """Whether a refusal may resume the node. It could skip its question, and only a tool call can then be stopped."""
     if _is_tool_batch(question.value):
         return all("reject" in review["allowed_decisions"] for review in question.value["review_configs"])

@@ -23,9 +23,9 @@ from ._answers import (
     data_schema_of,
     declines,
     digest_of,
-    expects_refusal,
     is_about_tools,
     is_consent,
+    is_refusal,
     key_of,
     text_of,
 )
@@ -151,17 +151,17 @@ class Questions:
 
     async def _require_no_refusal(self, decided: list[tuple[Interrupt, Any]]) -> None:
         """Code that expects no refusal could ignore or misread it. A replay asks again."""
-        refused = [(each, it) for each, it in decided if it["outcome"] != "approved" and not expects_refusal(each)]
+        refused = [(each, it) for each, it in decided if is_refusal(each, it)]
         for question, _ in refused:
             await asyncio.wrap_future(self._saver.note(f"refused {question.id}", True))
             await self._next_round(question)
         if refused:
             question, decision = refused[0]
-            reason = decision.get("comment") or decision["outcome"]
+            reason = decision.get("comment") or ("the answer was false" if "data" in decision else decision["outcome"])
             raise NonRetryable(
                 f"The question '{key_of(question)}' was not approved ({reason}), so its node was not resumed. Next: "
-                "replay the task to ask again. To continue the graph with the answer no, approve that question with "
-                "the data false.",
+                "replay the task to ask again. To continue the graph with the answer no, write interrupt(question, "
+                "response_schema=bool), and approve it with the data false.",
                 code="QUESTION_REFUSED",
             )
 

@@ -77,7 +77,7 @@ async function obstacleTo(
   // Without the token, which would consume a wake-up that is meant for the handler's steps.
   const [seen, guard] = await Promise.all([
     instance.ports.tasks.observe({ id, keys: [`${APPROVAL}:${key}`, `${REFUSAL}:${key}`] }),
-    guardOfAttempt(instance, attempt),
+    guardOfAttempt(instance, attempt, mark),
   ]);
   if (seen.outcome !== 'seen') throw LeaseLost(id);
   const [approval, refusal] = seen.values;
@@ -86,9 +86,9 @@ async function obstacleTo(
   return (await isCompensation(instance, attempt)) ? undefined : guard;
 }
 
-async function guardOfAttempt(instance: CoreInstance, { agent, message }: GuardedAttempt) {
+async function guardOfAttempt(instance: CoreInstance, { agent, message }: GuardedAttempt, mark: Untrusted) {
   const own = typeof agent === 'string' ? await instance.ports.agents.find(agent) : agent;
-  return findGuard(instance, message.capability, own);
+  return findGuard(instance, message.capability, own, mark);
 }
 
 /** Compensation undoes steps that were allowed to run. Any input may claim to be one, so the history must confirm it. */

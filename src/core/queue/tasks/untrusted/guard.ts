@@ -1,6 +1,6 @@
 // Finds the guard of a capability in the registry.
 import type { CoreInstance } from '../../../instance.js';
-import type { UntrustedGuard } from './contract.js';
+import type { Untrusted, UntrustedGuard } from './contract.js';
 import { guardOf, type Offering } from './rules.js';
 
 /**
@@ -11,6 +11,7 @@ export async function findGuard(
   instance: CoreInstance,
   name: string,
   own?: Offering | undefined,
+  mark?: Untrusted,
 ): Promise<UntrustedGuard | undefined> {
   const { agents } = instance.ports;
   // In this order, so that an agent that stops in between is in both and not in neither.
@@ -21,5 +22,5 @@ export async function findGuard(
   const stopped = (await agents.leftGuards(name))
     .filter(({ agent }) => !registered.some(({ agent_id }) => agent_id === agent))
     .map(({ guard }) => ({ capabilities: [{ name, untrusted: guard }] }));
-  return guardOf([...(own === undefined ? [] : [own]), ...registered, ...stopped], name);
+  return guardOf([...(own === undefined ? [] : [own]), ...registered, ...stopped], name, mark);
 }

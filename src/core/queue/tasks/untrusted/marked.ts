@@ -2,7 +2,7 @@
 // `untrusted`, and a reader is marked before it gets the record.
 
 import type { TaskLookup } from '../store.js';
-import { markOfResult, type Untrusted } from './contract.js';
+import { markOfResult, strictest, type Untrusted } from './contract.js';
 
 /** A record that may have been written by untrusted work. */
 export interface Marked {
@@ -15,8 +15,8 @@ export const marked = (untrusted: Untrusted | undefined): Marked => (untrusted =
 /** Call it after reading output of these tasks and before returning it, since a running task may acquire a mark. */
 export type OnRead = (tasks: readonly string[]) => Promise<void>;
 
-/** The first mark among these tasks, as their reader gets it. */
+/** The strictest mark among these tasks, as their reader gets it. */
 export async function markOfTasks(store: TaskLookup, ids: Iterable<string>): Promise<Untrusted | undefined> {
   const tasks = await Promise.all([...new Set(ids)].map((id) => store.find(id)));
-  return tasks.map((task) => task && markOfResult(task)).find(Boolean);
+  return strictest(tasks.map((task) => task && markOfResult(task)));
 }

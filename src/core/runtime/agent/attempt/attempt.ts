@@ -32,7 +32,8 @@ import { beganAtLevel02, levelOfTask } from '../../../queue/tasks/rules/level.js
 import { WORKFLOW_TAG } from '../../../queue/tasks/rules/of-workflow.js';
 import { toolErrorLine } from '../../../queue/tasks/rules/tool-errors.js';
 import type { Grant } from '../../../queue/tasks/store-types.js';
-import { type Untrusted, untrustedFrom } from '../../../queue/tasks/untrusted/contract.js';
+import { isStricter, readBy, type Untrusted, untrustedFrom } from '../../../queue/tasks/untrusted/contract.js';
+import { acquiredBy } from '../../../queue/tasks/untrusted/rules.js';
 import type { Values } from '../../../queue/values/values.js';
 import type { Offer } from '../capability.js';
 import type { EarlyEnd, Host, Stop, Suspension, WorkGuard } from '../durable/host.js';
@@ -769,10 +770,11 @@ export class Attempt implements Context, Host {
   }
 
   readonly markUntrusted = (source: string): Promise<void> =>
-    markHandled(this.gate.pass(() => this.readUntrusted(untrustedFrom(String(source)))));
+    markHandled(this.gate.pass(() => this.readUntrusted(readBy(this.capability, untrustedFrom(String(source))))));
 
-  readonly readUntrusted = (mark: Untrusted): Promise<void> => {
-    if (this.#untrusted !== undefined) return this.#resources.marking ?? Promise.resolve();
+  readonly readUntrusted = (read: Untrusted): Promise<void> => {
+    if (!isStricter(read, this.#untrusted)) return this.#resources.marking ?? Promise.resolve();
+    const mark = acquiredBy(this.capability, read);
     this.#untrusted = mark;
     const agent = { capabilities: this.#offer === undefined ? [] : [this.#offer.record] };
     const deps: AcquiringDeps = {
@@ -783,7 +785,7 @@ export class Attempt implements Context, Host {
       abandon: (why) => this.#lifetime.isOpen && this.abandon(why),
       suspend: (end) => this.suspend(end),
     };
-    this.#resources.marking = acquireMark(deps, mark);
+    this.#resources.marking = acquireMark(deps, mark, this.#resources.marking);
     return this.#resources.marking;
   };
 

@@ -52,7 +52,8 @@ export interface Context {
   readonly untrusted: Untrusted | undefined;
   /**
    * Marks the task as untrusted. Call it before the handler uses text from outside, such as a web page. `source` says
-   * where that came from, such as 'web:example.com'. A task keeps its first mark. Resolves once the mark is stored.
+   * where that came from, such as 'web:example.com'. Resolves once the mark is stored. Other capabilities then ask a
+   * person before they run this task's work, unless they have `untrusted: 'allow'`.
    * If the capability is itself guarded with the option `untrusted`, the task is suspended until the guard has decided.
    */
   markUntrusted(this: void, source: string): Promise<void>;

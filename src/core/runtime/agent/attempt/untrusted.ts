@@ -1,4 +1,5 @@
 // The mark of one attempt's task, which its handler may acquire by reading untrusted work.
+
 import { markHandled } from '../../../../base/async/mark-handled.js';
 import type { Await } from '../../../../base/waiting.js';
 import type { RunningWork } from '../../../context/running-work.js';
@@ -6,7 +7,7 @@ import type { CoreInstance } from '../../../instance.js';
 import type { LockHolder } from '../../../queue/locks/keeper.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import type { Origin } from '../../../queue/tasks/origin.js';
-import { passedOn, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
+import { passedOn, strictest, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
 import { type GuardedAttempt, interruptUntrusted } from '../../../queue/tasks/untrusted/gate.js';
 import type { Host, Suspension } from '../durable/host.js';
 import type { Lifetime } from './lifetime.js';
@@ -23,14 +24,16 @@ export interface AcquiringDeps {
 
 /**
  * Stores the mark of a running task. The handler must get the untrusted data only after this resolves. Rejects with
- * SUSPENDED if a guard has to decide first, or with LEASE_LOST.
+ * SUSPENDED if a guard has to decide first, or with LEASE_LOST. `earlier`: the acquisition of the mark that it replaces.
  */
 export function acquireMark(
   { instance, attempt, retry, abandon, suspend }: AcquiringDeps,
   mark: Untrusted,
+  earlier?: Promise<void>,
 ): Promise<void> {
   const { id, token } = attempt;
   const acquire = async (): Promise<void> => {
+    if (earlier !== undefined) await earlier;
     if (!(await retry(() => instance.ports.tasks.markUntrusted(id, token, mark)))) {
       const lost = LeaseLost(id);
       abandon(lost);
@@ -80,7 +83,7 @@ export class AttemptWork implements RunningWork {
 
   get untrusted(): Untrusted | undefined {
     const { id, untrusted } = this.#host;
-    return untrusted === undefined ? this.#late : passedOn(id, untrusted);
+    return strictest([untrusted && passedOn(id, untrusted), this.#late]);
   }
 
   get context(): object {
@@ -128,7 +131,7 @@ export class AttemptWork implements RunningWork {
   }
 
   async onUntrusted(mark: Untrusted): Promise<void> {
-    if (this.isOver && !this.#lifetime.isSuspended) this.#late ??= mark;
+    if (this.isOver && !this.#lifetime.isSuspended) this.#late = strictest([this.#late, mark]);
     else await this.#host.readUntrusted(mark);
   }
 }

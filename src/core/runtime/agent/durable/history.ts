@@ -6,7 +6,7 @@ import type { HistoryMark } from '../../../ports/recovery/store.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { levelField } from '../../../queue/tasks/rules/level.js';
 import type { ObservedTask } from '../../../queue/tasks/store-types.js';
-import { passedOn } from '../../../queue/tasks/untrusted/contract.js';
+import { isStricter, passedOn } from '../../../queue/tasks/untrusted/contract.js';
 import { ValueTooLarge } from '../../../queue/values/errors.js';
 import { blobBytes } from '../../../queue/values/values.js';
 import type { StateData } from '../../workflows/contract.js';
@@ -256,7 +256,8 @@ export class History {
     const { values } = this.#host.client.instance;
     const entries = given.map((entry) => this.listener?.marked(entry) ?? entry);
     const { untrusted } = this.#host;
-    const isFirstMarked = untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0;
+    const isFirstMarked =
+      untrusted !== undefined && entries.length > 0 && isStricter(untrusted, this.progress.untrusted);
     if (isFirstMarked) entries[0] = Object.assign({ untrusted }, entries[0]);
     const texts = entries.map((entry) => JSON.stringify(entry));
     for (const [i, text] of texts.entries()) {

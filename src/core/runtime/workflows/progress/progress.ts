@@ -1,6 +1,8 @@
 // The state that results from reading the entries of a history in order. The other files here are its parts.
+
 import { extended } from '../../../../base/extended.js';
 import type { Untrusted } from '../../../queue/tasks/untrusted/contract.js';
+import { strictest } from '../../../queue/tasks/untrusted/contract.js';
 import type { StepKind, StepRole } from '../contract.js';
 import { hasResult } from '../followers.js';
 import {
@@ -78,7 +80,7 @@ export class Progress {
     this.length += 1;
     const number = this.length;
     // A message marks the task only once a step has received it.
-    if (entry.kind !== 'message' && 'untrusted' in entry) this.untrusted ??= entry.untrusted;
+    if (entry.kind !== 'message' && 'untrusted' in entry) this.untrusted = strictest([this.untrusted, entry.untrusted]);
     switch (entry.kind) {
       case 'wait':
         if (!entry.nested) this.#onBegun(entry.step);

@@ -178,7 +178,7 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   if (task.untrusted !== undefined && task.waiting_for.includes(`${APPROVAL}:${admission.key}`))
     return {
       reason: 'suspended',
-      sentence: `Held for a person's approval, because '${task.capability}' is guarded and the task is untrusted: it came from ${chainText(task.untrusted)}${commandText(snapshot, `. Review its input, then run '${approveCommand(admission)}'`)}`,
+      sentence: `Held for a person's approval, because '${task.capability}' does not have untrusted: 'allow', and the task is untrusted: it came from ${chainText(task.untrusted)}${commandText(snapshot, `. Review its input, then run '${approveCommand(admission)}'`)}`,
       facts: { waiting_for: task.waiting_for, attempt: task.attempt, untrusted: task.untrusted },
     };
   const approvals = task.waiting_for.filter((target) => target.startsWith(`${APPROVAL}:`));

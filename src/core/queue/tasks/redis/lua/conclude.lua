@@ -20,10 +20,7 @@
 local id, state, reason, output, field, err, mark, death = unpack(ARGV, 4, 11)
 local task = read_task(id)
 if is_final(task.state) then return 0 end
-if mark ~= '' and not task.untrusted then
-  lazy.untrusted.set(id, mark)
-  task.untrusted = mark
-end
+if mark ~= '' then task.untrusted = lazy.untrusted.set(id, mark) or task.untrusted end
 if death ~= '' then redis.call('HSET', KEY.task(id), TASK.deaths, death - 1) end
 local ready, parents = {}, {}
 end_task(id, state, reason, output ~= '' and output, err ~= '' and err, parents, task, field)

@@ -203,10 +203,7 @@ local function release_dependents(parents, budget, ready, ended)
             task.continues = true
             redis.call('HSET', KEY.task(child), TASK.continues, 1)
           end
-          if mark and not task.untrusted then
-            lazy.untrusted.set(child, mark)
-            task.untrusted = mark
-          end
+          if mark then task.untrusted = lazy.untrusted.set(child, mark) or task.untrusted end
           if waits then
             local count = open_count[child] and open_count[child] - removed or redis.call('SCARD', open)
             if count == 0 then

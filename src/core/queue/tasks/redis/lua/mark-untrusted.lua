@@ -1,4 +1,4 @@
--- Marks a running task as untrusted. A task keeps its first mark.
+-- Marks a running task as untrusted.
 --
 -- ARGV[4..]: id, token, mark: JSON
 -- Reply: 1 | 0: the token is stale

@@ -4,6 +4,7 @@
 -- strings and does not keep the order of fields. Its source has no unescaped quote, and task ids have no comma.
 
 -- @include common
+-- @include core/queue/tasks/untrusted/keep-mark
 
 local MAX_VIA = 8
 
@@ -29,11 +30,13 @@ local function passed_on(id, mark)
     .. '}'
 end
 
--- Marks a task, unless it has a mark. Its body gets a copy, which its messages and dead letters then carry.
+-- Marks a task, and returns the mark if it was stored. Its body gets a copy, which its messages and dead letters then
+-- carry. Of two such fields in JSON, readers take the last.
 local function set(id, mark)
-  if redis.call('HSETNX', KEY.task(id), TASK.untrusted, mark) == 0 then return end
+  if not keep_mark(KEY.task(id), TASK.untrusted, mark) then return nil end
   local body = redis.call('GET', KEY.body(id))
   if body then redis.call('SET', KEY.body(id), string.sub(body, 1, -2) .. ',"untrusted":' .. mark .. '}') end
+  return mark
 end
 
 return { passed_on = passed_on, set = set }
