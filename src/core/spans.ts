@@ -59,6 +59,8 @@ export interface TracedSubmit {
   readonly capability?: string | undefined;
   readonly priority?: Priority | undefined;
   readonly workflowType?: string | undefined;
+  /** Set if it submits a workflow: its label `workflow_type`, or else its name. */
+  readonly workflow?: string | undefined;
   /** The parent if no span is active: the task being handled, or what the caller passed. */
   readonly parent?: string | undefined;
   readonly extras?: TraceExtras | undefined;
@@ -87,7 +89,7 @@ export function submitSpan<T>(
     parent,
     () => ofSubmit(about),
     (traceparent) => run(traceparent ?? newTraceparent(random, true), currentExtras(extras)),
-    { extras },
+    { extras, workflow: about.workflow },
   );
 }
 
@@ -172,7 +174,12 @@ export function processSpan<T>(
 ): T {
   if (!isTracing()) return run(task.traceparent);
   const attributes = (): Attributes => ofAttempt(prefix, task, agent);
-  const options = { detached: true, extras: task.extras, series };
+  const options = {
+    detached: true,
+    extras: task.extras,
+    series,
+    workflow: series && (task.workflowType ?? task.capability),
+  };
   return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
 }
 

@@ -39,7 +39,11 @@ it('marks the events that a workflow sends after a marked step', async () => {
   const waiting = await client.submit('wait');
   const sender = await client.submit('notify', { workflow: waiting.id });
   await client.result(sender);
-  expect((await client.outcome(waiting)).untrusted).toEqual({ source: 'web', via: [expect.any(String), sender.id] });
+  expect((await client.outcome(waiting)).untrusted).toEqual({
+    source: 'web',
+    read_by: expect.any(String),
+    via: [expect.any(String), sender.id],
+  });
   await ann.stop();
 });
 

@@ -55,7 +55,6 @@ export async function votesAndThreads(client: Client): Promise<string | undefine
   await client.votes.cast(vote, { choice: 'yes' });
   // @ts-expect-error a choice that is none
   await client.votes.cast(vote, { choice: 'maybe' });
-  // @ts-expect-error nobody may vote
   await client.votes.open('Merge?');
   const thread = await client.threads.open('Release', { with: ['ann'] });
   const { id, read_by: readers } = await thread.send('Ready?', { metadata: { at: new Date() } });

@@ -51,7 +51,7 @@ def sequence(**nodes: Any) -> Any:
 
 
 def asks(*questions: str) -> Any:
-    return lambda state: {"log": [[question, interrupt(question)] for question in questions]}
+    return lambda state: {"log": [[question, interrupt(question, response_schema=bool)] for question in questions]}
 
 
 def pay(state: Any) -> None:
@@ -129,6 +129,15 @@ def test_a_lost_refusal_stops_the_task_and_keeps_its_state(muster_world: World, 
         assert muster_world.result(task) == {"log": [["Pay?", False]]}
 
 
+def test_the_answer_false_is_a_refusal_without_a_schema(muster_world: World) -> None:
+    task = waiting(muster_world, sequence(check=lambda state: {"log": [interrupt("Pay?")]}, pay=pay))
+    with deployed(sequence(check=pay)):
+        muster_world.client.approve(task, data=False)
+        with pytest.raises(TaskFailed, match="the answer was false"):
+            muster_world.result(task)
+    assert did == []
+
+
 @SHAPES
 def test_an_approval_that_is_no_longer_needed_lets_the_task_continue(muster_world: World, shape: Shape) -> None:
     task = waiting(muster_world, shape(sequence(check=asks("Pay?"), pay=pay)))
@@ -166,7 +175,7 @@ def limit():
     return {limit}
 def refund(state, runtime):
     calls["refund"] += 1
-    if 80 <= THRESHOLD or interrupt("Refund?"):
+    if 80 <= THRESHOLD or interrupt("Refund?", response_schema=bool):
         did.append({note!r})
     return dict(log=[{note!r}])
 """
@@ -498,7 +507,7 @@ def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> N
 @pytest.mark.parametrize("asks_in", ["node", "task", "subgraph"])
 def test_branches_that_change_their_order_keep_their_answers(muster_world: World, asks_in: str) -> None:
     def confirm(who: str) -> Any:
-        return interrupt(f"Pay {who}?")
+        return interrupt(f"Pay {who}?", response_schema=bool)
 
     inner = sequence(confirm=lambda state: {"log": [confirm(state["log"][0])]}).compile()
     orders = itertools.chain([["ann", "bob"]] * 2, itertools.repeat(["bob", "ann"]))

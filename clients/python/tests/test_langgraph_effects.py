@@ -126,7 +126,7 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
     def refund(state: Any) -> None:
         EFFECTS[kind]("fee")
         did.clear()
-        if max(limits) >= 80 or interrupt("Pay?"):
+        if max(limits) >= 80 or interrupt("Pay?", response_schema=bool):
             EFFECTS[kind]("refund")
 
     with deployed(parallel(refund=refund)):

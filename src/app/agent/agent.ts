@@ -9,6 +9,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { wholeEnvironment } from '../../base/process/config.js';
+import { rosterLoginOf } from '../../base/process/roster-login.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
@@ -250,9 +251,12 @@ export class RunningAgent {
     const { ports, config, emitter } = this.#instance;
     const capabilities = [...this.#offers.values()].map((offer) => offer.record);
     const reserved = this.#reserved;
+    const login = rosterLoginOf(config);
+    const pools = [...new Set([this.#options.pool ?? [], login?.kind === 'pool' ? login.name : []].flat())];
     const card = {
       ...cardOf(this.id, this.#options, capabilities, this.#capacity),
       process_id: ports.names.process,
+      ...(pools.length > 0 && { pools }),
       ...(reserved > 0 && { reserve_p0: reserved }),
       ...(this.#intake.lazy !== undefined && { queues_on_demand: true }),
     };

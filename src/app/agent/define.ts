@@ -4,10 +4,10 @@ import { defaultsOption } from '../../base/defaults.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
+import { rosterLoginOf } from '../../base/process/roster-login.js';
 import { checkOptions, refuseOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
-import { rosterLoginOf } from '../../core/queue/access/identity.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import { requireInboxOrManager } from '../../core/runtime/agent/intake/agent-queues.js';
@@ -36,6 +36,7 @@ export function agent(
   options: AgentOptions = {},
 ): AgentDefinition {
   checkOptions('agent', options, AGENT_OPTIONS);
+  validate(agentName.optional(), options.pool, "The option 'pool'");
   validate(defaultsOption.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
   validate(releaseName.optional(), options.release, `The option 'release' of agent '${id}'`);
   const list: readonly Offer[] = [offers].flat(2);

@@ -31,8 +31,8 @@ import type { LockHolder } from '../../core/queue/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { LogLine, LogOptions } from '../../core/queue/output/logs/contract.js';
 import { requiringAccess } from '../../core/queue/permissions/permissions.js';
-import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../../core/queue/registry/contract.js';
-import { candidatesFor } from '../../core/queue/requests/candidates.js';
+import { type AgentMatch, type AgentQuery, agentQuery } from '../../core/queue/registry/contract.js';
+import { candidatesFor, gatheredFor, withMembers } from '../../core/queue/requests/candidates.js';
 import type { ResponseEvent } from '../../core/queue/requests/contract.js';
 import { candidateOf } from '../../core/queue/requests/delivery.js';
 import { RequestFailed } from '../../core/queue/requests/errors.js';
@@ -392,6 +392,7 @@ export class Client {
         caller: this.#origin?.caller,
         calls: this.#calls,
         callerContext: this.callerContext,
+        participantsOf: async (id) => (await this.sessions.at(id).read()).participants.map(({ name }) => name),
         wait: (id, options, wait, stateOf) =>
           waitWith(this.#instance, this.#calls, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
@@ -929,9 +930,7 @@ export class Client {
     checkOptions('gather', options, REQUEST_OPTIONS);
     if (this.callerContext.mark) await this.#checkGuard(action, this.callerContext.mark);
     const registry = await this.#instance.agents();
-    const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
-    const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
-    const candidates = present.map(candidateOf);
+    const { candidates, named } = gatheredFor(registry, targets, action);
     const current = (earlier: Candidate): Candidate => {
       const agent = registry.get(earlier.agentId);
       return agent === undefined ? earlier : candidateOf(agent);
@@ -939,11 +938,15 @@ export class Client {
     const sent = this.#requestOptions(options);
     const answer = await this.#instance.requests.gather(action, parameters, candidates, sent, current);
     await this.callerContext.read(answer.untrusted);
-    const absent =
-      targets === 'all'
-        ? []
-        : targets.filter((target) => !candidates.some((candidate) => candidate.agentId === target));
-    return { ...answer, silent: [...answer.silent, ...absent].sort() };
+    const nameOf = (agent: string): string => named.get(agent) ?? agent;
+    const byTarget = <T>(byAgent: Record<string, T>): Record<string, T> =>
+      Object.assign(
+        Object.create(null),
+        Object.fromEntries(Object.entries(byAgent).map(([id, one]) => [nameOf(id), one])),
+      );
+    const absent = targets === 'all' ? [] : targets.filter((target) => ![...named.values()].includes(target));
+    const silent = [...answer.silent.map(nameOf), ...absent].sort();
+    return { ...answer, replies: byTarget(answer.replies), errors: byTarget(answer.errors), silent };
   }
 
   /**
@@ -963,7 +966,7 @@ export class Client {
     await this.#instance.requests.broadcast(
       action,
       parameters,
-      options.exclude ?? [],
+      options.exclude?.length ? withMembers(await this.#instance.agents(), options.exclude) : [],
       this.#requestOptions(options, traceparent),
     );
   }

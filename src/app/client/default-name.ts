@@ -1,9 +1,11 @@
 // Chooses the name of a client that was given none. A login of `muster access apply` may declare only the mailboxes of
 // its own names.
+
 import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import { instanceQueue, instanceTopology } from '../../base/bus/topology.js';
 import type { Config } from '../../base/process/config.js';
-import { idWithin, rosterLoginOf } from '../../core/queue/access/identity.js';
+import { rosterLoginOf } from '../../base/process/roster-login.js';
+import { idWithin } from '../../core/queue/access/identity.js';
 import type { Ports } from '../instance.js';
 
 /** `usual` is the name of this kind of process, such as 'chat'. */

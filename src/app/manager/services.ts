@@ -7,6 +7,7 @@ import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
 import { successRecorder } from '../../core/queue/dead-letters/last-success.js';
 import { owedCallbackWorker } from '../../core/queue/dead-letters/owed-callbacks.js';
 import { letterPublisher } from '../../core/queue/dead-letters/publisher.js';
+import { approvalEventWorker } from '../../core/queue/events/approval-events.js';
 import { ledgerKeeper } from '../../core/queue/ledger/keeper.js';
 import { leftLocks, lockSweeper } from '../../core/queue/locks/sweeper.js';
 import { outputMerger } from '../../core/queue/output/merger.js';
@@ -114,6 +115,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     deliveryWorker(instance, settling),
     unreadMessageWorker(instance, settling),
     owedCallbackWorker(instance, settling),
+    approvalEventWorker(instance, settling),
     abandonedSubscriptions(instance),
     held,
     // Before the gateway, which forwards the published tasks that had no queue.

@@ -9,6 +9,7 @@ import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
 import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
+import { rosterLoginOf } from './roster-login.js';
 import { s3Login } from './s3-login.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
 
@@ -397,7 +398,7 @@ export const settings = z.object({
     .meta({ description: 'Environment name, used as the `env` label in Loki.' }),
   MUSTER_TOPOLOGY: z.enum(['create', 'check', 'skip']).default('create').meta({
     description:
-      'create: declare exchanges and queues. check: only verify that a manager has declared them. skip: assume that they exist.',
+      'create: declare exchanges and queues. check: only verify that a manager has declared them. skip: assume that they exist. With the login of an agent or a pool, the default is check.',
   }),
   MUSTER_QUEUE_IDLE_MS: number(10_000, 1000, 2_592_000_000).meta({
     description: 'Managers delete the empty queues of a capability after no agent has offered it for this long.',
@@ -719,7 +720,9 @@ export function loadConfig(
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   const stated = Object.keys(merged).filter((name) => merged[name] !== undefined);
   const retention = stated.includes('MUSTER_RETENTION_MS') ? 'MUSTER_RETENTION_MS' : 'MUSTER_DEFAULT_RETENTION_MS';
-  return Object.freeze({ ...config, MUSTER_RETENTION_MS: config[retention], source, file, stated });
+  const isAgentLogin = (rosterLoginOf(config)?.kind ?? 'user') !== 'user';
+  const MUSTER_TOPOLOGY = isAgentLogin && !stated.includes('MUSTER_TOPOLOGY') ? 'check' : config.MUSTER_TOPOLOGY;
+  return Object.freeze({ ...config, MUSTER_TOPOLOGY, MUSTER_RETENTION_MS: config[retention], source, file, stated });
 }
 
 /** The settings of a world in memory. It has none of this process's, which may name real servers and collectors. */

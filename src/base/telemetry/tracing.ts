@@ -173,6 +173,8 @@ export function sampledTraceId(): string | undefined {
 export interface SpanOptions {
   /** The tracestate and baggage that came with the parent's traceparent. */
   readonly extras?: TraceExtras | undefined;
+  /** The type of a workflow that begins here. It is baggage, so all later spans get it, unless an outer one has begun. */
+  readonly workflow?: string | undefined;
   /** The traceparent of a related span that is not the parent: that of the caller who approves a task. */
   readonly link?: string | undefined;
   /** true: without a traceparent begin a new trace, even if a span is active (in a consumer's callback). */
@@ -239,21 +241,22 @@ export function withSpan<T>(
   const remote = parseTraceparent(traceparent);
   const isSkipped = isOwn && remote !== undefined && !isSampled(remote);
   if (isSkipped && options.leaf === true) return run(traceparent);
-  const parent = parentContext(remote, options.detached === true, options.extras);
+  const parent = withWorkflow(parentContext(remote, options.detached === true, options.extras), options.workflow);
+  const described = (): Attributes => withWorkflowType(attributesNow(attributes), parent);
   // The parent stays active, or spans that `run` creates would begin new traces.
   if (isSkipped) return api.context.with(parent, run, undefined, traceparent);
   const about = {
     kind: api.SpanKind[KINDS[kind]],
     links: toLinks(options.link),
-    attributes: isOwn ? undefined : attributesNow(attributes),
+    attributes: isOwn ? undefined : described(),
   };
   let span = tracer.startSpan(name, about, parent);
   const own = formatTraceparent(span.spanContext()) ?? traceparent;
   if (!span.isRecording())
     return options.leaf === true ? run(own) : api.context.with(api.trace.setSpan(parent, span), run, undefined, own);
-  if (isOwn) span.setAttributes(attributesNow(attributes));
+  if (isOwn) span.setAttributes(described());
   if (options.series !== undefined) {
-    const start = (): Span => tracer.startSpan(name, { ...about, attributes: attributesNow(attributes) }, parent);
+    const start = (): Span => tracer.startSpan(name, { ...about, attributes: described() }, parent);
     span = options.series.begin(span, parent, start);
   }
   let result: T;
@@ -293,7 +296,7 @@ export function startRootSpan(kind: Kind, name: string, attributes: Attributes):
   return span && { traceparent: formatTraceparent(span.spanContext()), end: () => span.end() };
 }
 
-export interface PastSpan extends Pick<SpanOptions, 'extras'> {
+export interface PastSpan extends Pick<SpanOptions, 'extras' | 'workflow'> {
   /** In ms since 1970. */
   readonly from: number;
   readonly to: number;
@@ -305,15 +308,14 @@ export function addPastSpan(
   name: string,
   traceparent: string,
   attributes: Attributes,
-  { from, to, error, extras }: PastSpan,
+  { from, to, error, extras, workflow }: PastSpan,
   kind: Kind = 'internal',
 ): void {
-  const span = activeTracer()?.startSpan(
-    name,
-    { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from), attributes },
-    parentContext(parseTraceparent(traceparent), true, extras),
-  );
-  if (span === undefined) return;
+  const tracer = activeTracer();
+  if (tracer === undefined) return;
+  const parent = withWorkflow(parentContext(parseTraceparent(traceparent), true, extras), workflow);
+  const about = { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from) };
+  const span = tracer.startSpan(name, { ...about, attributes: withWorkflowType(attributes, parent) }, parent);
   if (error !== undefined) {
     span.setAttribute('error.type', error.code);
     span.setStatus({ code: api.SpanStatusCode.ERROR, message: shownError(error).message });
@@ -331,6 +333,20 @@ function parentContext(remote: SpanContext | undefined, detached: boolean, extra
   if (remote === undefined) return parent;
   const traceState = tracestate === undefined ? undefined : api.createTraceState(tracestate);
   return api.trace.setSpanContext(parent, traceState === undefined ? remote : { ...remote, traceState });
+}
+
+const WORKFLOW_TYPE = 'muster.workflow_type';
+const workflowIn = (context: Context) => api.propagation.getBaggage(context)?.getEntry(WORKFLOW_TYPE)?.value;
+
+function withWorkflow(context: Context, value: string | undefined): Context {
+  if (value === undefined || workflowIn(context) !== undefined) return context;
+  const baggage = api.propagation.getBaggage(context) ?? api.propagation.createBaggage();
+  return api.propagation.setBaggage(context, baggage.setEntry(WORKFLOW_TYPE, { value }));
+}
+
+function withWorkflowType(attributes: Attributes, parent: Context): Attributes {
+  const type = attributes.workflow_type ?? workflowIn(parent);
+  return type === undefined ? attributes : Object.assign({}, attributes, { workflow_type: type });
 }
 
 function withBaggage(context: Context, header: string): Context {

@@ -133,6 +133,14 @@ export function withEventAliases<Event extends { readonly event: string }>(recor
   return Object.assign({}, record, { event_type: aliases.name ?? record.event }, aliases.fields(record, content));
 }
 
+export const HAS_STRICT_FORM = 'agent.handoff.requested';
+
+/** A published event in the strict form. */
+export const strictEvent = (event: Fields): Fields =>
+  event.event === HAS_STRICT_FORM && 'payload' in event
+    ? { ...event, entity_id: Object(event.payload).thread_id }
+    : event;
+
 /** For display. The aliases of a published event are its fields from `event_type` on. */
 export function withoutEventAliases(published: Fields): Fields {
   const fields = Object.entries(published);

@@ -17,8 +17,6 @@ type Alias = string | { readonly of: string; readonly schema: z.ZodType };
 
 /** The state from which omitted fields are derived. */
 export interface Lookup {
-  /** The ids of the registered agents. */
-  agents(): Promise<readonly string[]>;
   /** The running attempt of a task. Rejects if there is none. */
   attempt(task: string): Promise<{ readonly capability: string; readonly token: number }>;
 }
@@ -63,12 +61,16 @@ const finding: BodyAliases = {
   lists: { evidence: {} },
 };
 
+const participating: BodyAliases = { aliases: { participating_agents: 'agents' } };
+
 /** By the name of the body's schema in the OpenAPI document. An empty entry only makes null mean absent. */
 export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   AgentRegistration: card,
   AgentRequest: { envelope: 'request', aliases: { to: 'target', capability: 'action' } },
   Gathering: { aliases: { target_agents: 'targets' } },
   RequestOutcome: { envelope: 'response', widened: { error: { type: 'string', schema: errorInText } } },
+  NewWorkflow: participating,
+  WorkflowUpdate: participating,
   NewSession: {},
   Joining: {},
   NewFinding: { ...finding, envelope: 'finding' },
@@ -110,21 +112,18 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   RunSubmission: RUN_ALIASES,
   VoteSpec: {
     constants: { type: 'voting' },
-    aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },
+    aliases: {
+      session_id: 'session',
+      proposal: { of: 'question', schema: objectAsText },
+      timeout: { of: 'timeout_ms', schema: duration },
+    },
     ignored: ({ proposal, quorum }) =>
       proposal != null && quorum != null && quorum !== 'threshold' ? ['threshold'] : [],
-    derived: { with: 'proposal', fields: ['voters'], read: allAgentsAsVoters },
   },
   Ballot: { aliases: { agent: { of: ACTING_AGENT, schema: agentName }, vote: 'choice' } },
   SessionEnd: { widened: { outcome: { type: 'object', schema: objectAsText } } },
   PatternRun: { aliases: { swarm: { of: 'pattern', schema: swarm } } },
 };
-
-async function allAgentsAsVoters(_: Fields, lookup: Lookup): Promise<Fields> {
-  const voters = await lookup.agents();
-  if (voters.length === 0) throw InvalidInput('The body', 'voters: is missing, and no agent is registered');
-  return { voters };
-}
 
 export const fieldOf = (alias: Alias): string => (typeof alias === 'string' ? alias : alias.of);
 

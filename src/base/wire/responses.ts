@@ -1,5 +1,7 @@
 // The aliases in response bodies.
+
 import type { Priority } from '../priority.js';
+import { strictEvent } from './events.js';
 import { durationText, type Fields, objectInText } from './values.js';
 
 /** The core's field, or that field with a function that returns an object for its value. */
@@ -44,7 +46,8 @@ const vote: ResponseAliases = {
     },
   },
   strict: (body) => ({
-    ...orNull(body, 'threshold', 'decision'),
+    ...orNull(body, 'threshold'),
+    decision: body.action ?? body.decision ?? null,
     timeout: durationText(Date.parse(body.closes_at as string) - Date.parse(body.opened_at as string)),
   }),
 };
@@ -61,13 +64,17 @@ const task: ResponseAliases = {
 };
 const finding: ResponseAliases = {
   aliases: { content_object: { of: 'content', toObject: objectInText } },
-  strict: ({ content }) => ({ content: objectInText(content) ?? content }),
+  strict: ({ content, confidence = null }) => ({ content: objectInText(content) ?? content, confidence }),
 };
+const workflow: ResponseAliases = { aliases: { participating_agents: 'agents' } };
 const pageOf = (items: ResponseAliases): ResponseAliases => ({ lists: { items } });
 
 /** By the name of the body's schema in the OpenAPI document. */
 export const RESPONSE_ALIASES: Readonly<Record<string, ResponseAliases>> = {
   HandoffAsked: { aliases: { thread_id: 'thread', message_id: 'message' } },
+  Workflow: workflow,
+  WorkflowPage: pageOf(workflow),
+  ClaimedEvents: { lists: { events: { strict: ({ event }) => ({ event: strictEvent(event as Fields) }) } } },
   Thread: thread,
   ThreadPage: pageOf(thread),
   Message: message,

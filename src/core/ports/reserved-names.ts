@@ -13,6 +13,9 @@ export const UNREAD_CAPABILITY = 'muster-inbox';
 /** The capability of the records of pending callbacks. Managers run them. */
 export const CALLBACK_CAPABILITY = 'muster-callback';
 
+/** The capability of the approvals that an event has asked for. Managers run them. */
+export const APPROVAL_CAPABILITY = 'muster-approval';
+
 /** The label of a turn's tasks that holds the id of its conversation. */
 export const CONVERSATION_LABEL = 'conversation';
 

@@ -46,11 +46,6 @@ export function translateResponse({ responses }: Route, response: RouteResponse,
 }
 
 const lookupIn = (instance: Instance): Lookup => ({
-  agents: async () =>
-    (await instance.agents())
-      .all()
-      .map(({ agent_id }) => agent_id)
-      .sort(),
   async attempt(id) {
     const { tasks } = instance.ports;
     const task = await tasks.find(id);

@@ -37,8 +37,9 @@ export function requireNamedAgent({ id, role }: Route, principal: Principal, hea
 }
 
 /** `agent`: the agent that the request acts for. */
-function requirePermission({ id, role, acceptsStreamToken }: Route, principal: Principal, agent?: string): void {
+function requirePermission({ id, role, acceptsStreamToken, scope }: Route, principal: Principal, agent?: string): void {
   if (acceptsStreamToken === true && principal.stream !== undefined) return;
+  if (scope?.isLeaving && principal.scope?.may_leave) return;
   const why = role === 'anyone' ? undefined : missingPermission(principal, role, agent);
   if (why !== undefined) throw Forbidden(`'${id}'`, why);
 }

@@ -93,10 +93,9 @@ export class EventSocket {
         this.#current = new AbortController();
         const { signal } = this.#current;
         const { live } = this.#deps;
-        const { principal } = this.#caller;
-        if (every !== undefined) await this.#serveNewest(await live.selector(filter, principal), every, signal);
+        if (every !== undefined) await this.#serveNewest(await live.selector(filter, this.#caller), every, signal);
         else {
-          const [place, select] = await Promise.all([live.place(this.#after), live.selector(filter, principal)]);
+          const [place, select] = await Promise.all([live.place(this.#after), live.selector(filter, this.#caller)]);
           if (this.#next === undefined) await this.#serve(place, select, signal);
         }
       }

@@ -11,7 +11,8 @@ import { errorRecord } from '../../base/errors/record.js';
 import { agentName, eventId, isTopicPattern, name, runId, taskId } from '../../base/names.js';
 import { KEEPALIVE_MS, sseBody } from '../../base/net/sse.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Principal } from '../../core/queue/access/contract.js';
+import { selectsStrict } from '../../base/wire/agent-events.js';
+import { HAS_STRICT_FORM, strictEvent } from '../../base/wire/events.js';
 import { isOnly, statedScope } from '../../core/queue/access/rules.js';
 import type { Authenticator } from '../../core/queue/access/store.js';
 import { FeedCollector } from '../../core/queue/events/collector.js';
@@ -76,8 +77,8 @@ export interface LiveEvents {
   admit(operation: string, caller: AuthenticatedCaller, signal: AbortSignal): AbortSignal;
   /** The position of a new reader. Rejects with STORE_UNAVAILABLE. */
   place(after: string | undefined): Promise<FeedPlace>;
-  /** The selector returns the entries as `principal` may see them. Rejects with STORE_UNAVAILABLE. */
-  selector(filter: TreeFeedFilter, principal: Principal): Promise<FeedSelector>;
+  /** The selector returns the entries as the caller may see them. Rejects with STORE_UNAVAILABLE. */
+  selector(filter: TreeFeedFilter, caller: AuthenticatedCaller): Promise<FeedSelector>;
   follow: FeedReader['follow'];
   newest: FeedReader['newest'];
   /** Open streams and their limit, for the metrics. */
@@ -160,13 +161,15 @@ export async function openLiveEvents(
     admit: (operation, caller, signal) => admit('sse', operation, caller, signal),
     streams: () => ({ open: counts, most }),
     place: (after) => feed.place(after ?? 'now'),
-    async selector(filter, principal) {
+    async selector(filter, { principal, credentials }) {
+      const isStrict = selectsStrict(credentials.headers);
       const select = await feedSelector({ ports, emitter }, filter);
       const projection = projectionFor(principal);
       const inScope = principal.scope && eventsInScope(ports, principal.scope);
       return async (entries, signal) => {
         const matching = await select(entries, signal);
-        return (inScope ? await inScope(matching) : matching).map((entry) => projectEvent(projection, entry));
+        const shown = (inScope ? await inScope(matching) : matching).map((entry) => projectEvent(projection, entry));
+        return isStrict ? shown.map(inStrictForm) : shown;
       };
     },
     follow: (place, signal) => reader.follow(place, signal),
@@ -177,6 +180,9 @@ export async function openLiveEvents(
     },
   };
 }
+
+const inStrictForm = (entry: FeedEntry): FeedEntry =>
+  entry.event === HAS_STRICT_FORM ? { ...entry, text: JSON.stringify(strictEvent(JSON.parse(entry.text))) } : entry;
 
 /** The data of a `gap` event, as JSON. */
 export function gapText({ reason, from, to }: FeedGap): string {

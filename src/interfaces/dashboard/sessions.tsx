@@ -203,7 +203,8 @@ const FindingRow = ({
     <div>
       <p>{content}</p>
       <p class="soft">
-        {status ?? ''} {category} by {by}, <Ago at={when} />, {Math.round(confidence * 100)} % confidence
+        {status ?? ''} {category} by {by}, <Ago at={when} />
+        {confidence !== undefined && `, ${Math.round(confidence * 100)} % confidence`}
       </p>
       {evidence.length > 0 && (
         <details>

@@ -110,7 +110,7 @@ export const SWARM_TOOLS: readonly Tool[] = [
       session_id,
       category: z.enum(CATEGORIES),
       content: z.union([text, z.looseObject({})]),
-      confidence: z.number().meta({ description: '0 to 1' }),
+      confidence: z.number().optional().meta({ description: '0 to 1' }),
       evidence: z
         .array(z.strictObject({ source: text, query: text.optional(), result: json.optional() }))
         .max(MAX_EVIDENCE)

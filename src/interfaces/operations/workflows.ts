@@ -5,7 +5,7 @@ import type { Client } from '../../app/client/client.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { json } from '../../base/json/value.js';
-import { name, releaseName, runId, taskId } from '../../base/names.js';
+import { identity, MAX_PARTICIPANTS, name, releaseName, runId, taskId } from '../../base/names.js';
 import { chronologicalCursor, fromCursor, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { priorityInput } from '../../base/priority.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
@@ -406,6 +406,10 @@ export const forkWorkflow = operation({
   },
 });
 
+const agents = z.array(identity).max(MAX_PARTICIPANTS).optional().meta({
+  description: 'The participants, who may update the workflow. The caller is always one.',
+});
+
 const createWorkflow = operation({
   id: 'createWorkflow',
   path: 'PUT /api/v1/workflows/{workflow_id}',
@@ -413,12 +417,13 @@ const createWorkflow = operation({
   role: 'agent',
   summary: 'Create a workflow that your own program drives',
   params: z.strictObject({ workflow_id: runId }),
-  input: takes('NewWorkflow', z.strictObject({ type: name, state: stateData.default({}) })),
+  input: takes('NewWorkflow', z.strictObject({ type: name, state: stateData.default({}), agents })),
   output: stored,
   answer: 'The workflow.',
   errors: ['WORKFLOW_EXISTS'],
   changes: unlessAgent(({ workflow_id: object, type }) => ({ action: 'workflow.create', object, details: { type } })),
-  run: ({ client }, { workflow_id: id, type, state }) => client.workflows.createWorkflow(type, { id, state }),
+  run: ({ client }, { workflow_id: id, type, state, agents: named = [] }) =>
+    client.workflows.createWorkflow(type, { id, state, agents: [...new Set([client.identity, ...named])] }),
 });
 
 const updateWorkflow = operation({
@@ -435,6 +440,7 @@ const updateWorkflow = operation({
       state: stateData.default({}).meta({ description: 'The keys to set. Other keys are unchanged.' }),
       version: z.int().optional().meta({ description: 'Update only if the state still has this version.' }),
       step: stepName.optional().meta({ description: 'The name of the current step.' }),
+      agents,
       status: workflow.shape.status
         .optional()
         .meta({ description: 'Only for a workflow that your own program drives.' }),

@@ -137,7 +137,7 @@ function one(
   const as: ReferenceAgent['as'] = (other, config, without = []) => {
     const more = configured?.(config ?? {}) ?? [];
     const offered = [offers, more].flat().filter((offer) => !without.includes(offer.name));
-    return agent(other, offered, { name, tags: ['reference'], ...options });
+    return agent(other, offered, { name, pool: id, tags: ['reference'], ...options });
   };
   return [id, { definition: as(id), as, resume, cleanUp }];
 }

@@ -3,10 +3,12 @@
  *
  * @isolated It registers a global tracer.
  */
+
 import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
+import { isTracing } from '../../../src/base/telemetry/tracing.js';
 import { MIN_CACHED_ENTRIES } from '../../../src/core/queue/tasks/attempts/cached.js';
 import { rescueAll } from '../../../src/core/queue/tasks/recovery/rescuer.js';
 import { agent, type Client, capability, workflow } from '../../../src/index.js';
@@ -30,6 +32,11 @@ async function start(): Promise<void> {
       await flow.sleep('rest', 5000);
       return flow.task('child', 'headers', {});
     }),
+    workflow('tour', async (_, flow) => {
+      await flow.step('tell', () => flow.context.client.publish('toured', {}));
+      await flow.sleep('rest', 5000);
+      await flow.task('child', 'asks', {});
+    }),
     capability('fails').handle(() => Promise.reject(new Error('token=hunter2'))),
   ];
   await fleet.until(agent('ann', offers, { concurrency: 4 }).start(await fleet.connect('ann')));
@@ -51,7 +58,8 @@ async function resultOf(id: string): Promise<unknown> {
 function testPropagation(): void {
   it.each(['headers', 'asks', 'flow'])("passes tracestate and baggage through '%s'", async (name) => {
     await publishTask({ id: 't1', capability: name });
-    expect(await resultOf('t1')).toEqual({ traceparent: expect.stringContaining(TRACE), ...extras });
+    const baggage = name === 'flow' && isTracing() ? `${extras.baggage},muster.workflow_type=flow` : extras.baggage;
+    expect(await resultOf('t1')).toEqual({ traceparent: expect.stringContaining(TRACE), ...extras, baggage });
   });
 
   it('passes them to every task of a published run', async () => {
@@ -118,6 +126,19 @@ describe("with the application's SDK", () => {
   }
 
   testPropagation();
+
+  it('gives every span of a workflow its type, without a label', async () => {
+    const task = await fleet.until(client.onBehalfOf({ traceparent }).submit('tour'));
+    await fleet.until(client.result(task));
+    await fleet.pass(1000);
+    const kinds = new Set(spans().map(({ name }) => name.split(' ')[0]));
+    expect([...kinds]).toEqual(expect.arrayContaining(['submit', 'process', 'step', 'sleep', 'task', 'invoke_agent']));
+    expect(
+      spans()
+        .filter(({ attributes }) => attributes.workflow_type !== 'tour')
+        .map(({ name }) => name),
+    ).toEqual([]);
+  });
 
   it('keeps the tracestate on every span', async () => {
     await publishTask({ id: 't1', capability: 'flow' });

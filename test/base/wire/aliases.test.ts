@@ -127,7 +127,7 @@ it('hands off the running attempt only for its own agent', async () => {
   expect(await requested()).toMatchObject({ payload: { ...body, thread_id } });
 });
 
-it('lets all registered agents vote on a proposal', async () => {
+it('lets all live agents vote on a proposal', async () => {
   await Promise.all(['ann', 'bob'].map(register));
   const proposal = { action: 'rollback' };
   const { id } = await post(`${ROOT}/votes`, { proposal, quorum: 'unanimous', threshold: 0.5, timeout: '5m' });

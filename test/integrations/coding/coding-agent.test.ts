@@ -216,7 +216,9 @@ describe('turns', () => {
   });
 
   it('begin with the refusals of earlier tasks', async () => {
-    const { implement, repo, id, result, seen } = await start([{ call: { command: 'pnpm i' } }, WRITE]);
+    const { implement, repo, id, result, seen } = await start([{ call: { command: 'pnpm i' } }, WRITE], {
+      learnFromComments: true,
+    });
     await aQuestion(client);
     await client.refuse(id, { reason: 'We use npm here.' });
     await result();
@@ -275,12 +277,12 @@ describe('permission requests', () => {
     await untilStatus(id, 'suspended');
     const first = await aQuestion(client);
     await client.approve(id);
-    await eventually(
+    const { key } = await eventually(
       () => aQuestion(client),
-      ({ key }) => key !== first.key,
+      (next) => next.key !== first.key,
     );
     expect(seen('ran')).toEqual(['npm test']);
-    await client.refuse(id, { reason: 'Once is enough.' });
+    await client.refuse(id, { key, reason: 'Once is enough.' });
     await result();
     expect(seen('ran')).toEqual(['npm test']);
     expect(seen('prompt').at(-1)).toMatch(/It was refused.*Once is enough\.$/s);

@@ -153,7 +153,7 @@ function testGraphs(open: () => Promise<Opened>): void {
       .addNode('publish', ({ pr }) => {
         runs.push('publish');
         const version = interrupt(`Publish #${pr}? Which version?`);
-        const announce = interrupt({ question: 'Announce it?' });
+        const announce = interrupt({ question: 'Announce it?' }, { responseSchema: z.boolean() });
         return { log: [`published ${version}, announced: ${announce}`] };
       })
       .addEdge(START, 'prepare')
@@ -171,7 +171,7 @@ function testGraphs(open: () => Promise<Opened>): void {
       ([key]) => key?.includes('Announce') === true,
     );
     expect(second).toMatch(/^{"question":"Announce it\?"} \(/);
-    expect(await client.approve(task, { data: false })).toBe(true);
+    expect(await client.approve(task, { key: second, data: false })).toBe(true);
     expect(await client.result(task)).toEqual({
       pr: 42,
       log: ['prepared', 'published 1.2 "final" 🐎, announced: false'],

@@ -273,7 +273,7 @@ typed()
 
 
 def twice(state):
-    first, second = interrupt("First?"), interrupt("Second?")
+    first, second = interrupt("First?"), interrupt("Second?", response_schema=bool)
     if did("after") == 1 and state["log"] == ["fails"]:
         raise ValueError("flaky")
     return {"log": [first, second, interrupt("Third?")]}

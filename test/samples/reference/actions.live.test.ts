@@ -21,6 +21,8 @@ jest.setTimeout(240_000);
 const ROOT = resolve(__dirname, '../../..');
 const SLOW = { withinMs: 100_000 };
 const DIAGNOSERS = ['cicd', 'code-review', 'infrastructure'];
+/** The id of a sample agent under Kustomize. */
+const podOf = (name: string) => `muster-agents-${name}-7d9f8b6c5-x2k4q`;
 let w: World;
 let api: Caller;
 let server: GitServer;
@@ -33,13 +35,14 @@ beforeAll(async () => {
   await w.manager();
   api = await serving(await w.connect('api'));
   const offersOf = (id: string) => referenceAgents.get(id)!.definition.offers;
-  for (const id of ['code-review', 'cicd', 'documentation', 'orchestrator']) await w.join(id, offersOf(id));
+  for (const pool of ['code-review', 'cicd', 'documentation', 'orchestrator'])
+    await w.join(podOf(pool), offersOf(pool), { pool });
   w.note(
-    'infrastructure',
+    podOf('infrastructure'),
     offersOf('infrastructure').map(({ name }) => name),
   );
   const program = ['-r', join(ROOT, 'test/support/register.cjs'), join(ROOT, 'src/interfaces/cli/reference-agent.ts')];
-  infrastructure = spawn(process.execPath, [...program, 'infrastructure'], {
+  infrastructure = spawn(process.execPath, [...program, 'infrastructure', podOf('infrastructure')], {
     env: { ...process.env, ...environmentOf(w) },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -163,7 +166,7 @@ it.each(['restart', 'restore_files', 'roll_back'])('heals through a broadcast di
     () => health(repair),
     ({ healthy }) => !healthy,
   );
-  const { replies, errors, silent } = await w.client.gather('all', 'diagnose', { issue: issues[0] });
+  const { replies, errors, silent } = await w.client.gather(DIAGNOSERS, 'diagnose', { issue: issues[0] });
   expect({ agents: Object.keys(replies).sort(), errors, silent }).toEqual({
     agents: DIAGNOSERS,
     errors: {},
@@ -263,6 +266,17 @@ it('marks work on a commit that is on no branch as untrusted', async () => {
   expect(marks).toEqual([undefined, undefined, `git:${repo_url}`, `git:${repo_url}`]);
 });
 
+it("runs a pull request's code only with declared isolation", async () => {
+  const { repo_url } = await shop();
+  await w
+    .join('bare', referenceAgents.get('cicd')!.definition.offers, {}, { MUSTER_ISOLATION: '' })
+    .then(async (bare) => {
+      await expect(request('bare', 'run_tests', { repo_url, pr_number: 1 })).rejects.toThrow('MUSTER_ISOLATION');
+      expect(await request('bare', 'run_tests', { repo_url })).toMatchObject({ status: 'passed' });
+      await bare.stop();
+    });
+});
+
 it('fails without a retry for an unlisted host', async () => {
   const other = await aGitServer();
   const { id } = await w.client.submit('run_tests', { repo_url: other.serve((await shop()).repo) });
@@ -279,6 +293,8 @@ it('deploys a pull request by its URL after hitl_approval_required', async () =>
   const first = await eventually(async () => announced[0], Boolean, SLOW);
   expect(first).toMatchObject({ event_type: 'hitl_approval_required', task_id: id });
   await w.client.approve(id);
+  // The commit is on no branch, so the guard of deploy-site asks too.
+  await w.client.approve(((await eventually(async () => announced[1], Boolean, SLOW)) as Result).task_id);
   const deployed: Result = await w.client.result(id);
   expect(deployed).toMatchObject({ status: 'deployed', commit: pulls[0] });
   expect(await health('reviewed')).toMatchObject({ healthy: true, url: deployed.url });

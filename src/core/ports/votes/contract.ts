@@ -32,7 +32,11 @@ const threshold = z
 export const voteSpec = z
   .strictObject({
     question: z.string().trim().min(1).max(MAX_QUESTION).meta({ description: 'The question to decide.' }),
-    voters,
+    voters: voters.optional().meta({
+      description:
+        "Agent ids, or names as in the journal. Default: the session's participants, or else all live agents.",
+    }),
+    session: runId.optional().meta({ description: 'Without `voters`: the session whose participants vote.' }),
     quorum: z.enum(QUORUMS).default('majority').meta({
       description:
         'How many voters must vote yes. majority: more than half; unanimous: all; threshold: the fraction in `threshold`. Abstentions are not counted.',
@@ -139,9 +143,11 @@ export const voteContract = {
 export interface VoteOptions {
   /**
    * The voters: agent ids, or the names of people and programs as they appear in the journal. At most 100, and fixed
-   * once the vote is open.
+   * once the vote is open. Default: the participants of `session`, or else all live agents.
    */
-  readonly voters: readonly string[];
+  readonly voters?: readonly string[] | undefined;
+  /** Without `voters`: the session whose participants vote, unless they are offline. */
+  readonly session?: string | undefined;
   /** How many voters must vote yes: 'majority' (default), 'unanimous' or 'threshold'. Abstentions are not counted. */
   readonly quorum?: Quorum;
   /**

@@ -25,7 +25,7 @@ export interface KeyRequest {
    */
   readonly capabilities?: readonly string[] | undefined;
   /** Restricts the key to the work of some tenants or capabilities. The capabilities may be ['*'] for any. */
-  readonly scope?: Pick<Scope, 'tenants' | 'capabilities'> | undefined;
+  readonly scope?: Pick<Scope, 'tenants' | 'capabilities' | 'may_leave'> | undefined;
   /** undefined: the key does not expire. */
   readonly expiresInMs?: number | undefined;
 }
@@ -170,11 +170,13 @@ export class ApiKeys {
 /** Throws INVALID_INPUT for a scope with which the key could do nothing, or not what its role is for. */
 function scopeOf({ scope: given, capabilities: offered = [] }: KeyRequest): Scope | undefined {
   const isAny = given?.capabilities?.length === 1 && given.capabilities[0] === ANY;
-  const stated = isAny ? { tenants: given.tenants, any_capability: true } : given;
+  const stated = isAny ? { ...given, capabilities: undefined, any_capability: true } : given;
   const scope = validate(scopeSchema, stated ?? {}, 'The scope');
   const { tenants, capabilities } = scope;
   if (tenants?.length === 0 || capabilities?.length === 0)
     throw InvalidInput('The scope', 'an empty list allows nothing; omit it');
+  if (scope.may_leave && tenants === undefined)
+    throw InvalidInput('The scope', 'only the key of a tenant can leave; add --tenant');
   const beyond = offered.find((name) => capabilities?.includes(name) === false);
   if (beyond !== undefined)
     throw InvalidInput('The scope', `it must include every capability that the agent may offer, but lacks '${beyond}'`);

@@ -28,6 +28,10 @@ export const scope = z.strictObject({
     description:
       "Without this or `capabilities`, a tenant's credentials start only exposed capabilities, and an agent's reach only those that it may offer.",
   }),
+  may_leave: z
+    .literal(true)
+    .optional()
+    .meta({ description: 'The caller may export and erase its tenants, whatever its role.' }),
 });
 export type Scope = z.infer<typeof scope> & {
   /** Nobody has stated this scope: it consists of the capabilities that an agent may offer. See scopeOfCaller(). */

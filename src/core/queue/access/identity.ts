@@ -1,9 +1,8 @@
 // Decides which broker users may act as an agent: the agent's own user, or its pool's. The broker itself verifies a
 // message's user_id.
-import { unescape as decodeUser } from 'node:querystring';
+
 import { BUS_ONLY, OVER_HTTP } from '../../../base/instances.js';
-import { agentName } from '../../../base/names.js';
-import type { Config } from '../../../base/process/config.js';
+import type { RosterLogin } from '../../../base/process/roster-login.js';
 
 /** The name of an agent's user, in RabbitMQ and Redis. */
 export const agentUser = (prefix: string, agentId: string): string => `${prefix}.agent.${agentId}`;
@@ -57,24 +56,6 @@ export function maySendAs(prefix: string, user: string, instance: string): boole
 
 export const brokerUserOf = (url: string | undefined): string | undefined =>
   /^amqps?:\/\/([^:@/]+)[^/]*@/.exec(url ?? '')?.[1];
-
-/** A login of `muster access apply`. `name` is the id of its agent or pool, or the name of its user in the roster. */
-export interface RosterLogin {
-  readonly kind: 'agent' | 'pool' | 'user';
-  readonly name: string;
-}
-
-/** The login of a process, unless its user is not named like those of a roster. */
-export function rosterLoginOf(
-  config: Pick<Config, 'AMQP_URL' | 'REDIS_URL' | 'MUSTER_PREFIX'>,
-): RosterLogin | undefined {
-  const { AMQP_URL, REDIS_URL, MUSTER_PREFIX: prefix } = config;
-  const user = decodeUser(/^[a-z+]+:\/\/([^:@/]+)[^/]*@/.exec(AMQP_URL ?? REDIS_URL ?? '')?.[1] ?? '');
-  const starts = { agent: agentUser(prefix, ''), pool: poolUser(prefix, ''), user: `${prefix}.` };
-  const kind = (['agent', 'pool', 'user'] as const).find((each) => user.startsWith(starts[each]));
-  const name = kind && agentName.safeParse(user.slice(starts[kind].length)).data;
-  return kind && name ? { kind, name } : undefined;
-}
 
 /** The id that the login of an agent or a pool may use instead of `wanted`. */
 export function idWithin(login: RosterLogin | undefined, wanted: string): string {

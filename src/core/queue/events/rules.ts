@@ -87,3 +87,6 @@ export function placeOf(seen: string, { first, last, there }: FeedSeen): FeedPla
   // A different id with the same seq also indicates a rollback.
   return seen.includes('-') && seen !== there ? rewound : { after: there };
 }
+
+/** Publishing this topic asks a person. See approval-events.ts. */
+export const APPROVAL_REQUIRED = 'hitl_approval_required';

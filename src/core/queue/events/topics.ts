@@ -15,7 +15,7 @@ import type { CoreInstance } from '../../instance.js';
 import { publishSpan } from '../../spans.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { EVENT_NUMBER } from './publish.js';
-import { RESERVED_NAMES } from './rules.js';
+import { APPROVAL_REQUIRED, RESERVED_NAMES } from './rules.js';
 
 export interface TopicEvent {
   /** The topic, such as 'build.finished', or 'task.completed' of Muster's own events. */
@@ -117,6 +117,10 @@ export class TopicPublisher {
     const body = encodeBody(event, 'The event');
     if (body.length > config.MUSTER_MAX_PAYLOAD)
       throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
+    if (topic === APPROVAL_REQUIRED && config.MUSTER_EVENT_ALIASES === 'on') {
+      const { openApproval } = require('./approval-events.js') as typeof import('./approval-events.js');
+      await openApproval(this.#instance, data, { ...about, traceparent: parent, traceExtras });
+    }
     const exchange = exchangeName(config.MUSTER_PREFIX, 'event');
     const number = ++this.#number;
     const messageId = about.id ?? `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;

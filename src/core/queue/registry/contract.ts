@@ -74,6 +74,9 @@ export const agentCard = z.looseObject({
   agent_id: agentName,
   /** The display name. */
   agent_name: z.string().min(1).max(200),
+  pools: z.array(agentName).max(8).optional().meta({
+    description: 'Names that it shares with its replicas. A request or gathering for such a name reaches one of them.',
+  }),
   version: z.string().min(1).max(64).optional().meta({
     description: 'The version of the agent program. Versions are compared when a capability starts to fail.',
   }),

@@ -32,7 +32,11 @@ export async function candidatesFor(
   const replicas = registry.byCapability(action).filter((agent) => isReplica(agent) && isProcessOf(agent, target));
   const processes = [...new Set(named ? [named, ...replicas] : replicas)].filter(({ status }) => status !== 'offline');
   if (target !== 'any' && processes.length > 0) return processes.map(candidateOf);
-  const offering = registry.byCapability(target === 'any' ? action : target).filter((agent) => offers(agent, action));
+  const members = target === 'any' ? [] : membersOf(registry, target, action);
+  const offering =
+    members.length > 0
+      ? members
+      : registry.byCapability(target === 'any' ? action : target).filter((agent) => offers(agent, action));
   // Agents that are due for a probe come first, since only a request can show that they have recovered.
   const isTried = ({ agent_id: id, open_breakers: open }: AgentRecord): boolean =>
     open?.includes(action) === true && breakers.known.admission(agentBreaker(action, id)) === 'probe';
@@ -50,7 +54,7 @@ export async function candidatesFor(
   const order = full.length === 0 ? free : [...free, ...route(withRoom, routing).order];
   if (order.length === 0) {
     const wanted = target === 'any' ? action : target;
-    const isUnknown = wanted !== action && registry.byCapability(wanted).length === 0;
+    const isUnknown = wanted !== action && members.length === 0 && registry.byCapability(wanted).length === 0;
     const why = `${isUnknown ? 'no running agent has that id, and ' : ''}${explainSkipped(skipped)}`;
     throw NoAgentAvailable(`'${wanted}'`, why + suggestion(registry, target, action));
   }
@@ -61,11 +65,42 @@ export async function candidatesFor(
   return inTurn.map(candidateOf);
 }
 
+const isMember = ({ pools }: AgentRecord, pool: string): boolean => pools?.includes(pool) === true;
+
+const membersOf = (registry: Registry, pool: string, action: string): AgentRecord[] =>
+  registry.byCapability(action).filter((agent) => isMember(agent, pool));
+
+/** These names, and the ids of the agents whose pools they name. */
+export function withMembers(registry: Registry, names: readonly string[]): string[] {
+  const members = registry.all().filter((agent) => names.some((name) => isMember(agent, name)));
+  return [...new Set([...names, ...members.map(({ agent_id }) => agent_id)])];
+}
+
+/** The agents that a gathering asks: one for each target that has a live one. `named`: the targets, by agent. */
+export function gatheredFor(registry: Registry, targets: readonly string[] | 'all', action: string) {
+  const isLive = (agent: AgentRecord | undefined): agent is AgentRecord =>
+    agent !== undefined && agent.status !== 'offline';
+  const named = new Map<string, string>();
+  if (targets === 'all') return { candidates: registry.byCapability(action).filter(isLive).map(candidateOf), named };
+  const burden = (agent: AgentRecord): number =>
+    Number(isPresumed(agent) || agent.draining || agent.health_status === 'unhealthy') * 1e6 +
+    agent.in_flight / agent.capacity;
+  const candidates = [...new Set(targets)].flatMap((target) => {
+    const free = membersOf(registry, target, action).filter(
+      ({ agent_id: id }) => !named.has(id) && !targets.includes(id),
+    );
+    const agent = [registry.get(target), ...free.sort((a, b) => burden(a) - burden(b))].find(isLive);
+    if (agent !== undefined) named.set(agent.agent_id, target);
+    return agent === undefined ? [] : [candidateOf(agent)];
+  });
+  return { candidates, named };
+}
+
 /** Suggests a correction for a mistyped target or action. */
 function suggestion(registry: Registry, target: string, action: string): string {
   const all = registry.all();
   const offered = new Set(all.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)));
-  const targets = new Set([...offered, ...all.map(({ agent_id: id }) => id)]);
+  const targets = new Set([...offered, ...all.flatMap(({ agent_id: id, pools = [] }) => [id, ...pools])]);
   const isKnown = target === 'any' || targets.has(target);
   const near = isKnown ? (offered.has(action) ? [] : similarNames(action, offered)) : similarNames(target, targets);
   return near.length === 0 ? '' : ` (but ${near.map((name) => `'${name}'`).join(', ')})`;

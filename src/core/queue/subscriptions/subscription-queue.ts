@@ -1,4 +1,5 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
+
 import { inBackground } from '../../../base/async/service.js';
 import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
 import { eventKey, hasTooManyHashes } from '../../../base/bus/names.js';
@@ -10,9 +11,9 @@ import { RoleRequired } from '../../../base/errors/http-errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import { isTopicPattern } from '../../../base/names.js';
+import { rosterLoginOf } from '../../../base/process/roster-login.js';
 import { primaryNamesOf } from '../../../base/wire/events.js';
 import type { CoreInstance } from '../../instance.js';
-import { rosterLoginOf } from '../access/identity.js';
 import { announceSubscriber } from '../events/publish.js';
 import { grantHint } from '../permissions/permissions.js';
 import type { SubscriptionFailure } from './contract.js';

@@ -10,6 +10,7 @@ import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityInput } from '../../../base/priority.js';
+import { isTracing } from '../../../base/telemetry/tracing.js';
 import { refusePromise } from '../../../base/validation/promises.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
@@ -31,6 +32,7 @@ import { survivorsOf } from './merged.js';
 import { toFields, uniquenessOf } from './option-fields.js';
 import { carriedBy, type Origin } from './origin.js';
 import { originOfParent } from './parent.js';
+import { WORKFLOW_TAG } from './rules/of-workflow.js';
 import { removeRejectedRow } from './submit/rejected-row.js';
 
 export { TaskHandle, uniquenessOf };
@@ -202,12 +204,18 @@ export const rootOptions = ({ budget, on_budget_spent, labels }: RootFields): Su
   labels,
 });
 
+async function workflowTypeOf(instance: CoreInstance, { capability, labels }: SingleTaskSpec) {
+  const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
+  const isWorkflow = offers.some(({ name, tags }) => name === capability && tags.includes(WORKFLOW_TAG));
+  return isWorkflow ? (labels?.workflow_type ?? capability) : undefined;
+}
+
 /**
  * Stores and dispatches a task. Once this resolves, the task cannot be lost. `after` lists task ids of the run to join.
  * `caller` is the submitting request or handler. Rejects with the errors of Client.submit.
  */
 export async function submitTask(
-  { id: instance, taskCommands, ports, config, offerWatch }: CoreInstance,
+  core: CoreInstance,
   given: SingleTaskSpec & Pick<TaskMessage, 'results_of'>,
   caller: Origin | undefined,
   how: {
@@ -224,6 +232,7 @@ export async function submitTask(
     readonly payer?: Origin['payer'];
   },
 ): Promise<TaskHandle> {
+  const { id: instance, taskCommands, ports, config, offerWatch } = core;
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
   const spec =
     given.results_of === undefined ? given : await withSurvivingResults(ports.tasks, given, given.results_of);
@@ -239,6 +248,7 @@ export async function submitTask(
     parent: origin?.traceparent,
     extras: origin?.traceExtras,
     joinsParent: how.parent !== undefined,
+    workflow: isTracing() ? await workflowTypeOf(core, spec) : undefined,
   };
   return submitSpan(about, ports.random, async (traceparent, traceExtras) => {
     const from = extended(origin, {

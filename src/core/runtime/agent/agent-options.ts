@@ -8,6 +8,8 @@ import type { DrainMode } from './intake/pace.js';
 export interface AgentOptions {
   /** The display name, also used as the service name in traces. Default: the id. */
   readonly name?: string;
+  /** A name that it shares with its replicas, and by which requests reach one of them. The pool of its login is one too. */
+  readonly pool?: string;
   /**
    * The version of your program. It is shown with the agent and in dead letters, and used to detect a bad release when
    * a capability starts to fail.
@@ -61,6 +63,7 @@ export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
   version: true,
   release: true,
   defaults: true,
+  pool: true,
   concurrency: true,
   waiting: true,
   reserveP0: true,

@@ -4,7 +4,7 @@ import { exponentialMs } from '../../../base/async/backoff.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
-import { name as nameSchema, taskId } from '../../../base/names.js';
+import { MAX_PARTICIPANTS, name as nameSchema, taskId } from '../../../base/names.js';
 import { listTenant } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
 import type { OutboxOptions, Transaction } from '../../../base/postgres/application.js';
@@ -51,7 +51,7 @@ export interface StateChange {
   readonly step?: string;
   /** Only for a workflow without a task. The status of other workflows is derived from their task. */
   readonly status?: Status;
-  /** The participants. */
+  /** Replaces the participants. The caller is always recorded as one. */
   readonly agents?: readonly string[];
   /** The expected version of the state. If the version differs, the call rejects with WORKFLOW_STATE_CHANGED. */
   readonly version?: number;
@@ -246,7 +246,7 @@ export class Workflows {
         ...doing,
         // The pause is stored separately, so that the workflow is running again after resume().
         ...(status && { status: status === 'paused' ? 'running' : status, ...pause }),
-        ...(agents && { agents }),
+        agents: withParticipant(agents ?? before.agents, this.#identity),
         ...marked(strictest([before.untrusted, this.#callerContext.mark])),
       };
       const written = await this.#tryWrite(id, { version: before.version, entries: [JSON.stringify(entry)], set });
@@ -491,6 +491,9 @@ export class Workflows {
     return undefined;
   }
 }
+
+const withParticipant = (agents: readonly string[], name: string): readonly string[] =>
+  agents.includes(name) || agents.length >= MAX_PARTICIPANTS ? agents : [...agents, name];
 
 function checkedTopic(topic: string, what: string): string {
   if (validate(stepName, topic, what).startsWith('#')) throw InvalidInput(what, "its name begins with '#'");

@@ -40,7 +40,7 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
       `Run 'muster dlq replay ${id}' first, which recreates the task`,
     );
   if (task?.status === 'dead') await requireAccess(ports, 'deadLetters', 'Restoring a dead workflow');
-  const { to, state, progress } = await findStep(instance, workflow, step, 'The restore point');
+  const { to, state, current, progress } = await findStep(instance, workflow, step, 'The restore point');
   const dropped = progress.after(to).map(({ name }) => name);
   // Format 1 records no waits. A step stays in `doing` after its end, until another one begins.
   const unrecorded = Object.keys(hasTask ? workflow.doing : {}).filter(
@@ -56,11 +56,12 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
   // First, so that a crash cannot leave a dead letter whose step runs again.
   await retire(failed);
   const entry: Entry = { kind: 'restore', name: String(step), agent: by, renews: true, to, state, events };
+  const doing = current === undefined ? {} : { [current]: ports.clock.now() };
   const restored = await write({
     isFence: true,
     entries: [JSON.stringify(entry)],
     forgets: events.map(eventKey),
-    set: { state, status: 'running', isPaused: false, ended: null },
+    set: { state, doing, ...(hasTask && { waits: {} }), status: 'running', isPaused: false, ended: null },
   });
   emitter.emit('workflow.restored', { workflow: id, workflow_type: workflow.type, step: String(step), by });
   if (!hasTask) return restored;
@@ -90,6 +91,8 @@ export interface RestorePoint {
   readonly to: number;
   /** The state at that time. */
   readonly state: StateData;
+  /** The most recent step at that time. */
+  readonly current: string | undefined;
   /** The whole history. */
   readonly progress: Progress;
   /** The steps that were ever undone. */
@@ -105,6 +108,8 @@ export async function findStep(
 ): Promise<RestorePoint> {
   const { id, entries, initialState = {} } = workflow;
   const states: [number, StateData][] = [[0, initialState]];
+  const currents: [number, string | undefined][] = [[0, undefined]];
+  const currentAt = (position: number) => currents.findLast(([number]) => number <= position)![1];
   const checkpoints = new Map<string, number>();
   /** Positions whose state includes the work of a step that a restore has dropped since. */
   const abandoned: { readonly from: number; readonly until: number }[] = [];
@@ -114,6 +119,8 @@ export async function findStep(
     const [dropped] = entry.kind === 'restore' ? before.after(entry.to) : [];
     if (dropped !== undefined) abandoned.push({ from: dropped.number, until: number });
     if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
+    if (entry.kind === 'change' && entry.name !== undefined) currents.push([number, entry.name]);
+    if (entry.kind === 'restore') currents.push([number, currentAt(entry.to)]);
     if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
     if (entry.kind === 'undo') undone.push(...entry.names.flatMap((name) => before.steps.get(name) ?? []));
   });
@@ -132,7 +139,9 @@ export async function findStep(
   // Not by `to` alone: the updates after a repeated step kept their results, so they precede it in the history.
   const [first] = progress.after(to).filter(({ number, state }) => number < to && state !== undefined);
   const until = first === undefined ? to : first.number - 1;
-  return { to, state: states.findLast(([number]) => number <= until)![1], progress, undone };
+  const kept = [...progress.steps.values()].filter(({ name, number }) => number <= to && !isInternal(name));
+  const current = workflow.hasTask ? kept.sort((a, b) => a.number - b.number).at(-1)?.name : currentAt(to);
+  return { to, state: states.findLast(([number]) => number <= until)![1], current, progress, undone };
 }
 
 /** The position of the step that the CLI and the dashboard show under this name, or -1. */

@@ -30,8 +30,9 @@ export const eventRoutes: readonly Route[] = [
     errors: ['OVERLOADED', 'NOT_SUPPORTED'],
     async handle({ services: { live }, query, headers, address, principal, signal }) {
       const { after, ...filter } = withLastEventId(headers['last-event-id'], query);
-      const allowed = live.open('sse', { principal, credentials: { headers, address } }, signal);
-      const [place, select] = await Promise.all([live.place(after), live.selector(filter, principal)]);
+      const caller = { principal, credentials: { headers, address } };
+      const allowed = live.open('sse', caller, signal);
+      const [place, select] = await Promise.all([live.place(after), live.selector(filter, caller)]);
       return { status: 200, headers: UNBUFFERED, body: sseStream(live, place, select, allowed) };
     },
   }),

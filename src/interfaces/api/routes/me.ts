@@ -30,6 +30,7 @@ export const showCaller = route({
         tenants: scope.tenants,
         capabilities: scope.capabilities,
         any_capability: scope.any_capability,
+        may_leave: scope.may_leave,
       },
       expires_at: expiresAt === undefined ? undefined : new Date(expiresAt).toISOString(),
       open: await isOpen(authenticator, { ...headers, authorization: undefined }, address),

@@ -8,6 +8,7 @@ import { AGENT_PATTERN, agentName, name, show, taskId } from '../../../base/name
 import { priorityInput } from '../../../base/priority.js';
 import { gives, takes } from '../../../base/validation/named-schemas.js';
 import { selectsStrict, strictResponse, uuidOf } from '../../../base/wire/agent-events.js';
+import { withMembers } from '../../../core/queue/requests/candidates.js';
 import { type ResponseEvent, requestRetryPolicy, responseEvent } from '../../../core/queue/requests/contract.js';
 import { RequestFailed } from '../../../core/queue/requests/errors.js';
 import { STRATEGIES } from '../../../core/queue/requests/rules.js';
@@ -222,9 +223,11 @@ async function broadcast(call: RequestCall, id: string): Promise<RouteResponse> 
   if (body.callback_url == null)
     await client.broadcast(action, parameters, { ...optionsOf(body, DEFAULT_LONG_S), exclude });
   else {
-    const agents = (await client.instance.agents())
+    const registry = await client.instance.agents();
+    const excluded = withMembers(registry, exclude);
+    const agents = registry
       .byCapability(action)
-      .filter(({ agent_id, status }) => status !== 'offline' && !exclude.includes(agent_id));
+      .filter(({ agent_id, status }) => status !== 'offline' && !excluded.includes(agent_id));
     call.services.callbacks.check(body.callback_url, callerOf(call.principal), agents.length);
     await Promise.all(
       agents.map(({ agent_id: to }) => postLater(call, `${id}/${to}`, () => responseEventOf(call, to, id))),

@@ -64,7 +64,9 @@ const confidence = z.number().min(0).max(1).meta({ description: 'From 0 to 1.' }
 export const newFinding = z.strictObject({
   category,
   content,
-  confidence,
+  confidence: confidence
+    .optional()
+    .meta({ description: "From 0 to 1. Without it, the finding does not count in the session's." }),
   evidence: evidenceList.default([]).meta({ description: 'At most 10 items. More evidence gives it more weight.' }),
   answers: question.optional().meta({ description: 'The question that it answers, as it was claimed.' }),
 });
@@ -90,7 +92,7 @@ export const finding = z.strictObject({
   /** What was found. */
   content: z.string(),
   /** The reporter's confidence, from 0 to 1. */
-  confidence: z.number(),
+  confidence: z.number().optional(),
   /** What supports it. */
   evidence: z.array(evidence),
   /** The question that it answers. */

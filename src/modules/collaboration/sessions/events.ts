@@ -45,7 +45,7 @@ export const sessionEvents = {
     readonly finding: string;
     readonly category: string;
     readonly agent: string;
-    readonly confidence: number;
+    readonly confidence?: number | undefined;
   }>({
     level: 'debug',
     message: (e) => `${e.agent} reported ${e.category} ${e.finding} in session ${e.session}`,

@@ -4,7 +4,7 @@
 --   category
 --   digest: identifies a repeated finding by the same caller
 --   finding: JSON
---   weight: 5 + number of evidence items
+--   weight: 5 + number of evidence items, or 0 without a confidence
 --   weighted: weight x confidence in millionths
 --   question: digest of the question that it answers | ''
 --   answer: JSON with the question and who answered it

@@ -4,8 +4,11 @@ import type { z } from 'zod';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { reportFailure } from '../../../base/async/service.js';
 import type { Call, Calls } from '../../../base/calls.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { agentOf } from '../../../base/instances.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
+import { MAX_PARTICIPANTS } from '../../../base/names.js';
 import type { Participant } from '../../../base/participant.js';
 import { lastOfFull, readList } from '../../../base/read-list.js';
 import { isoTime } from '../../../base/time/clock.js';
@@ -21,6 +24,7 @@ import {
   type VoteOptions,
   voteSpec,
 } from '../../../core/ports/votes/contract.js';
+import { type AgentRecord, isReplica } from '../../../core/queue/registry/contract.js';
 import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
 import { idOfKey } from '../../../core/queue/tasks/prepare.js';
 import { ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
@@ -34,6 +38,7 @@ import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js'
 
 const VOTE_OPTIONS: NamesOf<VoteOptions> = {
   voters: true,
+  session: true,
   quorum: true,
   threshold: true,
   timeoutMs: true,
@@ -53,6 +58,7 @@ interface VotesDeps extends Participant {
   readonly calls: Calls;
   readonly callerContext: CallerContext;
   readonly wait: LimitedAwait;
+  readonly participantsOf: (session: string) => Promise<readonly string[]>;
 }
 
 /** Decisions by several agents or people, as `client.votes`. See docs/guides/collaboration.md. */
@@ -69,7 +75,7 @@ export class Votes {
   /**
    * Opens a vote. Rejects with INVALID_INPUT, or with IDEMPOTENCY_CONFLICT if the key was used for another question.
    */
-  async open(question: string, options: VoteOptions): Promise<Vote> {
+  async open(question: string, options: VoteOptions = {}): Promise<Vote> {
     checkOptions('votes.open', options, VOTE_OPTIONS);
     const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = options;
     const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
@@ -86,7 +92,8 @@ export class Votes {
   async #open(spec: z.output<typeof voteSpec>, { by, key }: Call): Promise<string> {
     const { ports, emitter } = this.#instance;
     const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#deps.caller);
-    const { quorum, voters } = spec;
+    const { quorum } = spec;
+    const voters = spec.voters ?? (await ports.votes.find(id))?.voters ?? (await this.#liveVoters(spec.session));
     const terms = quorum === 'threshold' ? { thousandths: toThousandths(spec.threshold ?? DEFAULT_THRESHOLD) } : {};
     const outcome = await ports.votes.open({
       id,
@@ -106,6 +113,21 @@ export class Votes {
     const closes_at = isoTime((await this.#found(id)).closesAt);
     emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at, ...(task !== undefined && { task }) });
     return id;
+  }
+
+  /** Replicas cast one ballot, in the name of their agent. */
+  async #liveVoters(session: string | undefined): Promise<readonly string[]> {
+    const agents = await this.#instance.ports.agents.all();
+    const namesOf = (records: readonly AgentRecord[]) =>
+      new Set(records.map((one) => (isReplica(one) ? agentOf(one.instance) : one.agent_id)));
+    const [known, live] = [namesOf(agents), namesOf(agents.filter(({ status }) => status !== 'offline'))];
+    const asked = session === undefined ? [...live].sort() : await this.#deps.participantsOf(session);
+    const voters = asked.filter((name) => live.has(name) || !known.has(name));
+    if (voters.length > 0 && voters.length <= MAX_PARTICIPANTS) return voters;
+    throw InvalidInput(
+      'The vote',
+      `${voters.length} can answer, and it needs 1 to ${MAX_PARTICIPANTS}; name them in 'voters'`,
+    );
   }
 
   /**

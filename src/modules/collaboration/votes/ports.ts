@@ -6,6 +6,7 @@ import type { Emitter } from '../../../core/emitter.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { Listeners } from '../../../core/queue/events/listeners.js';
 import type { PendingWork } from '../../../core/queue/pending-work/indexes.js';
+import type { AgentStore } from '../../../core/queue/registry/store.js';
 import type { TaskCommands } from '../../../core/queue/tasks/commands.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { VoteStore } from './store.js';
@@ -20,6 +21,7 @@ export interface VoteStores {
 
 export interface VoteHost {
   readonly ports: VoteStores & {
+    readonly agents: Pick<AgentStore, 'all'>;
     readonly clock: Clock;
     readonly names: Names;
     readonly middleware?: readonly Middleware[] | undefined;

@@ -146,7 +146,7 @@ describe.each(PLACES)('%s', (place) => {
         if (source !== undefined) await context.markUntrusted(source);
         return carrier.write(fleet.client, context.id, context);
       });
-      const expected = source && { source, via: [writer.id] };
+      const expected = source && { source, read_by: 'run', via: [writer.id] };
       expect(writer.error).toBeUndefined();
       const ref = String(writer.output);
       for (const read of carrier.read) {
@@ -226,7 +226,7 @@ describe.each(PLACES)('%s', (place) => {
     const { id } = await inHandler((context) => context.markUntrusted('web'));
     const open = (task: string) =>
       http.ask('POST /api/v1/collaboration/threads', { body: { subject: 'text' }, headers: { 'muster-task': task } });
-    expect((await open(id)).body.untrusted).toEqual({ source: 'web', via: [id] });
+    expect((await open(id)).body.untrusted).toEqual({ source: 'web', read_by: expect.any(String), via: [id] });
     expect((await open('unknown')).body.code).toBe('INVALID_INPUT');
   });
 

@@ -52,7 +52,7 @@ describe('a client other than context.client', () => {
     });
     for (const id of (await client.result(top)) as string[]) {
       const { untrusted, parent } = (await client.task(id))!;
-      expect([untrusted, parent]).toEqual([{ source: 'web', via: [top.id] }, undefined]);
+      expect([untrusted, parent]).toEqual([{ source: 'web', read_by: expect.any(String), via: [top.id] }, undefined]);
     }
   });
 

@@ -225,6 +225,7 @@ describe('the mark', () => {
     await client.result(tasks[0]!);
     expect(await markOf(await client.submit('deploy', {}, { after: [tasks[0]!] }))).toEqual({
       source: 'web',
+      read_by: 'browse',
       via: tasks,
     });
   });
@@ -241,7 +242,10 @@ describe('the mark', () => {
     await start('ann', crash, parent);
     const { untrusted } = await client.outcome(await client.submit('parent'));
     const id = untrusted!.via![0]!;
-    expect(JSON.parse((await client.instance.ports.tasks.body(id))!).untrusted).toEqual({ source: 'web' });
+    expect(JSON.parse((await client.instance.ports.tasks.body(id))!).untrusted).toEqual({
+      source: 'web',
+      read_by: 'crash',
+    });
     await client.instance.taskCommands.redrive({
       id,
       body: JSON.stringify({ id, capability: 'crash', parameters: {} }),
@@ -265,7 +269,7 @@ describe('the mark', () => {
     const letters = await DeadLetters.of(client.instance);
     expect(await letters.import(Readable.from(lines))).toMatchObject({ imported: 1 });
     await letters.replay({ filter: {} });
-    expect([await markOf(await held()), ran]).toEqual([{ source: 'web' }, []]);
+    expect([await markOf(await held()), ran]).toEqual([{ source: 'web', read_by: 'triage' }, []]);
   });
 
   it('is copied into the history, which may outlast the task store', async () => {
@@ -276,7 +280,10 @@ describe('the mark', () => {
     const task = await client.submit('read');
     await client.result(task);
     const log = await client.instance.ports.workflows.log(task.id, 0, 10);
-    expect(log.map(({ text }) => JSON.parse(text).untrusted)).toContainEqual({ source: 'web' });
+    expect(log.map(({ text }) => JSON.parse(text).untrusted)).toContainEqual({
+      source: 'web',
+      read_by: expect.any(String),
+    });
   });
 
   it.each(['stream', 'logs', 'artifacts'] as const)(
@@ -385,6 +392,9 @@ describe('an HTTP agent', () => {
       ).body;
     await turn(1, []);
     const response = await turn(2, [{ kind: 'task', name: '#task:read', task: { capability: 'browse' } }]);
-    expect(response).toEqual({ ended: 'suspended', untrusted: { source: 'web', via: [expect.any(String)] } });
+    expect(response).toEqual({
+      ended: 'suspended',
+      untrusted: { source: 'web', read_by: 'browse', via: [expect.any(String)] },
+    });
   });
 });

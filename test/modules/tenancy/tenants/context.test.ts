@@ -11,13 +11,13 @@ import { agent, type Client, type Context, capability, workflow } from '../../..
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { caseCount } from '../../../support/seeds.js';
 
-const HOPS: Record<string, (client: Client, rest: string[]) => Promise<unknown>> = {
-  task: (client, rest) => client.submit('hop', rest),
-  run: (client, parameters) => client.run({ tasks: [{ capability: 'hop', parameters }] }),
+const HOPS: Record<string, (client: Client, rest: string[], tenant?: string) => Promise<unknown>> = {
+  task: (client, rest, tenant) => client.submit('hop', rest, { tenant }),
+  run: (client, parameters, tenant) => client.run({ tasks: [{ capability: 'hop', parameters, tenant }] }),
   request: (client, rest) => client.request('hop', 'hop', rest),
   broadcast: (client, rest) => client.broadcast('hop', rest),
-  subscriber: (client, rest) => client.publish('heard', rest),
-  trigger: (client, rest) => client.publish('triggering', rest),
+  subscriber: (client, rest, tenant) => client.publish('heard', rest, { tenant }),
+  trigger: (client, rest, tenant) => client.publish('triggering', rest, { tenant }),
   thread: async ({ threads }, rest) =>
     (await threads.open('Hop', { with: ['listener'] })).send(JSON.stringify(rest), { to: 'listener' }),
 };
@@ -33,11 +33,11 @@ beforeAll(async () => {
   const hop = capability('hop', { input: z.array(z.string()) }).handle(async ([next, ...rest], context) => {
     if (next === undefined) return arrive(context.tenant);
     const [name, whose] = next.split(' ');
-    await HOPS[name!]!(whose === 'own' ? context.client : client, rest);
+    await (whose === 'own' ? HOPS[name!]!(context.client, rest) : HOPS[name!]!(client, rest, context.tenant));
   });
   const offers = [
     hop,
-    capability('tell').handle((topic, { tenant }) => client.publish(String(topic), tenant)),
+    capability('tell').handle((topic, { tenant }) => client.publish(String(topic), tenant, { tenant })),
     workflow('await', (_, flow) => flow.event('paid')),
   ];
   const worker = await world.until(agent('worker', offers, { concurrency: 8 }).start(client));
@@ -53,8 +53,11 @@ afterAll(async () => {
   await world.close();
 });
 
-it('reaches the end of any chain, through any client', async () => {
-  const hops = Object.keys(HOPS).flatMap((name) => [`${name} own`, `${name} outer`]);
+it('reaches the end of any chain, through its own client or with a named tenant', async () => {
+  const hops = Object.keys(HOPS).flatMap((name) => [
+    `${name} own`,
+    ...(/request|broadcast/.test(name) ? [] : [`${name} outer`]),
+  ]);
   // A trigger ignores the events that it has caused.
   const chains = fc.uniqueArray(fc.constantFrom(...hops), { selector: (hop) => hop.split(' ')[0], maxLength: 5 });
   const property = fc.asyncProperty(chains, fc.constantFrom('acme', 'bits', undefined), async (chain, tenant) => {
@@ -206,7 +209,10 @@ describe('a client that handlers share', () => {
       await expect(world.until(contexts.get('capped')!.enter(() => HOPS[hop]!(client, [])))).rejects.toThrow(
         'would escape the budget',
       );
-    for (const within of ['acme', 'bits']) expect(await tenantOf(within, () => client.submit('idle'))).toBe(within);
+    for (const hop of ['task', 'run', 'request', 'broadcast', 'subscriber'])
+      await expect(world.until(contexts.get('acme')!.enter(() => HOPS[hop]!(client, [])))).rejects.toThrow(
+        'Use context.client',
+      );
     for (const within of ['acme', 'bits', 'capped']) {
       for (const [name, { own }] of contexts)
         expect(await tenantOf(within, () => own.submit('idle'))).toBe({ acme: 'acme', bits: 'bits' }[name]);

@@ -1,5 +1,6 @@
 // The capabilities whose tasks managers run, so that no agent offers them.
 import {
+  APPROVAL_CAPABILITY,
   CALLBACK_CAPABILITY,
   DELIVERY_CAPABILITY,
   NOTIFY_CAPABILITY,
@@ -7,6 +8,7 @@ import {
 } from '../../../ports/reserved-names.js';
 
 const OF_MANAGERS: readonly (string | undefined)[] = [
+  APPROVAL_CAPABILITY,
   CALLBACK_CAPABILITY,
   DELIVERY_CAPABILITY,
   NOTIFY_CAPABILITY,

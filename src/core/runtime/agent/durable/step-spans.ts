@@ -1,8 +1,9 @@
 // The spans of steps, named `<kind> <name>`. All are children of the task's submission, so that the steps of all
 // attempts form one list. A span is created only where a step runs or its end is recorded, so a replay creates none.
+
 import type { Attributes } from '@opentelemetry/api';
 import { redactText } from '../../../../base/telemetry/redact.js';
-import { addPastSpan, isTracing, withSpan } from '../../../../base/telemetry/tracing.js';
+import { addPastSpan, currentExtras, isTracing, withSpan } from '../../../../base/telemetry/tracing.js';
 import type { StepKind } from '../../workflows/contract.js';
 import { isInternal, type StepEntry } from '../../workflows/history.js';
 import type { Host } from './host.js';
@@ -41,7 +42,7 @@ export function traceWaits(host: Host, entries: readonly StepEntry[]): void {
       'muster.approval.by': decision?.by,
     };
     const title = label === undefined ? kind : `${kind} ${redactText(label)}`;
-    const how = { from: at - ms, to: at, error, extras: host.message.trace_extras };
+    const how = { from: at - ms, to: at, error, extras: currentExtras(host.message.trace_extras) };
     addPastSpan(title, host.submitTraceparent, attributes, how);
   }
 }

@@ -26,6 +26,7 @@ export function registerAccess(program: Command): void {
         "the key reaches the tasks of this capability, or '*' for all; may be repeated",
         collect,
       )
+      .option('--may-leave', 'with --tenant: the key may export and erase its tenant')
       .option('--expires <duration>', "validity period, or 'never' (default: 90d)"),
     async () => (await module()).keysCreate,
   );

@@ -30,7 +30,11 @@ export async function keysCreate(output: Output, _: readonly unknown[], options:
       label: text(options, 'label') ?? '',
       agent: text(options, 'agent'),
       capabilities: options.capability as string[] | undefined,
-      scope: { tenants: options.tenant as string[] | undefined, capabilities: options.only as string[] | undefined },
+      scope: {
+        tenants: options.tenant as string[] | undefined,
+        capabilities: options.only as string[] | undefined,
+        may_leave: options.mayLeave as true | undefined,
+      },
       expiresInMs: expires === 'never' ? undefined : readDuration(expires, '--expires'),
     });
     printKey(output, created);
@@ -82,6 +86,7 @@ function row({ id, role, agent, capabilities = [], scope, state, expires_at, cre
     scope?.tenants && `tenant ${some(scope.tenants)}`,
     scope?.capabilities && `only ${some(scope.capabilities)}`,
     scope?.any_capability && 'any capability',
+    scope?.may_leave && 'may leave',
   ];
   const within = limits.filter((limit) => limit !== undefined).join(', ');
   const shown = state === 'valid' ? paint.green(state) : paint.dim(state);

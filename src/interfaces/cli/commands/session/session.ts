@@ -109,7 +109,7 @@ function findingLines(findings: readonly Finding[]): readonly string[] {
       id,
       status === undefined || status === 'proposed' ? category : `${category}, ${status}`,
       by,
-      String(confidence),
+      String(confidence ?? '-'),
       String(evidence.length),
       tests === undefined ? content : `${holds ? 'confirms' : 'refutes'} ${tests}: ${content}`,
     ]),

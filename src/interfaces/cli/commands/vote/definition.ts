@@ -11,7 +11,12 @@ export function registerVotes(program: Command): void {
       .command('open')
       .argument('<question>', 'the question to decide')
       .description('open a vote; prints its id, or with --wait its result')
-      .requiredOption('-v, --voter <name>', 'an agent, or a user as named in the journal; may be repeated', collect)
+      .option(
+        '-v, --voter <name>',
+        'an agent, or a user as named in the journal; may be repeated (default: all live agents)',
+        collect,
+      )
+      .option('--session <id>', 'without --voter: the session whose participants vote')
       .option('-q, --quorum <rule>', 'the rule for approval: majority (default), unanimous or threshold')
       .option('--threshold <part>', 'with --quorum threshold: the required fraction of yes votes (default: 0.7)')
       .option('--timeout <duration>', 'how long the vote stays open (default: 5m)')

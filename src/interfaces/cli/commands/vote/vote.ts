@@ -22,6 +22,7 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
     {
       question: words[0],
       voters: options.voter,
+      session: text(options, 'session'),
       quorum: text(options, 'quorum'),
       threshold: threshold === undefined ? undefined : asNumber(threshold),
       timeout_ms: timeout === undefined ? undefined : readDuration(timeout, '--timeout'),
