@@ -148,7 +148,7 @@ describe('through the API', () => {
 
   it('gives each sample agent its name as a pool', async () => {
     const running = await referenceAgents.get('documentation')!.as('pod-1').start({ memory: true, signals: false });
-    expect(await running.client.agents()).toMatchObject([{ agent_id: 'pod-1', pools: ['documentation'] }]);
+    expect(await running.client.agents()).toMatchObject([{ agent: { agent_id: 'pod-1', pools: ['documentation'] } }]);
     await running.stop();
   });
 
@@ -217,9 +217,9 @@ describe('through the API', () => {
   it('gives a handoff the id of its thread in the strict form', async () => {
     const { authorization } = await withKey('--role viewer');
     const url = `${http.api.url}/api/v1/events?pattern=agent.handoff.requested`;
-    const stream = await fetch(url, { headers: { authorization, ...STRICT } });
-    const hands = capability('hands').handle((_, context) => context.handOff('look', { reason: 'Yours' }));
-    const giver = await w.join('giver', [hands]);
+    const stream = await fetch(url, { headers: { authorization, ...STRICT }, signal: AbortSignal.timeout(30_000) });
+    const hands = capability('hands').handle((_, context) => context.handOff('look', { reason: 'Yours', ask: true }));
+    const [giver, taker] = [await w.join('giver', [hands]), await w.join('taker', [look])];
     await client.submit('hands');
     let text = '';
     for await (const part of stream.body!.pipeThrough(new TextDecoderStream())) {
@@ -228,7 +228,7 @@ describe('through the API', () => {
     }
     const { entity_id, payload, handoff } = JSON.parse(/^data: (.*)$/m.exec(text)![1]!);
     expect([entity_id, entity_id === handoff]).toEqual([payload.thread_id, false]);
-    await giver.stop();
+    await Promise.all([giver.stop(), taker.stop()]);
   });
 
   it("serves all MCP tools with an agent's login, and no other setting", async () => {

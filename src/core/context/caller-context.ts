@@ -5,8 +5,7 @@ import { NotSupported } from '../../base/errors/errors.js';
 import type { Carried, Origin } from '../queue/tasks/origin.js';
 import type { TaskLookup } from '../queue/tasks/store.js';
 import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
-import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
-import { strictest } from '../queue/tasks/untrusted/contract.js';
+import { strictest, type Untrusted } from '../queue/tasks/untrusted/contract.js';
 import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';
 import { currentWork, type RunningWork, refusal, runAs } from './running-work.js';
 

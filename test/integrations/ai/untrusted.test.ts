@@ -20,7 +20,7 @@ describe.each([
       results.length < 2 ? [[results.length === 0 ? read : act, {}]] : results.join(' | '),
     );
     const fetchPage = (context: Context) => context.markUntrusted('web').then(() => 'page');
-    const browse = capability('browse').handle((_, context) => fetchPage(context));
+    const browse = capability('browse', { untrusted: 'allow' }).handle((_, context) => fetchPage(context));
     const deploy = capability('deploy', { untrusted: 'ask' }).handle(() => acted.push('deploy') && 'done');
     const code = async (ai: Durable, context: Context) => {
       const own = {

@@ -55,6 +55,15 @@ it.each([false, true])('ends the task, and nothing runs until it is approved (su
   expect([await stage.client.result(submitted), payments]).toEqual([{ log: ['false'] }, 1]);
 });
 
+it('takes the answer false for a refusal, unless the question has a schema', async () => {
+  const refund = () => void ((!needsApproval || interrupt('Pay?')) && pay());
+  const submitted = await refusedAfterChange(parallel({ refund }), async (task) => {
+    await stage.untilSuspended(task as never);
+    await stage.client.approve(task.id, { data: false });
+  });
+  expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
+});
+
 it.each<[string, z.ZodType]>([
   ['a boolean', z.boolean()],
   ['a number or false', z.number().or(z.literal(false))],

@@ -16,8 +16,7 @@ import { type Cancel, type Clock, isoTime, type Names, type Random } from '../..
 import type { NamesOf } from '../../../base/validation/options.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
 import type { Emitter } from '../../emitter.js';
-import type { Untrusted } from '../tasks/untrusted/contract.js';
-import { strictest } from '../tasks/untrusted/contract.js';
+import { strictest, type Untrusted } from '../tasks/untrusted/contract.js';
 import { Balance, countsForLatency } from './balance.js';
 import type { RequestBreakers } from './breakers.js';
 import type { Sponsor } from './chain.js';

@@ -5,8 +5,7 @@ import type { PriorityInput } from '../../../base/priority.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
-import type { Untrusted } from './untrusted/contract.js';
-import { strictest } from './untrusted/contract.js';
+import { strictest, type Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {

@@ -18,8 +18,7 @@ import { type Amounts, budgetFields, type OnBudgetSpent } from '../../queue/budg
 import type { SubmitOptions, TaskHandle } from '../../queue/tasks/client.js';
 import type { TaskCursor } from '../../queue/tasks/store-types.js';
 import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/tasks/tenant-names.js';
-import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
-import { strictest } from '../../queue/tasks/untrusted/contract.js';
+import { strictest, type Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../queue/tasks/untrusted/marked.js';
 import { requireTrusted } from '../../queue/tasks/untrusted/operator-actions.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';

@@ -66,10 +66,10 @@ it.each([
     return isDirty;
   }
   const offers = [
-    capability('open', { retry, breaker: false }).handle(handle as never),
+    capability('open', { retry, breaker: false, untrusted: 'allow' }).handle(handle as never),
     capability('guarded', { retry, breaker: false, untrusted: 'ask' }).handle(handle as never),
   ];
-  const fetch = capability('fetch').handle(async (isFromWeb, context) => {
+  const fetch = capability('fetch', { untrusted: 'allow' }).handle(async (isFromWeb, context) => {
     if (isFromWeb) await context.markUntrusted('web');
     return isFromWeb;
   });

@@ -394,7 +394,7 @@ describe('an HTTP agent', () => {
     const response = await turn(2, [{ kind: 'task', name: '#task:read', task: { capability: 'browse' } }]);
     expect(response).toEqual({
       ended: 'suspended',
-      untrusted: { source: 'web', read_by: 'browse', via: [expect.any(String)] },
+      untrusted: { source: 'web', read_by: 'deploy', via: [expect.any(String)] },
     });
   });
 });

@@ -44,6 +44,10 @@ export const untrustedFrom = (source: string): Untrusted => ({
 /** The mark once the handler of `capability`, or its model, has read the text. */
 export const readBy = (capability: string, mark: Untrusted): Untrusted => ({ ...mark, read_by: capability });
 
+/** The mark of a running handler of `capability` that reads data with this mark. It has asked for the data itself. */
+export const acquiredBy = (capability: string, mark: Untrusted): Untrusted =>
+  mark.read_by === undefined ? mark : readBy(capability, mark);
+
 /** The mark to keep of several: the first that has been read, or else the first. keep-mark.lua has the same rule. */
 export const strictest = (marks: readonly (Untrusted | undefined)[]): Untrusted | undefined =>
   marks.find((mark) => mark?.read_by !== undefined) ?? marks.find(Boolean);

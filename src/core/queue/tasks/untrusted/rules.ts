@@ -1,6 +1,6 @@
 // The stored form of the mark, its wording, and the guard of a capability. Pure functions.
 import { isRunByManagers } from '../rules/of-managers.js';
-import { readBy, type Untrusted, type UntrustedGuard } from './contract.js';
+import type { Untrusted, UntrustedGuard } from './contract.js';
 
 /** The prefix of the key of the approval that lets a capability run an untrusted task. approve.lua uses it too. */
 export const UNTRUSTED_APPROVAL = '#untrusted:';
@@ -36,7 +36,3 @@ export function guardOf(agents: readonly Offering[], capability: string, mark?: 
   if (mark?.read_by === undefined || mark.read_by === capability || isRunByManagers(capability)) return undefined;
   return offers.some((offer) => offer.accepts_untrusted === true || offer.expose !== undefined) ? undefined : 'ask';
 }
-
-/** The mark of a running handler of `capability` that reads data with this mark. It has asked for the data itself. */
-export const acquiredBy = (capability: string, mark: Untrusted): Untrusted =>
-  mark.read_by === undefined ? mark : readBy(capability, mark);

@@ -32,8 +32,13 @@ import { beganAtLevel02, levelOfTask } from '../../../queue/tasks/rules/level.js
 import { WORKFLOW_TAG } from '../../../queue/tasks/rules/of-workflow.js';
 import { toolErrorLine } from '../../../queue/tasks/rules/tool-errors.js';
 import type { Grant } from '../../../queue/tasks/store-types.js';
-import { isStricter, readBy, type Untrusted, untrustedFrom } from '../../../queue/tasks/untrusted/contract.js';
-import { acquiredBy } from '../../../queue/tasks/untrusted/rules.js';
+import {
+  acquiredBy,
+  isStricter,
+  readBy,
+  type Untrusted,
+  untrustedFrom,
+} from '../../../queue/tasks/untrusted/contract.js';
 import type { Values } from '../../../queue/values/values.js';
 import type { Offer } from '../capability.js';
 import type { EarlyEnd, Host, Stop, Suspension, WorkGuard } from '../durable/host.js';

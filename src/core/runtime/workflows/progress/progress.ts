@@ -1,8 +1,7 @@
 // The state that results from reading the entries of a history in order. The other files here are its parts.
 
 import { extended } from '../../../../base/extended.js';
-import type { Untrusted } from '../../../queue/tasks/untrusted/contract.js';
-import { strictest } from '../../../queue/tasks/untrusted/contract.js';
+import { strictest, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
 import type { StepKind, StepRole } from '../contract.js';
 import { hasResult } from '../followers.js';
 import {
