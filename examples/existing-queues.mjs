@@ -26,16 +26,13 @@ await client.triggers.set({
   task: { capability: 'fulfil', parameters: '${event.message}', order_key: 'customer:${event.message.customerId}' },
 });
 
-// CloudEvents: the attributes are headers in binary mode, and fields of the body in structured mode.
+// CloudEvents: delivery.cloudevent has the attributes and the data, in binary and in structured mode.
 await client.triggers.set({
   name: 'cloudevents',
-  when: {
-    queue: 'tickets',
-    id: '${delivery.headers.cloudEvents_source ?? event.source} ${delivery.headers.cloudEvents_id ?? event.id}',
-  },
+  when: { queue: 'tickets', id: '${delivery.cloudevent.source} ${delivery.cloudevent.id}' },
   task: {
     capability: 'triage',
-    parameters: { type: '${delivery.headers.cloudEvents_type ?? event.type}', data: '${event.data ?? event}' },
+    parameters: { type: '${delivery.cloudevent.type}', data: '${delivery.cloudevent.data}' },
   },
 });
 

@@ -25,6 +25,7 @@ export type {
   BeginTransaction,
   Database,
   OutboxOptions,
+  ReplyOptions,
   Transaction,
   TransactionOf,
 } from './base/postgres/application.js';

@@ -1,7 +1,12 @@
 // Asks Redis what a login may access. Its name would not tell, and administrators may write their own rules.
 import type { Redis } from 'ioredis';
 import { type Command, mayRun } from '../base/redis/commands.js';
-import { approvalsGrant, type Permissions, type Protected } from '../core/queue/permissions/permissions.js';
+import {
+  approvalsGrant,
+  destinationGrant,
+  type Permissions,
+  type Protected,
+} from '../core/queue/permissions/permissions.js';
 import type { Keys } from './catalog.js';
 
 export function redisPermissions(redis: Redis, keys: Keys): Permissions {
@@ -21,6 +26,11 @@ export function redisPermissions(redis: Redis, keys: Keys): Permissions {
       const command: Command =
         typeof resource === 'string' ? commands[resource] : ['HGETALL', keys.schedule(resource.schedule)];
       return (await mayRun(redis, keys.prefix, [command]))[0]!;
+    },
+    async grantsDestination(name) {
+      const reads = [name, ''].map((one): Command => ['GET', destinationGrant(keys.prefix, one)]);
+      const [isAllowed, isUnrestricted] = await mayRun(redis, keys.prefix, reads);
+      return isAllowed! && !isUnrestricted;
     },
   };
 }

@@ -118,3 +118,9 @@ export const foreignQueueName = z
   .string()
   .regex(/^(?!amq\.)[^\x00-\x1f\x7f]+$/, "must be a queue's name, without control characters or the prefix 'amq.'")
   .refine((text) => new TextEncoder().encode(text).length <= 255, 'must have at most 255 bytes');
+
+/** A string of AMQP's properties, such as `correlation_id`. */
+export const shortString = z
+  .string()
+  .regex(/^[^\x00-\x1f\x7f\ufffd]+$/, 'must be UTF-8 without control characters, and not empty')
+  .refine((text) => new TextEncoder().encode(text).length <= 255, 'must have at most 255 bytes');

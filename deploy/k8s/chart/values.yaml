@@ -64,7 +64,8 @@ pools:
 publishers: []
 
 # Managers also read the Secret muster-notifications, and API servers muster-webhooks, if these exist.
-# `manager.queues` lists the queues of other applications that triggers may read.
+# `manager.queues` lists the queues of other applications that triggers may read, and `manager.destinations` where
+# triggers and outbox rows may send outcomes.
 manager:
   replicas: 1
   # Shared with the API servers.

@@ -9,7 +9,13 @@ import { checkJson } from '../../base/json/encode.js';
 import { limitKey, splitTaskId } from '../../base/names.js';
 import { listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
-import type { BeginTransaction, Database, OutboxOptions, TransactionOf } from '../../base/postgres/application.js';
+import type {
+  BeginTransaction,
+  Database,
+  OutboxOptions,
+  ReplyOptions,
+  TransactionOf,
+} from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { readList } from '../../base/read-list.js';
 import { currentExtras, currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
@@ -104,7 +110,12 @@ const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
 const webStreams = () =>
   require('../../integrations/ai/web/serve.js') as typeof import('../../integrations/ai/web/serve.js');
 
-const withoutTransaction = ({ transaction: _, ...options }: SubmitOptions & OutboxOptions): SubmitOptions => options;
+const withoutTransaction = ({
+  transaction: _,
+  replyTo: __,
+  correlationId: ___,
+  ...options
+}: SubmitOptions & OutboxOptions & ReplyOptions): SubmitOptions => options;
 
 const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
@@ -470,13 +481,17 @@ export class Client {
   async submit<In, Out, H, R, Chunk = unknown>(
     capability: CapabilityContract<In, Out, H, R, Chunk>,
     input: In,
-    options?: SubmitOptions & OutboxOptions,
+    options?: SubmitOptions & OutboxOptions & ReplyOptions,
   ): Promise<TaskHandle<Out, Chunk>>;
-  async submit(capability: string, input?: unknown, options?: SubmitOptions & OutboxOptions): Promise<TaskHandle>;
+  async submit(
+    capability: string,
+    input?: unknown,
+    options?: SubmitOptions & OutboxOptions & ReplyOptions,
+  ): Promise<TaskHandle>;
   async submit(
     capability: string | { name: string },
     input?: unknown,
-    options: SubmitOptions & OutboxOptions = {},
+    options: SubmitOptions & OutboxOptions & ReplyOptions = {},
   ): Promise<TaskHandle> {
     this.#checkOpen();
     const named = typeof capability === 'string' ? { name: capability } : capability;

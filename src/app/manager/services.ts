@@ -37,6 +37,7 @@ import { notificationSender } from '../../modules/automation/notifications/sende
 import { notificationWatcher } from '../../modules/automation/notifications/watcher.js';
 import { releaseKeeper } from '../../modules/automation/releases/keeper.js';
 import { triggerListener } from '../../modules/automation/triggers/listener.js';
+import { renderReply } from '../../modules/automation/triggers/reply.js';
 import { deliveryWorker } from '../../modules/automation/triggers/stored-delivery.js';
 import { triggerWatcher } from '../../modules/automation/triggers/watcher.js';
 import { threadArchiver } from '../../modules/collaboration/threads/archiver.js';
@@ -106,7 +107,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     routingTuner(instance),
     releaseKeeper(instance),
     letterPublisher(instance),
-    replySender(instance),
+    replySender(instance, renderReply),
     replayRunner(instance),
     indexSyncOf(instance).service(),
     successRecorder(instance),

@@ -163,6 +163,8 @@ export const REFUSED_HEADER = 'x-muster-refused';
 export const REPLY_HEADER = 'x-muster-reply';
 /** On a copy of such a message: the logins that published it before, one per line. */
 export const SENDERS_HEADER = 'x-muster-senders';
+/** On Muster's own message of a task whose outcome goes to a granted destination: the request, as JSON. */
+export const REQUEST_HEADER = 'x-muster-request';
 
 /** The queue in which a RabbitMQ user receives the outcomes of its tasks. It may add a colon and any suffix. */
 export const replyQueue = (prefix: string, login: string): string => `${prefix}.replies.${login}`;

@@ -34,6 +34,14 @@ export interface OutboxOptions {
   readonly transaction?: Transaction | undefined;
 }
 
+/** The options of a submission that only the outbox has. */
+export interface ReplyOptions {
+  /** With `transaction`: the granted queue, or 'exchange:NAME/KEY', that receives the task's outcome. */
+  readonly replyTo?: string;
+  /** With `replyTo`: the `correlation_id` of that message. Default: the task's id. */
+  readonly correlationId?: string;
+}
+
 /** Calls `work` in a new transaction. Commits if it resolves, and rolls back if it rejects. */
 export type BeginTransaction<Tx> = (work: (transaction: Tx) => Promise<unknown>) => PromiseLike<unknown>;
 

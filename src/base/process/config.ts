@@ -592,6 +592,10 @@ export const settings = z.object({
   MUSTER_CALLBACK_HOSTS: hosts(
     'Comma-separated allowlist of hosts and networks (10.1.0.0/16) for callbacks, notifications, remote agents, requests pushed to agents, and trigger requests. Default: all except link-local and metadata addresses. If the API listens beyond loopback, private addresses and this machine are excluded too.',
   ),
+  MUSTER_DESTINATIONS: z.string().max(4000).optional().meta({
+    description:
+      "For managers and API servers without a roster: the comma-separated destinations to which triggers and outbox rows may send outcomes, such as `amq.gen-*,billing.results`. Default: only the roster's `destinations`.",
+  }),
   MUSTER_CALLBACK_SECRET: z.string().min(16).max(500).optional().meta({
     description: 'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
   }),

@@ -95,14 +95,18 @@ class AsyncClient(Messaging, Operating):
         *,
         idempotency_key: str | None = None,
         transaction: Transaction | None = None,
+        reply_to: str | None = None,
+        correlation_id: str | None = None,
         **options: Unpack[TaskOptions],
     ) -> str:
         """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task.
 
         `transaction` is a connection or cursor of psycopg, or a DatabaseAdapter. The call then only writes a row to the
-        outbox, and takes effect if and when the transaction commits. See docs/guides/database.md.
+        outbox, and takes effect if and when the transaction commits. The task's outcome is then sent to the granted
+        destination `reply_to`, with the task's id or `correlation_id`. See docs/guides/database.md.
         """
-        body = task_body(capability, input, options)
+        reply = _outbox.reply_fields(transaction, reply_to, correlation_id)
+        body = {**task_body(capability, input, options), **reply}
         if transaction is None:
             return str((await self._create("/api/v1/tasks", body, idempotency_key))["id"])
         row = _outbox.task_row(self._transport, self._parent, body, idempotency_key)
@@ -330,13 +334,17 @@ class Client(Blocking[AsyncClient]):
         *,
         idempotency_key: str | None = None,
         transaction: Transaction | None = None,
+        reply_to: str | None = None,
+        correlation_id: str | None = None,
         **options: Unpack[TaskOptions],
     ) -> str:
         """See AsyncClient.submit()."""
         inner = self._inner
+        reply = _outbox.reply_fields(transaction, reply_to, correlation_id)
         if transaction is None:
             return self._wait(inner.submit(capability, input, idempotency_key=idempotency_key, **options))
-        row = _outbox.task_row(inner._transport, inner._parent, task_body(capability, input, options), idempotency_key)
+        body = {**task_body(capability, input, options), **reply}
+        row = _outbox.task_row(inner._transport, inner._parent, body, idempotency_key)
         _outbox.insert_blocking(transaction, row)
         return row.id
 

@@ -57,6 +57,13 @@ def task_row(transport: MarkedTransport, parent: str | None, body: Mapping[str, 
     return Row(id, origin, capability, None, parameters, order_key, options)
 
 
+def reply_fields(transaction: Transaction | None, reply_to: str | None, correlation_id: str | None) -> dict[str, Any]:
+    fields = present(reply_to=reply_to, correlation_id=correlation_id)
+    if fields and transaction is None:
+        raise TypeError("Only a row of the outbox has a reply. Next: pass `transaction`, or wait with result().")
+    return fields
+
+
 def _check_options(options: Mapping[str, Any]) -> None:
     """Finds common mistakes while the caller can still react. The relay checks everything else."""
     if not all(isinstance(value, str) for value in options.get("labels", {}).values()):

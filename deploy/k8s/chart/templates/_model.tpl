@@ -143,7 +143,7 @@ per release, the current one first.
 {{- include "muster.model.password" (dict "root" . "into" $manager "given" .Values.manager.login "key" "MUSTER_MANAGER_PASSWORD") }}
 {{- $logins := list $manager }}
 {{- $agents := list }}
-{{- $users := list (merge (dict "name" "manager" "role" "manager") (pick .Values.manager "queues")) }}
+{{- $users := list (merge (dict "name" "manager" "role" "manager") (pick .Values.manager "queues" "destinations")) }}
 {{- $workloads := list }}
 {{- $scaled := list }}
 {{- $released := list }}

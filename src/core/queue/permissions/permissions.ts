@@ -19,12 +19,17 @@ const PROTECTED = {
 /** No such key is stored. A Redis user may decide approvals if it may read the key. */
 export const approvalsGrant = (prefix: string): string => `${prefix}:grant:approvals`;
 
+/** Likewise for the destinations of outcomes. These keys lie outside the prefix, all of which a manager may read. */
+export const destinationGrant = (prefix: string, name: string): string => `${prefix}#destination:${name}`;
+
 export type Protected = keyof typeof PROTECTED;
 export type Resource = Protected | { readonly schedule: string };
 
 export interface Permissions {
   /** Rejects with STORE_UNAVAILABLE. */
   allows(resource: Resource): Promise<boolean>;
+  /** `name`: see replies/destinations.ts. A login that may read every key has no grants. */
+  grantsDestination(name: string): Promise<boolean>;
 }
 
 export interface WithPermissions {

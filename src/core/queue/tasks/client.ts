@@ -230,6 +230,8 @@ export async function submitTask(
     /** Likewise. */
     readonly tenant?: Origin['tenant'];
     readonly payer?: Origin['payer'];
+    /** See Origin. */
+    readonly reply?: Origin['reply'];
   },
 ): Promise<TaskHandle> {
   const { id: instance, taskCommands, ports, config, offerWatch } = core;
@@ -256,6 +258,7 @@ export async function submitTask(
       traceExtras,
       ...carriedBy(origin, how),
       ...(how.isAccepted && { isAccepted: true }),
+      ...(how.reply && { reply: how.reply }),
     });
     if (run === undefined) {
       const submit = () => taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);

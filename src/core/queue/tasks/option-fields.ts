@@ -37,7 +37,11 @@ export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
 };
 
 /** Not in base/wire/task-alternatives.ts, all of which would then be bundled with `muster/client`. */
-const SDK_ALTERNATIVES = { id: "use 'idempotencyKey'", callbackUrl: "wait for the result with 'client.result()'" };
+const SDK_ALTERNATIVES = {
+  id: "use 'idempotencyKey'",
+  callbackUrl: "wait for the result with 'client.result()'",
+  replyTo: "also pass 'transaction', or wait with 'client.result()'",
+};
 
 /** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
 export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {

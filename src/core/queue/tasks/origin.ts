@@ -6,6 +6,7 @@ import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
 import { strictest, type Untrusted } from './untrusted/contract.js';
+import type { ReplyRequest } from './replies/request.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -53,6 +54,8 @@ export interface Origin {
   readonly forTask?: string | undefined;
   /** The submission belongs to work that was accepted earlier, so a full Redis or a cancelled tree does not refuse it. */
   readonly isAccepted?: boolean | undefined;
+  /** Where the outcome of a standalone task goes. Its descendants do not inherit this. */
+  readonly reply?: ReplyRequest | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
   readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;
 }

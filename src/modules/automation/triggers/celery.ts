@@ -31,9 +31,11 @@ export function timesOfCeleryTask(event: unknown, message: QueueMessage | undefi
   return { ...(start && { not_before: start }), ...(deadline && { deadline_at: deadline }) };
 }
 
+export const namesTask = (fields: unknown): boolean =>
+  ['task', 'id'].every((name) => typeof propertyOf(fields, name) === 'string');
+
 /** Version 2 of Celery's protocol has them in the headers and the third part of the body, and version 1 in the body. */
 function fieldsOf(event: unknown, { headers }: QueueMessage): Readonly<Record<string, unknown>> | undefined {
-  const namesTask = (fields: unknown) => ['task', 'id'].every((name) => typeof propertyOf(fields, name) === 'string');
   if (Array.isArray(event)) return namesTask(headers) ? { ...headers, ...Object(event[2]) } : undefined;
   const hasArguments = Array.isArray(propertyOf(event, 'args')) && propertyOf(event, 'kwargs') !== undefined;
   return hasArguments && namesTask(event) ? Object(event) : undefined;

@@ -4,7 +4,7 @@ import { expressionsIn, parseExpression } from '../patterns/template.js';
 import type { EventTrigger } from './contract.js';
 import { isReadable, readableIn, templatesOf, withNames } from './plan.js';
 
-const EVALUATED = /^(send\.|task\.(parameters|labels|order_key|tenant|locks|limits|unique\.key)(\.|$))/;
+const EVALUATED = /^(send\.|task\.(parameters|priority|labels|order_key|tenant|locks|limits|unique\.key)(\.|$))/;
 const OF_EVENT = /\$\{[\s!]*(event|delivery)\b/;
 /** Other template languages, which users of other tools write by habit. */
 const FOREIGN = /(?<!\$)\{\{\s*((?:event|delivery)\.[\w.-]+)\s*\}\}/;
@@ -32,7 +32,7 @@ export function misplacedTemplate(spec: unknown): string | undefined {
     if (!hasEvents) return `${path}: a trigger on failures has no event, so ${show(text)} would stay text`;
     if (isName) return `${path}: the field name ${show(text)} would stay text; only values may hold templates`;
     if (!EVALUATED.test(path) || (path.endsWith('.weight') && path.startsWith('task.limits.')))
-      return `${path} is not evaluated; templates work in parameters, labels, order_key, tenant, locks, limits, unique.key and send`;
+      return `${path} is not evaluated; templates work in parameters, priority, labels, order_key, tenant, locks, limits, unique.key, send and reply`;
     if (OF_EVENT.test(text.slice(text.lastIndexOf('}') + 1))) return `${path}: a template lacks its closing '}'`;
   }
   return undefined;
@@ -42,7 +42,17 @@ export function templateProblem(trigger: EventTrigger): string | undefined {
   const { when } = trigger;
   if ('queue' in when && when.id !== undefined && [...expressionsIn(when.id)].length === 0)
     return `when.id: ${show(when.id)} would make every message a duplicate; use a template, such as \${event.id}`;
-  const text = [...expressionsIn(templatesOf(trigger))].find((one) => !isReadable(parseExpression(one), when));
+  const isValid = (text: string, also?: string): boolean => {
+    const expression = parseExpression(text);
+    return isReadable(
+      expression && { ...expression, paths: expression.paths.filter(([first]) => first !== also) },
+      when,
+    );
+  };
+  const { reply } = trigger;
+  const text =
+    [...expressionsIn([templatesOf(trigger), reply?.to, reply?.correlation_id])].find((one) => !isValid(one)) ??
+    [...expressionsIn(reply?.body)].find((one) => !isValid(one, 'outcome'));
   if (text === undefined) return undefined;
   return `the template ${show(`\${${text}}`)} must read ${readableIn(when)}, as in \${event.action} or \${event.commits.0.id}`;
 }
@@ -50,7 +60,8 @@ export function templateProblem(trigger: EventTrigger): string | undefined {
 /** A task that the trigger could submit. If it is invalid, the text around a template is at fault. */
 export function sampleOf(task: EventTrigger['task']): EventTrigger['task'] {
   let count = 0;
-  return withNames(task, (template, field) => {
+  const priority = String(task.priority).includes('${') ? undefined : task.priority;
+  return withNames({ ...task, priority }, (template, field) => {
     const name = template.replace(/\$\{[^}]*\}/g, () => String(++count));
     // The event may supply the type of a lock too.
     return field === 'locks' && template.startsWith('${') && !name.includes(':') ? `${name}:id` : name;

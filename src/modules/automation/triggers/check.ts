@@ -45,15 +45,18 @@ export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): C
 
 function onFailures(given: Given, when: FailureTrigger['when'], config: Config, isLocal: boolean): FailureTrigger {
   const { name, most_per_hour = DEFAULT_PER_HOUR } = given;
-  const other = (['pattern', 'send', 'trusted', 'most_per_minute'] as const).find((one) => given[one] !== undefined);
+  const other = (['pattern', 'send', 'reply', 'trusted', 'most_per_minute'] as const).find(
+    (one) => given[one] !== undefined,
+  );
   if (other !== undefined) throw invalid(`${other}: only for triggers on a webhook or a topic, or on a queue`);
   const problem = 'url' in when ? urlProblem(when.url, callbackAddressRules(config, isLocal)) : undefined;
   if (problem !== undefined) throw invalid(`url: ${problem}`);
-  return { name, when, task: taskOf(given), most_per_hour };
+  // The caller validates it as a task without templates.
+  return { name, when, task: taskOf(given) as FailureTrigger['task'], most_per_hour };
 }
 
 function onEvents(given: Given, when: EventTrigger['when'], config: Config): EventTrigger {
-  const { name, pattern, send, trusted, most_per_minute = DEFAULT_PER_MINUTE } = given;
+  const { name, pattern, send, reply, trusted, most_per_minute = DEFAULT_PER_MINUTE } = given;
   if (given.most_per_hour !== undefined)
     throw invalid('most_per_hour: only for triggers on failures; use most_per_minute');
   if ('topic' in when && trusted !== undefined)
@@ -70,12 +73,14 @@ function onEvents(given: Given, when: EventTrigger['when'], config: Config): Eve
   const reserved = [TRIGGER_LABEL, CAUSES_LABEL].find((label) => task.labels?.[label] !== undefined);
   if (reserved !== undefined) throw invalid(`task.labels: the trigger sets the label '${reserved}' itself`);
   if (send !== undefined) checkSend(given, send);
+  if (reply !== undefined) checkReply(given, reply);
   const checked: EventTrigger = {
     name,
     when,
     task,
     ...(pattern !== undefined && { pattern: typeof pattern === 'string' ? patternOf(pattern) : checkPattern(pattern) }),
     ...(send !== undefined && { send }),
+    ...(reply !== undefined && { reply }),
     ...(trusted !== undefined && { trusted }),
     most_per_minute,
   };
@@ -89,6 +94,14 @@ function taskOf({ task, pattern }: Given): CheckedTrigger['task'] {
   if (capability === undefined) throw invalid('task.capability is missing');
   if (pattern !== undefined && capability !== RUN_PATTERN) throw invalid('give either task.capability or pattern');
   return { ...task, capability };
+}
+
+function checkReply({ when, send }: Given, { to, body, content_type }: NonNullable<Given['reply']>): void {
+  if (send !== undefined) throw invalid('send starts no task, so it cannot be combined with reply');
+  if (to === undefined && !('queue' in when))
+    throw invalid('reply.to is missing; only a message in a queue has reply_to');
+  if (content_type !== undefined && body === undefined)
+    throw invalid("reply.content_type needs reply.body, such as '${outcome.output}'");
 }
 
 function checkSend({ task, pattern }: Given, send: NonNullable<Given['send']>): void {

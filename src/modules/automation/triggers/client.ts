@@ -78,6 +78,8 @@ export class Triggers {
       const before = all.find((one) => one.spec.name === name);
       requireOwn('trigger', name, before && ownerOf(before.spec), ownerOf(checked));
       if ('queue' in checked.when) checkQueue(name, checked.when.queue, all, this.#caller);
+      if ('reply' in checked && this.#caller.tenant !== undefined)
+        throw InvalidInput('The trigger', "reply: a tenant's work may not use a destination, which others may share");
       if (before === undefined && all.length >= MAX_TRIGGERS)
         throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);
       const continued = before !== undefined && isWatched(before) && !isEventTrigger(checked) ? before : undefined;

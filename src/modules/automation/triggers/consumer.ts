@@ -81,6 +81,7 @@ export class Consumer {
   #subscription: Subscription | undefined;
   #prefetch = SMALL_PREFETCH;
   #hasReturned = false;
+  #isCounted: Promise<boolean> | undefined;
   #receivedAtMs = 0;
   #largestBytes = 0;
   #probe: Held | undefined;
@@ -111,21 +112,34 @@ export class Consumer {
     return reason === undefined ? undefined : { held: this.#held.size, reason };
   }
 
-  async subscribe(): Promise<void> {
-    if (!this.isIdle) return;
+  /**
+   * Resolves to false if RabbitMQ does not count the new consumer, which marks a stream. A stream would skip its backlog
+   * and whatever arrives between two subscriptions, so no message is handled before that check.
+   */
+  async subscribe(): Promise<boolean> {
+    if (!this.isIdle) return true;
+    const subscribing = this.#subscribe();
+    this.#isCounted = subscribing.catch(() => false);
+    return subscribing;
+  }
+
+  async #subscribe(): Promise<boolean> {
+    const { bus } = this.#instance.ports;
     const { queue, isForeign } = this.#source;
     const onEnd = (): void => inBackground(this.#instance.emitter, LOOP, this.unsubscribe());
     const options = { prefetch: this.#prefetch, foreign: isForeign ? { onEnd } : undefined };
     this.#mode = 'reading';
     this.#receivedAtMs = this.#instance.ports.clock.monotonic();
+    let isCounted = false;
     try {
-      this.#subscription = await this.#instance.ports.bus.consume(queue, options, (one) => this.#receive(one));
-    } catch (error) {
-      if (this.#mode === 'reading') this.#mode = 'idle';
-      throw error;
+      this.#subscription = await bus.consume(queue, options, (one) => this.#receive(one));
+      isCounted = !isForeign || (await bus.inspect(queue))?.consumers !== 0 || this.#mode !== 'reading';
+    } finally {
+      // It was stopped or has ended in the meantime.
+      if (this.#mode !== 'reading') await this.#returnAll();
+      else if (!isCounted) await this.unsubscribe();
     }
-    // It was stopped or has ended in the meantime.
-    if (this.#mode !== 'reading') await this.#returnAll();
+    return isCounted;
   }
 
   /** Never lowers the prefetch, which would interrupt the consumer. After a return, it waits until the queue is empty. */
@@ -187,6 +201,7 @@ export class Consumer {
   /** Never rejects. */
   async #handle(held: Held): Promise<void> {
     const { clock } = this.#instance.ports;
+    await this.#isCounted;
     while (this.#isWanted(held)) {
       const trying = this.#tryAndSettle(held);
       this.#tries.add(trying);

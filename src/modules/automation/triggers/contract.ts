@@ -1,7 +1,16 @@
 // Schemas of triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
-import { foreignQueueName, identity, isTopicPattern, limitKey, name, taskId } from '../../../base/names.js';
+import {
+  foreignQueueName,
+  identity,
+  isTopicPattern,
+  limitKey,
+  name,
+  shortString,
+  taskId,
+} from '../../../base/names.js';
+import { priorityInput } from '../../../base/priority.js';
 import { secretName } from '../../../base/process/secrets.js';
 import { scheduledTask } from '../../../core/queue/schedules/contract.js';
 import { taskLabels, uniqueness } from '../../../core/queue/tasks/contract.js';
@@ -121,8 +130,14 @@ export const plannedTask = scheduledTask.extend({ unique: uniqueness.optional() 
 /** The message of a Celery task may add its times. */
 export const timedTask = plannedTask.extend({ not_before: z.string().optional(), deadline_at: z.string().optional() });
 
+const templated = template.regex(/\$\{/) as z.ZodType<`${string}\${${string}`, `${string}\${${string}`>;
+const priorityProblem = ({ input }: UnionIssue) => priorityInput.safeParse(input).error?.issues[0]?.message;
+
 /** check.ts validates the strings that may hold templates. */
 const triggerTask = plannedTask.extend({
+  priority: z.union([priorityInput, templated], { error: priorityProblem }).optional().meta({
+    description: "A priority, or a template that yields one. Default: the AMQP priority of a queue's message, or P2.",
+  }),
   tenant: z.string().optional().meta({ description: 'The tenant of the work, and of a stored delivery.' }),
   locks: z.array(z.string()).max(100).optional(),
   limits: z
@@ -152,6 +167,19 @@ export const recipient = send.extend({
 });
 export type Recipient = z.output<typeof recipient>;
 
+const reply = z.strictObject({
+  to: template.optional().meta({
+    description: "A granted queue, or 'exchange:NAME/KEY'. May hold templates. Default: the message's `reply_to`.",
+  }),
+  correlation_id: template.optional().meta({
+    description: "A template. Default: the message's `correlation_id`, or else the id of the delivery or the task.",
+  }),
+  body: json.optional().meta({ description: 'A template that also reads `outcome`. Default: the outcome.' }),
+  content_type: shortString.optional().meta({
+    description: 'With `body`. Default: application/json. With any other type, the body is sent as text.',
+  }),
+});
+
 interface UnionIssue {
   readonly input?: unknown;
   readonly errors?: readonly (readonly { readonly path: readonly PropertyKey[]; readonly message: string }[])[];
@@ -171,7 +199,7 @@ export const triggerSpec = z.strictObject({
   when: z.union([whenUrl, whenFailing, whenWebhook, whenTopic, whenQueue], { error: problemOf }),
   task: triggerTask.partial({ capability: true }).meta({
     description:
-      'The task or workflow to submit. For a webhook, topic or queue, `parameters`, `labels`, `order_key`, `tenant`, `locks`, `limits` and `unique.key` may hold templates, and `parameters` defaults to the whole event.',
+      'The task or workflow to submit. For a webhook, topic or queue, `parameters`, `priority`, `labels`, `order_key`, `tenant`, `locks`, `limits` and `unique.key` may hold templates, and `parameters` defaults to the whole event.',
   }),
   pattern: z
     .union([name, pattern])
@@ -179,6 +207,9 @@ export const triggerSpec = z.strictObject({
     .meta({ description: 'Instead of `task.capability`: a pattern, or the name of a built-in one, to run.' }),
   send: send.optional().meta({
     description: 'Sends to a running workflow of `task.capability` instead of starting one. May hold templates.',
+  }),
+  reply: reply.optional().meta({
+    description: "Sends the outcome of the work over AMQP. `{}` answers the `reply_to` of a queue's message.",
   }),
   trusted: z
     .boolean()
@@ -198,7 +229,7 @@ export type TriggerSpec = z.input<typeof triggerSpec>;
 export interface FailureTrigger {
   readonly name: string;
   readonly when: z.output<typeof whenUrl | typeof whenFailing>;
-  readonly task: z.output<typeof triggerTask>;
+  readonly task: z.output<typeof triggerTask> & Pick<z.output<typeof plannedTask>, 'priority'>;
   readonly most_per_hour: number;
 }
 
@@ -208,6 +239,7 @@ export interface EventTrigger {
   readonly task: z.output<typeof triggerTask>;
   readonly pattern?: Pattern;
   readonly send?: z.output<typeof send>;
+  readonly reply?: z.output<typeof reply>;
   readonly trusted?: boolean;
   readonly most_per_minute: number;
 }

@@ -15,6 +15,7 @@ import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
 import { backlogFull } from '../../../core/queue/backlog/caps.js';
 import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
+import { oweStored } from '../../../core/queue/tasks/replies/owe.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
 import { type Untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
@@ -23,8 +24,10 @@ import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
 import { sendMessage } from '../../../core/runtime/workflows/outside.js';
 import { isErased } from '../../tenancy/tenants/erased.js';
 import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
+import { DeliveryDropped } from './errors.js';
 import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
+import { refuseDelivery, replyFor } from './reply.js';
 import { keepsUnmatched, labelsOf, loopProblem, RETIRED } from './rules.js';
 import type { Receipts, StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
@@ -58,6 +61,14 @@ type Acted = Blocked | (Delivered & { readonly receipts?: Receipts });
 
 const ID_CONFLICT =
   "another delivery has its id; to run both, set distinct=true with 'muster dlq edit' before the replay";
+/** The standard's, MassTransit's, and those of CloudEvents in binary mode. */
+const TRACE_HEADERS = [
+  'traceparent',
+  'MT-Activity-Id',
+  'cloudEvents_traceparent',
+  'cloudEvents:traceparent',
+  'ce-traceparent',
+];
 const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
 /** How many workflows with the same labels are searched for one without a tenant. */
@@ -71,9 +82,8 @@ export const markOfSender = (trigger: EventTrigger): Untrusted | undefined =>
   trigger.trusted === true ? undefined : untrustedFrom(sourceOf(trigger));
 
 export function traceOf({ headers }: IncomingMessage): Pick<Incoming, 'traceparent' | 'traceExtras'> {
-  const { traceparent } = headers;
-  const isValid = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
-  return { traceparent: isValid ? traceparent : undefined, traceExtras: extrasIn(headers) };
+  const traceparent = TRACE_HEADERS.map((name) => String(headers[name])).find((value) => parseTraceparent(value));
+  return { traceparent, traceExtras: extrasIn(headers) };
 }
 
 /** An error of a server, such as a refused login, says nothing about the delivery. */
@@ -88,7 +98,7 @@ export async function tryDelivery(
 ): Promise<Delivered | Blocked> {
   const { ports, emitter } = instance;
   const { name, when, task: given } = trigger.spec;
-  const acted = await act(instance, trigger, incoming).catch((error): Acted => {
+  const acted = await actAndAnswer(instance, trigger, incoming).catch((error): Acted => {
     const reason = errorMessage(error);
     return isOutage(error) ? { obstacle: 'outage', reason, error } : { obstacle: 'invalid', reason };
   });
@@ -128,6 +138,19 @@ export function entryOf(
   };
 }
 
+/** A caller that waits at its `reply_to` also learns that its message is dropped. */
+async function actAndAnswer(
+  instance: TriggerHost,
+  trigger: StoredTrigger<EventTrigger>,
+  incoming: Incoming,
+): Promise<Acted> {
+  const { spec } = trigger;
+  const acted = await act(instance, trigger, incoming);
+  if ('outcome' in acted && acted.outcome === 'ignored' && spec.reply?.to === undefined)
+    await refuseDelivery(instance, spec, incoming, DeliveryDropped(acted.reason!));
+  return acted;
+}
+
 async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
   const { spec } = trigger;
   const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
@@ -139,7 +162,7 @@ async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, 
   const { receipts, task } = await findReceipts(instance, trigger, incoming.receipts);
   if (task !== undefined) {
     const isSame = await claimId(instance, spec, receipts, workIfValid(spec, incoming));
-    return isSame ? { outcome: 'duplicate', task } : { obstacle: 'invalid', reason: ID_CONFLICT };
+    return isSame ? repeated(instance, spec, task, incoming) : { obstacle: 'invalid', reason: ID_CONFLICT };
   }
   if (incoming.retired === true) return { obstacle: 'invalid', reason: RETIRED };
   const work = workOf(spec, incoming);
@@ -147,6 +170,24 @@ async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, 
   return work.action === 'send'
     ? send(instance, spec, work.send, { ...incoming, receipts })
     : start(instance, spec, work.task, { ...incoming, receipts });
+}
+
+/**
+ * A caller that repeats its message still waits for the outcome. A fixed destination has been sent the same reply already,
+ * unless the message has a correlation id of its own.
+ */
+async function repeated(
+  instance: TriggerHost,
+  trigger: EventTrigger,
+  task: string,
+  incoming: Incoming,
+): Promise<Acted> {
+  const isNamed =
+    trigger.reply?.to?.includes('${') === false && incoming.message?.properties.correlation_id === undefined;
+  const request = isNamed ? undefined : await replyFor(instance, trigger, incoming);
+  const { capability } = trigger.task;
+  if (request !== undefined) await oweStored(instance.ports.tasks, instance.backup, { id: task, capability }, request);
+  return { outcome: 'duplicate', task };
 }
 
 /** A duplicate need not be valid under the current definition. */
@@ -217,15 +258,17 @@ async function start(
     traceExtras,
     traceparent = newTraceparent(instance.ports.random, true),
   } = incoming;
+  const reply = await replyFor(instance, trigger, incoming);
   const refusal = await admit(instance, trigger, incoming);
+  if (refusal !== undefined && 'outcome' in refusal) return repeated(instance, trigger, refusal.task!, incoming);
   // A delivery that is stored for its rate counts as accepted, so no cap would refuse its work later.
-  if (refusal !== undefined && 'obstacle' in refusal && isAccepted !== true) {
+  if (refusal !== undefined && isAccepted !== true) {
     const capped = await instance.ports.tasks.fullCap([{ ...task, id: idOfKey(trigger.name, receipts.keys[0]) }]);
     if (capped !== undefined) throw backlogFull(capped);
   }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
-  const origin = { traceparent, traceExtras, untrusted, isAccepted };
+  const origin = { traceparent, traceExtras, untrusted, isAccepted, reply };
   const { id, deduplicated } = await submitOnce(instance, trigger.name, receipts.keys[0], spec, origin);
   if (deduplicated && task.unique?.debounce_ms === undefined)
     return { outcome: 'duplicate', reason: `task ${id} holds its unique key`, task: id };

@@ -64,3 +64,8 @@ export const DeliveryFailed = defineError(
   (trigger: string, why: string) =>
     `The trigger '${trigger}' could not act on a delivery (${why}). Correct the cause, and replay the dead letter.`,
 );
+export const DeliveryDropped = defineError(
+  'DELIVERY_FAILED',
+  { status: 422, retryable: false },
+  (why: string) => `The message was dropped: ${why}. Nothing was started; send a message that its trigger accepts.`,
+);

@@ -82,7 +82,7 @@ function fits(pattern: string, text: string): boolean {
 const isWanted = (choice: unknown, value: unknown): boolean =>
   typeof choice === 'string' && typeof value === 'string' ? fits(choice, value) : choice === (value ?? null);
 
-const OF_MESSAGE = /^delivery\.(headers\.|properties\.|routing_key$|exchange$)/;
+const OF_MESSAGE = /^delivery\.(headers\.|cloudevent\.|properties\.|routing_key$|exchange$)/;
 
 /** The paths of a filter object start inside the event, except those that name the rest of a queue's message. */
 export const inScope = (when: When, path: string): Path =>

@@ -20,6 +20,7 @@ import {
   valueAt,
 } from '../patterns/template.js';
 import { timesOfCeleryTask } from './celery.js';
+import { cloudEventOf, requireCloudEvent } from './cloud-event.js';
 import { type EventTrigger, type Plan, type QueueMessage, recipient, timedTask } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
 import { keepsUnmatched } from './rules.js';
@@ -43,7 +44,7 @@ const WHOLE_EVENT = '${event}';
 const READABLE = /^(event(\..+)?|delivery(\.(id|type))?)$/;
 
 const OF_MESSAGE = new RegExp(
-  `^delivery\\.(exchange|routing_key|headers(\\..+)?|properties(\\.(${Object.keys(PROPERTIES).join('|')}))?)$`,
+  `^delivery\\.(exchange|routing_key|(headers|cloudevent)(\\..+)?|properties(\\.(${Object.keys(PROPERTIES).join('|')}))?)$`,
 );
 
 /** `when`: the condition of its trigger. Only a message in a queue has headers and properties. */
@@ -56,24 +57,25 @@ export const isReadable = (expression: Expression | undefined, when?: EventTrigg
 /** What a template or condition of this trigger may read. */
 export const readableIn = (when: EventTrigger['when']): string =>
   'queue' in when
-    ? 'event, delivery.id, delivery.routing_key, delivery.exchange, delivery.headers.NAME or a property such as delivery.properties.correlation_id'
+    ? 'event, delivery.id, delivery.routing_key, delivery.exchange, delivery.headers.NAME, delivery.cloudevent or a property such as delivery.properties.correlation_id'
     : 'event, delivery.type or delivery.id';
 
 /** The values of a definition that are evaluated. */
 export function templatesOf({ when, task, send }: EventTrigger): unknown[] {
   const id = 'queue' in when ? when.id : undefined;
-  const { parameters = WHOLE_EVENT, labels, order_key, tenant, locks, limits, unique } = task;
+  const { parameters = WHOLE_EVENT, priority, labels, order_key, tenant, locks, limits, unique } = task;
   if (send !== undefined) return [id, tenant, { data: WHOLE_EVENT, ...send }];
-  return [id, parameters, labels, order_key, tenant, locks, limits, unique?.key];
+  return [id, parameters, priority, labels, order_key, tenant, locks, limits, unique?.key];
+}
+
+function allPathsRead(trigger: EventTrigger): Path[] {
+  const expressions = [...expressionsIn([templatesOf(trigger), trigger.reply])];
+  return [...pathsOfFilter(trigger.when), ...expressions.flatMap((text) => parseExpression(text)?.paths ?? [])];
 }
 
 /** The paths in an event that the filter and the templates read. */
-export function pathsRead(trigger: EventTrigger): Path[] {
-  const ofTemplates = [...expressionsIn(templatesOf(trigger))].flatMap((text) => parseExpression(text)?.paths ?? []);
-  return [...pathsOfFilter(trigger.when), ...ofTemplates].flatMap(([first, ...rest]) =>
-    first === 'event' ? [rest] : [],
-  );
-}
+export const pathsRead = (trigger: EventTrigger): Path[] =>
+  allPathsRead(trigger).flatMap(([first, ...rest]) => (first === 'event' ? [rest] : []));
 
 /** Replaces the strings that name a tenant, a lock, a limit or a unique key. */
 export function withNames(task: Task, nameOf: (template: string, field: string) => string): Task {
@@ -89,11 +91,15 @@ export function withNames(task: Task, nameOf: (template: string, field: string) 
   };
 }
 
-function scopeOf({ id, type, event, message }: Arrival): Scope {
+export function scopeOf({ id, type, event, message }: Arrival): Scope {
   if (message === undefined) return { event, delivery: { id, type } };
   // A path cannot spell a name such as 'cloudEvents:id'.
   const headers = Object.entries(message.headers).map(([name, value]) => [name.replace(/[^\w-]/g, '_'), value]);
-  return { event, delivery: { id, type, ...message, headers: Object.fromEntries(headers) } };
+  const cloudevent = cloudEventOf(event, message);
+  return {
+    event,
+    delivery: { id, type, ...message, headers: Object.fromEntries(headers), ...(cloudevent && { cloudevent }) },
+  };
 }
 
 /** The first template without a value. Unrelated events would share a name that lacks a part. */
@@ -109,7 +115,7 @@ function nearestField(template: string, scope: Scope): string {
   return meant === undefined ? '' : ` (did you mean '${meant}'?)`;
 }
 
-function nameOf(template: string, field: string, scope: Scope): string {
+export function nameOf(template: string, field: string, scope: Scope): string {
   // An earlier version stored any text as the name of a lock.
   if (![...expressionsIn(template)].every((text) => isReadable(parseExpression(text)))) return template;
   const empty = emptyIn(template, scope);
@@ -150,8 +156,26 @@ export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string 
   return `${reason}, so it becomes a dead letter; set when.unmatched to 'drop' to discard such messages`;
 }
 
+/**
+ * A template without a value leaves the priority to the message. RabbitMQ treats no priority as 0, its lowest, so no
+ * AMQP priority ranks below the default.
+ */
+function priorityOf({ priority }: Task, scope: Scope, message: QueueMessage | undefined): unknown {
+  const stated = fill(priority, scope);
+  if (stated) return stated;
+  const ofMessage = Number(message?.properties.priority);
+  if (ofMessage >= 9) return 'P0';
+  return ofMessage >= 5 ? 'P1' : undefined;
+}
+
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */
-export function workOf({ when, task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
+export function workOf(trigger: EventTrigger, arrival: Arrival): Work {
+  const { when, task: given, pattern, send } = trigger;
+  if (
+    arrival.message !== undefined &&
+    allPathsRead(trigger).some((path) => path.join('.').startsWith('delivery.cloudevent'))
+  )
+    requireCloudEvent(arrival.event, arrival.message);
   if ('queue' in when && when.id !== undefined && arrival.id === undefined)
     throw InvalidInput('The message', `it has no UTF-8 value for when.id, ${show(when.id)}`);
   const times = timesOfCeleryTask(arrival.event, arrival.message);
@@ -178,8 +202,11 @@ export function workOf({ when, task: given, pattern, send }: EventTrigger, arriv
   const input = fill(task.parameters === undefined ? WHOLE_EVENT : task.parameters, scope);
   // A constant unique key asks for one task for all events, which therefore belongs to none of their tenants.
   const isSingleton = given.unique !== undefined && !given.unique.key.includes('${');
+  const priority = priorityOf(given, scope, arrival.message);
+  const { priority: _, ...options } = task;
   const filled = {
-    ...task,
+    ...options,
+    ...(priority !== undefined && { priority }),
     ...times,
     ...ownedBy(task.tenant ?? (isSingleton ? undefined : inheritedFrom(arrival))),
     parameters: pattern === undefined ? input : { pattern, input },

@@ -104,8 +104,8 @@ export class QueueReader {
     if (consumer.isIdle && isOrdered(this.#spec) && state.consumers > 0)
       return `the queue '${this.#queue}' has another consumer; to keep the order, the trigger waits until that has stopped`;
     await consumer.raisePrefetch(prefetchOf(spec), state.messages === 0);
-    await consumer.subscribe();
-    return undefined;
+    if (await consumer.subscribe()) return undefined;
+    return `the queue '${this.#queue}' is a stream or does not respond. A trigger cannot read a stream; bind a quorum queue beside it, and name that`;
   }
 }
 

@@ -1,5 +1,5 @@
 // Reads the messages in another application's queue. Its publishers know nothing of Muster, so no field of a message has
-// a meaning unless the trigger names it. The exception is in celery.ts.
+// a meaning unless the trigger names it. The exceptions are its priority, its trace, and those in celery.ts.
 import { originalOf } from '../../../base/bus/original.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { compressionOf } from '../../../base/json/body.js';
@@ -44,7 +44,7 @@ function readMessage(trigger: EventTrigger, given: IncomingMessage, token: strin
     ...(given.original ?? originalOf(given)),
   };
   const body = { bytes: given.body, encoding: compressionOf(given) };
-  const read = readRawBody(body, message, maxBytes);
+  const read = readRawBody(trigger, body, message, maxBytes);
   const arrival = identified(trigger, {
     type: given.routingKey,
     event: 'value' in read ? read.value : undefined,
@@ -52,7 +52,7 @@ function readMessage(trigger: EventTrigger, given: IncomingMessage, token: strin
   });
   return {
     ...arrival,
-    body,
+    body: { ...body, isOpaque: 'value' in read && read.isOpaque },
     receipts: receiptsOfMessage(trigger, arrival, digest(given.body)) ?? receiptsWithoutId(token),
     untrusted: markOfSender(trigger),
     ...traceOf(given),

@@ -62,7 +62,7 @@ export class RetiredQueues {
     }
     const isEmpty = state.messages === 0 && state.consumers <= 1 && drain.consumer.starvedMs > 0;
     drain.emptyChecks = isEmpty ? drain.emptyChecks + 1 : 0;
-    if (drain.emptyChecks < EMPTY_CHECKS) return drain.consumer.subscribe();
+    if (drain.emptyChecks < EMPTY_CHECKS) return void (await drain.consumer.subscribe());
     this.#drains.delete(own.name);
     await drain.consumer.stop();
     await bus.removeQueue(own.queue);

@@ -6,7 +6,7 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Service } from '../../../base/async/service.js';
 import { InvalidInput, Malformed } from '../../../base/errors/errors.js';
 import { jsonLoss } from '../../../base/json/loss.js';
-import { type ReadJson, readJson } from '../../../base/json/parse.js';
+import { quoteLongNumbers, type ReadJson, readJson } from '../../../base/json/parse.js';
 import type { Json } from '../../../base/json/value.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -34,6 +34,7 @@ import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
 import { identified, pathsRead, tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { type RawBody, readStoredBody, receiptsOfMessage, type StoredBody, storedBodyOf } from './queue-message.js';
+import { refuseDelivery } from './reply.js';
 import { hasEvents, labelsOfDelivery, maxBodyBytes } from './rules.js';
 import type { StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
@@ -54,6 +55,9 @@ const OUTCOMES = { rate: 'limited', recipient: 'waiting', outage: 'waiting', inv
 const submitterOf = (trigger: string, { message }: Pick<Incoming, 'message'>): string =>
   `${message === undefined ? 'trigger' : 'queue'}:${trigger}`;
 
+const failureOf = (trigger: string, reason: string, cause?: Error) =>
+  DeliveryFailed(trigger, reason.replace(/\.$/, ''), { cause });
+
 export interface Undelivered extends Incoming {
   /** The body of an event, if it is not JSON. */
   readonly text?: string;
@@ -73,6 +77,7 @@ export async function storeDelivery(
   const { receipts, cause, untrusted, traceExtras, traceparent = newTraceparent(ports.random, true) } = incoming;
   const log = async (delivered: Delivered): Promise<Delivered> => {
     const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(spec, incoming) }, delivered);
+    if (blocked.obstacle === 'invalid') await refuseDelivery(instance, spec, incoming, failureOf(name, entry.reason!));
     await ports.triggers.record(name, entry);
     return { ...delivered, reason: entry.reason };
   };
@@ -171,11 +176,13 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
     const entry = entryOf(instance, stored, { outcome: 'failed', reason: tried.reason, task: grant.id });
     await ports.triggers.record(name, entry);
     emitter.emit('trigger.failed', { trigger: name, task: grant.id, reason: entry.reason! });
+    const arrival = { ...stored, event: 'value' in read ? read.value : undefined, traceparent };
+    await refuseDelivery(instance, trigger.spec, arrival, failureOf(name, entry.reason!));
   }
   // `muster status` then advises an edit, since a replay alone would fail again.
   const isUnreadable = 'problem' in read && read.problem.startsWith(UNREADABLE);
   const cause = isUnreadable ? Malformed('The body', 'it is not JSON') : undefined;
-  return failedWith(DeliveryFailed(name, tried.reason.replace(/\.$/, ''), { cause }), {
+  return failedWith(failureOf(name, tried.reason, cause), {
     retryable: tried.obstacle !== 'invalid',
     retryAfterMs: exponentialMs(1000, MAX_RETRY_MS, grant.failedAttempts),
   });
@@ -183,7 +190,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
 
 function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMessage, maxBytes: number): ReadJson {
   const { event, partial = [] } = stored;
-  const read = readStored(stored, maxBytes);
+  const read = readStored(spec, stored, maxBytes);
   if ('problem' in read) return { problem: `${UNREADABLE}: ${read.problem}` };
   const lost = pathsRead(spec).find((path) => !isKept({ event, partial }, path));
   if (lost !== undefined)
@@ -197,9 +204,9 @@ function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMes
     : { problem: `it belongs to the tenant ${tenant}, so it cannot start work for another; deliver it again` };
 }
 
-function readStored(stored: StoredDelivery, maxBytes: number): ReadJson {
-  if (stored.message !== undefined) return readStoredBody(stored, stored.message, maxBytes);
-  return stored.text === undefined ? { value: stored.event } : readJson(stored.text);
+function readStored(spec: EventTrigger, stored: StoredDelivery, maxBytes: number): ReadJson {
+  if (stored.message !== undefined) return readStoredBody(spec, stored, stored.message, maxBytes);
+  return stored.text === undefined ? { value: stored.event } : readJson(quoteLongNumbers(stored.text));
 }
 
 /** The id of a message follows the current definition, and its corrected body. */

@@ -1,5 +1,6 @@
 // Submits a task for a delivery, at most once. A delivery can be 25 times as large as a message, so a large input goes
 // straight to the blob store: an ordinary submission would copy it several times.
+
 import { hash } from 'node:crypto';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { exceeds, stringify } from '../../../base/json/encode.js';
@@ -7,6 +8,7 @@ import { submitTask } from '../../../core/queue/tasks/client.js';
 import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import type { Origin } from '../../../core/queue/tasks/origin.js';
 import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
+import { oweStored } from '../../../core/queue/tasks/replies/owe.js';
 import type { Submitted } from '../../../core/queue/tasks/submit/single.js';
 import { WorkTooLarge } from './errors.js';
 import type { TriggerHost, TriggerReader } from './ports.js';
@@ -29,7 +31,10 @@ export async function submitOnce(
   } catch (error) {
     // An earlier try stored the task but no receipt, and the trigger has changed since.
     if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
-    return { id: idOfKey(trigger, key), deduplicated: false };
+    const id = idOfKey(trigger, key);
+    if (origin.reply !== undefined)
+      await oweStored(instance.ports.tasks, instance.backup, { ...task, id }, origin.reply);
+    return { id, deduplicated: false };
   }
 }
 

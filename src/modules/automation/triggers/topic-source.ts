@@ -1,9 +1,12 @@
 // Reads the events in the queue of a topic trigger. They are handled one at a time, in order.
+
 import { hash } from 'node:crypto';
 import { isGarbled } from '../../../base/bus/codec.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
-import { compressionOf, decompress, readMessageBody } from '../../../base/json/body.js';
+import { compressionOf, decompress, exceedsMemory } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { quoteLongNumbers, readJson } from '../../../base/json/parse.js';
+import { readStoredText } from '../../../base/json/release-0.6/stored-text.js';
 import { limitKey, taskId } from '../../../base/names.js';
 import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
 import { rootOfTask } from '../../../core/queue/tasks/records.js';
@@ -33,18 +36,19 @@ async function readEvent(
   const type = String(key).replace(/^event\./, '');
   if (OF_DELIVERIES.includes(type)) return undefined;
   const maxBytes = maxBodyBytes(instance.config);
-  const read = readMessageBody(message, maxBytes);
+  const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });
+  const decoded = 'problem' in plain ? plain : readStoredText(plain.bytes);
+  const read = 'problem' in decoded ? decoded : (exceedsMemory(decoded.text) ?? readJson(quoteLongNumbers(decoded.text)));
   const receipts = receiptsOfEvent(message, type, 'value' in read ? read.value : undefined) ?? receiptsWithoutId(token);
   const about = { id: receipts.keys[0], type, receipts, ...traceOf(message) };
   if ('value' in read) return { ...about, event: read.value, ...(await originOf(instance, type, read.value)) };
-  const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });
   return {
     ...about,
     event: undefined,
     text: ('bytes' in plain ? plain.bytes : message.body).toString(),
     // The mark of its publisher cannot be read either.
     untrusted: untrustedFrom(`topic:${type}`),
-    problem: 'its body cannot be read as JSON',
+    problem: `its body cannot be read as JSON: ${read.problem}`,
   };
 }
 

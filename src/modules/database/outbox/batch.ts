@@ -6,7 +6,7 @@
 import { Turns } from '../../../base/async/turns.js';
 import { taskKey } from '../../../base/bus/topology.js';
 import { PayloadTooLarge } from '../../../base/errors/errors.js';
-import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { errorMessage, errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { toClass } from '../../../base/priority.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
@@ -16,8 +16,10 @@ import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-messag
 import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { isNotFound } from '../../../core/queue/tasks/pending.js';
+import { destinationProblem, requireDestination } from '../../../core/queue/tasks/replies/destinations.js';
+import { oweRefusal, refusalOf } from '../../../core/queue/tasks/replies/owe.js';
 import { addRefusalSpan } from '../../../core/spans.js';
-import { isMessage, type Row, traceOfRow } from './contract.js';
+import { isMessage, type Row, replyOfRow, traceOfRow } from './contract.js';
 import { deliverRow, readRow } from './deliver.js';
 import { MayHaveRun, RowParked } from './errors.js';
 import { storeRejected, taskOfRow } from './rejected.js';
@@ -98,6 +100,8 @@ export class Batch {
   /** A row waits for the task that it names, if that is still in the outbox. */
   async #deliver({ seq }: ClaimedRow, row: Row): Promise<Verdict> {
     const named = isMessage(row) ? row.options.workflow : row.origin?.parent;
+    const reply = replyOfRow(row);
+    if (reply !== undefined) await requireDestination(this.#instance, reply.queue);
     try {
       await deliverRow(this.#instance, row);
       return DELETE;
@@ -137,6 +141,9 @@ export class Batch {
     try {
       if (task !== undefined) await storeRejected(this.#instance, task, error);
       await ports.bus.publish({ ...letter, headers: { ...letter.headers, 'x-muster-letter': id } });
+      const reply = replyOfRow(claimed.task);
+      if (reply !== undefined && (await destinationProblem(this.#instance, reply.queue)) === undefined)
+        await oweRefusal(ports.tasks, reply, refusalOf(claimed.task.id, errorRecord(error)));
     } catch (refusal) {
       this.failure ??= errorMessage(refusal);
       return { kind: 'defer', blocks: [], isUnsure: false };

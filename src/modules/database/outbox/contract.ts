@@ -3,11 +3,12 @@
 import { z } from 'zod';
 import { storedLevel } from '../../../base/defaults.js';
 import { propertyOf } from '../../../base/errors/record.js';
-import { limitKey, runId, taskId } from '../../../base/names.js';
+import { limitKey, runId, shortString, taskId } from '../../../base/names.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
+import { grantedRequest, type ReplyRequest } from '../../../core/queue/tasks/replies/request.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import { messageKey, stepName } from '../../../core/runtime/workflows/contract.js';
 
@@ -27,7 +28,12 @@ const origin = z.strictObject({
 });
 export type RowOrigin = z.infer<typeof origin>;
 
-const options = singleTaskSpec.omit({ capability: true, parameters: true, order_key: true, after: true });
+/** Where the outcome goes. */
+export const replyFields = z.object({ reply_to: shortString.optional(), correlation_id: shortString.optional() });
+
+const options = singleTaskSpec
+  .omit({ capability: true, parameters: true, order_key: true, after: true })
+  .extend(replyFields.shape);
 
 /** The submission validates `capability`, `parameters` and `order_key`. */
 export const outboxRow = z
@@ -91,6 +97,17 @@ export function traceOfRow(row: unknown): { traceparent: string | undefined; tra
     traceparent: taskMessage.shape.traceparent.safeParse(headers.traceparent).data,
     traceExtras: extrasIn(headers),
   };
+}
+
+/** Also of an invalid row. */
+export function replyOfRow(row: unknown): ReplyRequest | undefined {
+  const given = (field: string) => shortString.safeParse(['options', field].reduce(propertyOf, row)).data;
+  const destination = given('reply_to');
+  if (destination === undefined) return undefined;
+  return grantedRequest(destination, {
+    correlationId: given('correlation_id'),
+    traceparent: traceOfRow(row).traceparent,
+  });
 }
 
 export const outboxState = z.strictObject({

@@ -14,7 +14,7 @@ import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
 import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
-import { isMessage, type MessageRow, messageRow, outboxRow, type Row, traceOfRow } from './contract.js';
+import { isMessage, type MessageRow, messageRow, outboxRow, type Row, replyOfRow, traceOfRow } from './contract.js';
 import { replaceRejected } from './rejected.js';
 
 /** Throws MALFORMED or INVALID_INPUT. */
@@ -43,7 +43,8 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
     await instance.topics.publish(topic, parameters, origin);
     return undefined;
   }
-  const given = { ...options, capability, parameters: parameters ?? {}, order_key: order_key ?? undefined };
+  const { reply_to: _, correlation_id: __, ...fields } = options ?? {};
+  const given = { ...fields, capability, parameters: parameters ?? {}, order_key: order_key ?? undefined };
   const spec = validate(singleTaskSpec, given, 'The task');
   // Earlier releases accept these options, so they cannot be refused.
   for (const option of ['key', 'on_failure'] as const)
@@ -53,7 +54,7 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   const caller = isTraced
     ? { traceparent: traceparent ?? newTraceparent(instance.ports.random, true), traceExtras }
     : undefined;
-  const how = { id, parent, tenant, untrusted, payer, isAccepted: parent !== undefined };
+  const how = { id, parent, tenant, untrusted, payer, isAccepted: parent !== undefined, reply: replyOfRow(row) };
   const submit = async (): Promise<string> => (await submitTask(instance, spec, caller, how)).id;
   return submit().catch((error) => replaceRejected(instance, id, submit, error));
 }

@@ -9,6 +9,7 @@ import {
   hasState,
   isAdapter,
   outsideTransaction,
+  type ReplyOptions,
   statementsIn,
   type Transaction,
 } from '../../../base/postgres/application.js';
@@ -26,7 +27,7 @@ import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
 import type { NewMessage } from '../../../core/runtime/workflows/outside.js';
 import { schemaOf, setupError } from '../tables.js';
-import type { Row } from './contract.js';
+import { type Row, replyFields } from './contract.js';
 
 /** A NULL id, or the unbound parameters of an object such as Sequelize's, whose query() is not that of an adapter. */
 const NOT_IN_TRANSACTION = ['23502', '42P02'];
@@ -36,7 +37,7 @@ export async function submitInTransaction(
   instance: CoreInstance,
   transaction: Transaction,
   spec: SingleTaskSpec,
-  { idempotencyKey: key, after, dependencies, parent: named }: SubmitOptions,
+  { idempotencyKey: key, after, dependencies, parent: named, replyTo, correlationId }: SubmitOptions & ReplyOptions,
   caller: Origin | undefined,
   carried: Carried,
 ): Promise<TaskHandle> {
@@ -59,7 +60,8 @@ export async function submitInTransaction(
       ? colocatedId(caller?.root ?? '', instance.ports.names.runId())
       : idOfKey(key, spec.tenant ?? origin.tenant, caller ?? { traceparent: '' });
   checkColocated(id, [spec]);
-  const { capability, parameters, order_key, ...options } = spec;
+  const reply = validate(replyFields, { reply_to: replyTo, correlation_id: correlationId }, 'The task');
+  const { capability, parameters, order_key, ...options } = { ...spec, ...reply };
   await insert(instance, transaction, { id, capability, parameters, order_key, options, origin });
   instance.pendingTasks.add(id);
   return new TaskHandle(id);

@@ -15,6 +15,7 @@ import {
   subscriptionKey,
 } from '../../../base/bus/topology.js';
 import { agentUser, poolUser } from '../../../core/queue/access/identity.js';
+import { addressOfDestination } from '../../../core/queue/tasks/replies/destinations.js';
 import { connectionNames, type Grants, isPrefix, type Roster, type RosterAgent, type RosterUser } from './roster.js';
 
 export interface TopicRight {
@@ -135,9 +136,10 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
   switch (user.role) {
     case 'manager': {
       const read = [everything, ...(user.queues ?? []).map((queue) => whole(quoted(queue)))].join('|');
-      // The default exchange is for direct replies and reply queues. RabbitMQ cannot restrict it by routing key, but it
-      // adds nothing within the installation, whose queues this user already controls.
-      return { name, configure: everything, write: `${everything}|^amq\\.default$`, read, topics: [] };
+      // The default exchange is for direct replies and reply queues. RabbitMQ cannot restrict it by routing key, so
+      // managers check the destinations themselves.
+      const write = [everything, '^amq\\.default$', ...new Set(user.destinations?.flatMap(exchangeOfGrant))].join('|');
+      return { name, configure: everything, write, read, topics: [] };
     }
     case 'provisioner':
       return { name, configure: everything, write: everything, read: everything, topics: [] };
@@ -185,6 +187,13 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
       };
     }
   }
+}
+
+/** Matches the exchanges that an entry of `destinations` names. Empty for a queue. */
+function exchangeOfGrant(entry: string): string[] {
+  const { exchange } = addressOfDestination(entry);
+  if (exchange === '') return [];
+  return [isPrefix(exchange) ? `^${quoted(exchange.slice(0, -1))}` : whole(quoted(exchange))];
 }
 
 /** The exchange of events, if the user may bind queues to it. */

@@ -5,10 +5,11 @@ import { createHash } from 'node:crypto';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import { OVER_HTTP } from '../../../base/instances.js';
 import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
-import { approvalsGrant } from '../../../core/queue/permissions/permissions.js';
+import { approvalsGrant, destinationGrant } from '../../../core/queue/permissions/permissions.js';
+import { grantPattern } from '../../../core/queue/tasks/replies/destinations.js';
 import { suffixedPattern } from '../../../core/queue/tasks/tenant-names.js';
 import { agentsUser, userName } from './broker-users.js';
-import type { Grants, Roster, RosterAgent } from './roster.js';
+import type { Grants, Roster, RosterAgent, RosterUser } from './roster.js';
 
 export interface RedisUser {
   readonly name: string;
@@ -179,7 +180,11 @@ export function redisUsers(prefix: string, { agents, users }: Roster, inCluster 
       rules:
         user.redis === false
           ? allowed([])
-          : everywhere((keys) => [...ROLES[user.role](keys), ...grantedRules(keys, user)]),
+          : everywhere((keys) => [
+              ...ROLES[user.role](keys),
+              ...grantedRules(keys, user),
+              ...destinationRules(keys, user),
+            ]),
     })),
   ];
 }
@@ -222,6 +227,9 @@ const grantedRules = (prefix: string, grants: Grants): string[] => [
   ...(grants.approvals === true ? [`%R~${approvalsGrant(prefix)}`] : []),
   ...scheduleRules(prefix, grants),
 ];
+
+const destinationRules = (prefix: string, { destinations = [] }: RosterUser): string[] =>
+  destinations.map((entry) => `%R~${destinationGrant(prefix, grantPattern(entry))}`);
 
 /** The granted schedules, also under the names that tenants get, and the index that all schedules share. */
 function scheduleRules(prefix: string, { schedules = [] }: Grants): string[] {

@@ -2,7 +2,7 @@
 // or derived from the registry.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { agentName, foreignQueueName, NAME_PATTERN, name } from '../../../base/names.js';
+import { agentName, foreignQueueName, NAME_PATTERN, name, shortString } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { isOfPool } from '../../../core/queue/access/identity.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
@@ -62,6 +62,16 @@ const rosterUser = z.strictObject({
   redis: z.literal(false).optional(),
   /** For a manager: the queues of other applications that triggers may read. */
   queues: z.array(foreignQueueName).max(200).optional(),
+  /** For a manager: where triggers and outbox rows may send outcomes. A final `*` matches any ending. */
+  destinations: z
+    .array(
+      shortString.regex(
+        /^(?!exchange:(\/|\*?$))[^*]+\*?$/,
+        "must be a queue or 'exchange:NAME/KEY', and may end with *",
+      ),
+    )
+    .max(200)
+    .optional(),
   /** For a publisher: it may declare and read the queues in which it receives the outcomes of its tasks. */
   replies: z.boolean().optional(),
   ...grants,
@@ -118,6 +128,9 @@ export function readRoster(document: unknown): Roster {
       'The roster',
       `only managers read queues for triggers; move 'queues' from '${reader.name}' to one`,
     );
+  const sender = users.find(({ role, destinations }) => destinations !== undefined && role !== 'manager');
+  if (sender !== undefined)
+    throw InvalidInput('The roster', `only managers send outcomes; move 'destinations' from '${sender.name}' to one`);
   const withReplies = users.find(({ role, replies }) => replies === true && role !== 'publisher');
   if (withReplies !== undefined)
     throw InvalidInput('The roster', `'replies' is only for publishers; remove it from '${withReplies.name}'`);

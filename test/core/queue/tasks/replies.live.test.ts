@@ -69,6 +69,20 @@ describe('the reply', () => {
     expect(properties).toMatchObject({ deliveryMode: 2, type: 'task_reply', contentType: 'application/json' });
   });
 
+  it('continues the trace of its message, also if that is repeated or refused', async () => {
+    for (const [digit, task] of Object.entries({
+      1: TASK,
+      2: TASK,
+      3: { ...TASK, unknown: 1 },
+      4: { ...TASK, parameters: 4 },
+    })) {
+      const trace = digit.repeat(32);
+      const headers = { 'x-muster-reply': true, traceparent: `00-${trace}-${'b'.repeat(16)}-01` };
+      await shop.publish('traced', task, { correlationId: trace, headers });
+      expect((await shop.reply(trace)).properties.headers!.traceparent).toContain(trace);
+    }
+  });
+
   it('has the task id as its default correlation id', async () => {
     await shop.publish('uncorrelated', TASK, { correlationId: undefined });
     expect((await shop.reply('uncorrelated')).body.status).toBe('completed');

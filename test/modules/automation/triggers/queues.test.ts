@@ -31,7 +31,17 @@ function publish(body: unknown, more: Partial<OutgoingMessage> = {}): Promise<vo
   return w.until(ports().bus.publish({ exchange: '', routingKey: QUEUE, body: bytes, ...more }));
 }
 
-const set = ({ when, task, ...rest }: { when?: object; task?: object; name?: string; most_per_minute?: number } = {}) =>
+const set = ({
+  when,
+  task,
+  ...rest
+}: {
+  when?: object;
+  task?: object;
+  name?: string;
+  reply?: object;
+  most_per_minute?: number;
+} = {}) =>
   w.until(
     w.client.triggers.set({
       name: 'a',
@@ -142,6 +152,87 @@ describe('with its queue', () => {
     await set();
     await publish(gzipSync('\ufeff{"order":1152921504606846977}'), { contentEncoding: 'gzip' });
     expect(await inputs()).toEqual([{ order: '1152921504606846977' }]);
+  });
+
+  it.each([
+    ['application/xml', Buffer.from('<a>é</a>'), { text: '<a>é</a>' }],
+    ['text/csv; charset=iso-8859-1', Buffer.from('é,1', 'latin1'), { text: 'é,1' }],
+    ['text/xml', Buffer.from('é', 'latin1'), { base64: '6Q==' }],
+    ['text/plain', Buffer.from('7'), { text: '7' }],
+    ['text/plain', Buffer.from('[section]'), { text: '[section]' }],
+    ['application/pdf', Buffer.from('%PDF'), { base64: 'JVBERg==' }],
+    ['', Buffer.from('<a/>'), { text: '<a/>' }],
+  ])('passes a body of %s whole, with its content type', async (contentType, body, content) => {
+    await set();
+    await publish(body, { contentType });
+    expect(await inputs()).toEqual([{ content_type: contentType || null, ...content }]);
+  });
+
+  it('reads an object as JSON under any content type', async () => {
+    await set();
+    for (const contentType of ['text/plain', 'application/octet-stream', '']) await publish({ n: 1 }, { contentType });
+    expect(await inputs()).toEqual(Array(3).fill({ n: 1 }));
+  });
+
+  it.each([
+    [{ task: { parameters: '${event.message}' } }, {}],
+    [{ task: { parameters: '${event.base64}' } }, {}],
+    [{ when: { match: { kind: 'order' }, unmatched: 'drop' } }, {}],
+    [{ task: { parameters: '${delivery.cloudevent.data}' } }, {}],
+    [{}, { task: 'add', id: 'of-celery' }],
+  ])('keeps text that the trigger %j would lose, and runs it after a correction', async (given, headers) => {
+    await set(given);
+    await publish(Buffer.from('<a/>'), { contentType: 'text/xml', headers });
+    expect(await inputs()).toEqual([]);
+    expect(await deadLetters()).toMatchObject([{ parameters: { text: '<a/>' } }]);
+    if ('task' in headers) return;
+    await set({ task: { parameters: '${event.text}' } });
+    await w.until(w.client.deadLetters.replay({ capability: 'muster-trigger' }));
+    expect(await inputs()).toEqual(['<a/>']);
+  });
+
+  it('gives a CloudEvent the same data in both modes', async () => {
+    await set({ task: { parameters: ['${delivery.cloudevent.id}', '${delivery.cloudevent.data}'] } });
+    const binary = (id: string, body: unknown, contentType: string, prefix = 'cloudEvents_') =>
+      publish(body, { contentType, headers: { [`${prefix}specversion`]: '1.0', [`${prefix}id`]: id } });
+    const structured = (id: string, fields: object) =>
+      publish({ specversion: '1.0', id, ...fields }, { contentType: 'application/cloudevents+json; charset=utf-8' });
+    const data = { ticket: 7, data: { a: 1 } };
+    await binary('json', data, 'application/json');
+    await structured('json', { data });
+    await binary('none', Buffer.alloc(0), 'application/json', 'ce-');
+    await structured('none', {});
+    await binary('xml', Buffer.from('<a/>'), 'text/xml', 'cloudEvents:');
+    await structured('xml', { datacontenttype: 'text/xml', data: '<a/>' });
+    await binary('png', Buffer.from([0x89]), 'image/png');
+    await structured('png', { datacontenttype: 'image/png', data_base64: 'iQ==' });
+    const each = [
+      ['json', data],
+      ['none', null],
+      ['png', { content_type: 'image/png', base64: 'iQ==' }],
+      ['xml', { content_type: 'text/xml', text: '<a/>' }],
+    ];
+    expect((await inputs()).sort()).toEqual(each.flatMap((one) => [one, one]));
+  });
+
+  it('takes the priority from a template, and keeps a message with an invalid one', async () => {
+    await set({ task: { priority: '${event.urgency}' } });
+    for (const urgency of ['high', 10, undefined, 'soon']) await publish({ urgency });
+    expect((await started()).map(({ priority }) => priority).sort()).toEqual(['P0', 'P1', 'P2']);
+    expect(await deadLetters()).toHaveLength(1);
+  });
+
+  it("continues the trace in MassTransit's header", async () => {
+    await set();
+    await publish({}, { headers: { 'MT-Activity-Id': `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` } });
+    expect((await started())[0]!.traceparent).toContain('a'.repeat(32));
+  });
+
+  it('sends no outcome anywhere without a grant, although no login restricts it', async () => {
+    await set({ reply: {} });
+    await publish({}, { replyTo: QUEUE });
+    expect(await started()).toEqual([]);
+    expect((await deadLetters())[0]!.error!.message).toContain("Add 'orders' to 'destinations'");
   });
 
   it('keeps the bytes and headers of an unreadable message, and handles the next', async () => {

@@ -64,7 +64,12 @@ export async function storeTask(
       { traceparent, root, hops, isAccepted: isOwn },
     );
     if (adopted.outcome === 'conflict') continue;
-    if (task.reply !== undefined) await oweOutcome(ports.tasks, id, task.reply);
+    if (task.reply !== undefined) {
+      // A repeated message may belong to another trace than its task.
+      const first = adopted.outcome === 'known' && !task.isUntraced ? adopted.traceparent : undefined;
+      const isOtherTrace = first !== undefined && first.split('-')[1] !== traceparent.split('-')[1];
+      await oweOutcome(ports.tasks, id, isOtherTrace ? { ...task.reply, traceparent } : task.reply, traceparent);
+    }
     if (adopted.outcome === 'deduplicated') return undefined;
     const stored = { ...task, id, root, traceparent, isUntraced: false, fingerprint: undefined };
     if (adopted.outcome === 'known')

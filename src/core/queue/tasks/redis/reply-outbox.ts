@@ -13,7 +13,15 @@ import {
 import type { TaskConnection } from './connection.js';
 import { scripts } from './scripts.js';
 
-type Reserved = [id: string, request: string, until: string, tries: number, ofTask: string, outcome: string];
+type Reserved = [
+  id: string,
+  request: string,
+  until: string,
+  tries: number,
+  ofTask: string,
+  outcome: string,
+  traceparent: string,
+];
 
 export function replyOutbox({ execute }: TaskConnection): ReplyStore {
   async function readFailed(...id: string[]): Promise<FailedReply[]> {
@@ -34,13 +42,14 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
     async reserveReplies(limit) {
       const found = await execute(scripts.reserveReplies, [limit, MAX_BATCH_BYTES, RESERVED_MS, MAX_TRIES]);
       return (found as Reserved[]).map(
-        ([id, request, until, tries, ofTask, outcome]): ReservedReply => ({
+        ([id, request, until, tries, ofTask, outcome, traceparent]): ReservedReply => ({
           id,
           request,
           until: Number(until),
           tries,
           ofTask: ofTask || undefined,
           outcome: outcome || undefined,
+          traceparent: traceparent || undefined,
         }),
       );
     },

@@ -1,9 +1,11 @@
-// Records the reply that a published message is owed: the outcome of its task, or a refusal.
+// Records the reply that a message, delivery or row is owed: the outcome of its task, or a refusal.
 
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { DeadLetter } from '../../dead-letters/contract.js';
+import { taskMessage } from '../contract.js';
 import { ReplyUnavailable } from '../errors.js';
+import type { TaskBackup } from '../recovery/backup.js';
 import type { Refusal } from './contract.js';
 import { type ReplyRequest, replyRequestOf } from './request.js';
 import { NO_TASK, type ReplyStore } from './store.js';
@@ -17,15 +19,21 @@ export const refusalOf = (
   error: { code, message },
 });
 
-async function oweRefusal(tasks: ReplyStore, request: ReplyRequest, refusal: Refusal): Promise<void> {
+export async function oweRefusal(tasks: ReplyStore, request: ReplyRequest, refusal: Refusal): Promise<void> {
   await tasks.oweReply(NO_TASK, JSON.stringify({ ...request, refusal }));
 }
 
-/** For a valid message. It has no task of its own if another task holds its unique key. */
-export async function oweOutcome(tasks: ReplyStore, id: string, request: ReplyRequest): Promise<void> {
+/** For valid work. `traceparent` and `whyMissing` are for the refusal, if it has no task of its own. */
+export async function oweOutcome(
+  tasks: ReplyStore,
+  id: string,
+  request: ReplyRequest,
+  traceparent = request.traceparent,
+  whyMissing = 'another task holds its unique key',
+): Promise<void> {
   const { outcome } = await tasks.oweReply(id, JSON.stringify(request));
   if (outcome === 'unknown')
-    await oweRefusal(tasks, request, refusalOf(id, ReplyUnavailable(id, 'another task holds its unique key')));
+    await oweRefusal(tasks, { ...request, traceparent }, refusalOf(id, ReplyUnavailable(id, whyMissing)));
 }
 
 /** For a message on the dead-letter exchange. Does nothing unless its publisher has asked for a reply. */
@@ -41,5 +49,17 @@ export async function oweForDeadLetter(
   // A task that is stored outlives its message, and replies with its outcome.
   const mayBeStored = id !== undefined && (reason === 'expired' || reason === 'delivery_limit');
   if (mayBeStored && (await tasks.oweReply(id, JSON.stringify(request))).outcome === 'owed') return;
-  await oweRefusal(tasks, request, refusalOf(id, error));
+  const traceparent = taskMessage.shape.traceparent.safeParse(message.headers.traceparent).data;
+  await oweRefusal(tasks, { ...request, traceparent: request.traceparent ?? traceparent }, refusalOf(id, error));
+}
+
+/** For a repeated delivery or row, whose request need not be the one that the task keeps. */
+export async function oweStored(
+  tasks: ReplyStore,
+  backup: TaskBackup | undefined,
+  { id, capability }: { readonly id: string; readonly capability: string },
+  request: ReplyRequest,
+): Promise<void> {
+  await backup?.replyOwed(id, capability, JSON.stringify(request));
+  await oweOutcome(tasks, id, request, request.traceparent, 'it is no longer stored');
 }

@@ -1,11 +1,12 @@
 // Publishes the replies in the outbox (store.ts), and removes each after the broker's confirm. If a manager is killed
 // in between, another publishes the reply again. A reply that the broker refuses is retried until it is accepted.
 //
-// A reply goes only to a queue of the login that asked for it. It contains an outcome only if the task was stored from
-// a message of that same login.
+// A reply goes only to a queue of the login that asked for it, or to a granted destination (destinations.ts). It contains
+// an outcome only if the task was stored with a request of that same requester.
 
 import { exponentialMs } from '../../../../base/async/backoff.js';
 import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import { isDirectReply } from '../../../../base/bus/names.js';
 import type { Bus } from '../../../../base/bus/port.js';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
 import type { Emitter } from '../../../emitter.js';
@@ -13,13 +14,20 @@ import type { CoreInstance } from '../../../instance.js';
 import { brokerUserOf, isAgentUser } from '../../access/identity.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work/indexes.js';
 import { ReplyUnavailable } from '../errors.js';
+import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
-import { type ReplyRequest, requesterOf } from './request.js';
+import { type ReplyFormat, type ReplyRequest, requesterOf } from './request.js';
 import type { ReplyStore, ReservedReply, SettledReply } from './store.js';
 
 const LOOP = 'replies';
 const BATCH = 200;
 const MAX_DELAY_MS = 300_000;
+
+/** Evaluates the template of a trigger. */
+export type RenderReply = (
+  format: ReplyFormat,
+  reply: object,
+) => { readonly body: string; readonly contentType: string };
 
 interface ReplySenderDeps {
   readonly bus: Bus;
@@ -28,15 +36,18 @@ interface ReplySenderDeps {
   readonly prefix: string;
   /** Whether Muster's own processes forward messages with this login. */
   readonly isForwarder: (login: string) => boolean;
+  readonly render: RenderReply;
+  readonly whyNotGranted: (destination: string) => Promise<string | undefined>;
 }
 
 /** Runs on every manager. */
-export function replySender({ ports, emitter, config }: CoreInstance): Service {
+export function replySender({ ports, emitter, config }: CoreInstance, render: RenderReply): Service {
   const { MUSTER_PREFIX: prefix } = config;
   // Without identities, Muster's processes send no user_id.
   const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
-  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder };
+  const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
+  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted };
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await sendDueReplies(deps)) if (signal.aborted) return;
   };
@@ -56,8 +67,8 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   return true;
 }
 
-function problemOf(queue: string, error: unknown): string {
-  if (propertyOf(error, 'code') !== 'UNROUTABLE') return errorMessage(error);
+function unroutable({ queue, granted }: ReplyRequest): string {
+  if (granted === true) return `no queue receives what is sent to '${queue}'. Its owner must declare or bind one`;
   return `the reply queue '${queue}' does not exist. Its publisher must declare it, and needs 'replies: true' in the roster`;
 }
 
@@ -75,10 +86,16 @@ async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<Set
   const body = bodyFor(deps, requester, request, reserved);
   if (body === undefined) return later;
   try {
-    await publish(deps.bus, request, id, body);
+    const problem = request.granted && (await deps.whyNotGranted(queue));
+    if (problem !== undefined) return { ...later, problem };
+    await publish(deps, { ...request, traceparent: request.traceparent ?? reserved.traceparent }, id, body);
     return reserved;
   } catch (error) {
-    return { ...later, problem: problemOf(queue, error) };
+    if (propertyOf(error, 'code') !== 'UNROUTABLE') return { ...later, problem: errorMessage(error) };
+    if (!queue.startsWith('amq.')) return { ...later, problem: unroutable(request) };
+    // Only RabbitMQ can create such a name. It may return a direct reply even though it has delivered it.
+    if (!isDirectReply(queue)) deps.emitter.emit('reply.dropped', { task: id, queue, problem: 'its caller has left' });
+    return reserved;
   }
 }
 
@@ -86,36 +103,49 @@ async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<Set
 function bodyFor(
   { prefix, isForwarder }: ReplySenderDeps,
   requester: string,
-  { refusal }: ReplyRequest,
+  { refusal, granted }: ReplyRequest,
   { id, ofTask, outcome }: ReservedReply,
 ): string | undefined {
   if (refusal !== undefined) return JSON.stringify(refusal);
   if (ofTask !== undefined && requesterOf(prefix, JSON.parse(ofTask), isForwarder) === requester) return outcome;
+  const how = granted === true ? 'a request for a reply' : 'a reply queue of your login';
   return JSON.stringify(
-    refusalOf(
-      id,
-      ReplyUnavailable(id, 'it is not stored with a reply queue of your login, or has the input of another'),
-    ),
+    refusalOf(id, ReplyUnavailable(id, `it is not stored with ${how}, or has the input of another`)),
   );
 }
 
-async function publish(bus: Bus, request: ReplyRequest, id: string | undefined, body: string): Promise<void> {
-  const { queue, correlationId = id } = request;
-  // Waiting for one publisher's full queue would delay the replies to all others.
-  const envelope = {
-    exchange: '',
-    routingKey: queue,
-    correlationId,
-    type: 'task_reply',
-    appId: 'muster',
-    failsOnNack: true,
+async function publish(
+  { bus, render }: ReplySenderDeps,
+  { queue, granted, correlationId, traceparent, format }: ReplyRequest,
+  id: string | undefined,
+  json: string,
+): Promise<void> {
+  const sendAs = (reply: { readonly status: string }, text: string): Promise<void> => {
+    const { body, contentType } = format === undefined ? { body: text, contentType: undefined } : render(format, reply);
+    return bus.publish({
+      ...(granted === true ? addressOfDestination(queue) : { exchange: '', routingKey: queue }),
+      body: Buffer.from(body),
+      contentType,
+      correlationId: correlationId ?? id,
+      type: 'task_reply',
+      appId: 'muster',
+      headers: { 'x-muster-status': reply.status, ...(traceparent && { traceparent }) },
+      // Waiting for one publisher's full queue would delay the replies to all others.
+      failsOnNack: true,
+    });
   };
+  const refuseAsTooLarge = (task: string): Promise<void> => {
+    const refusal = refusalOf(task, ReplyUnavailable(task, 'its outcome is too large for a message'));
+    return sendAs(refusal, JSON.stringify(refusal));
+  };
+  const reply = JSON.parse(json);
+  // A template would take the missing output for null.
+  if (format !== undefined && reply.output_blob !== undefined) return refuseAsTooLarge(reply.id);
   try {
-    await bus.publish({ ...envelope, body: Buffer.from(body) });
+    await sendAs(reply, json);
   } catch (error) {
     const code = propertyOf(error, 'code');
     if (id === undefined || (code !== 'PAYLOAD_TOO_LARGE' && code !== 'MESSAGE_REFUSED')) throw error;
-    const refusal = refusalOf(id, ReplyUnavailable(id, 'its outcome is too large for a message'));
-    await bus.publish({ ...envelope, body: Buffer.from(JSON.stringify(refusal)) });
+    await refuseAsTooLarge(id);
   }
 }

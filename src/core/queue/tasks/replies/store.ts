@@ -27,6 +27,8 @@ export interface ReservedReply {
   readonly ofTask?: string | undefined;
   /** The JSON of the task's outcome, if it has ended. */
   readonly outcome?: string | undefined;
+  /** That of the task. */
+  readonly traceparent?: string | undefined;
 }
 
 export interface SettledReply extends Pick<ReservedReply, 'id' | 'request' | 'until' | 'tries'> {

@@ -11,6 +11,7 @@ import { checkLabels, inherit } from '../lineage.js';
 import type { Origin } from '../origin.js';
 import { mayJoinPayer, originBelowPayer } from '../parent.js';
 import { asSubmitted, isSameTask, NO_LIMITS, prepareTask } from '../prepare.js';
+import { oweOutcome, oweStored } from '../replies/owe.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
 import type { NewTask, SubmitAnswer } from '../store-types.js';
 import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
@@ -58,6 +59,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
     const template = isPlain ? spec : extended(spec, extended(inherit(origin, labels), { submitted_by }));
     this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS);
+    if (origin.reply !== undefined) Object.assign(this.#built, { reply: JSON.stringify(origin.reply) });
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));
     return [this.#built];
   }
@@ -100,6 +102,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
         if (task !== this.#built && answer.id !== id)
           await writer.deps.values.discard(JSON.parse(task.body).parameters_blob);
         await writer.requireOwnHolder(answer.id, task);
+        if (origin.reply !== undefined) await oweOutcome(writer.deps.tasks, id, origin.reply);
         return { id: answer.id, deduplicated: true };
       case 'duplicate':
         await writer.requireOwnId(id, key, task);
@@ -116,6 +119,10 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
       const outcome = answer.outcome === 'accepted' ? 'accepted' : 'duplicate';
       await writer.save(task, origin, { digest: this.#digest, budget, on_budget_spent }, outcome);
     }
+    // A new task makes its own request due when it ends, unless a debounced input takes the request away.
+    const isKept = answer.outcome === 'accepted' && task.unique?.debounce === undefined;
+    if (origin.reply !== undefined && !isKept)
+      await oweStored(writer.deps.tasks, writer.deps.backup, task, origin.reply);
     return { id, deduplicated: false };
   }
 

@@ -31,6 +31,10 @@ export function registerTriggers(program: Command): void {
         .option('--match <filter>', 'JSON with paths and their values, or a condition with templates')
         .option('--unmatched <action>', 'with --queue and --match: dead_letter (default) or drop the other messages')
         .option('--send <json>', 'send to a running workflow of --capability instead of starting one')
+        .option('--reply', "with --queue: send the outcome to the message's reply_to")
+        .option('--reply-to <destination>', 'send the outcome to this granted queue, or to exchange:NAME/KEY')
+        .option('--reply-body <template>', 'the body of the reply: JSON, or text with --reply-type')
+        .option('--reply-type <type>', 'the content type of --reply-body (default: application/json)')
         .option('--most-per-minute <count>', 'the rate limit of a webhook, topic or queue (default: 600)')
         .option('--url <url>', 'a URL that managers poll; any status outside 200 to 299 is a failure')
         .option('--fails <count>', 'fire after this many consecutive failures (default: 3)')
@@ -40,7 +44,10 @@ export function registerTriggers(program: Command): void {
         .option('--within <duration>', 'the measurement window, 1m to 1h (default: 5m)')
         .option('--at-least <count>', 'minimum number of attempts in the window (default: 10)')
         .option('-i, --input <json>', 'the input of the task: JSON, @file, or - for stdin (default: {}, or the event)')
-        .option('-p, --priority <class>', 'P0 (most urgent) to P3, critical to low, or 1-10 (default: P2)')
+        .option(
+          '-p, --priority <class>',
+          "P0 (most urgent) to P3, critical to low, 1-10, or a template (default: the message's, or P2)",
+        )
         .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
         .option('--requires <tag>', 'run the tasks only on agents with this tag; may be repeated', collect)
         .option('--lock <name>', 'a lock that the task needs; may hold templates and be repeated', collect)

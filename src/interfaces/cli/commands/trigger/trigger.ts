@@ -1,8 +1,10 @@
 // `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks, events or messages.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { parseJson } from '../../../../base/json/parse.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { uniquenessOf } from '../../../../core/queue/tasks/client.js';
+import { isJsonType } from '../../../../modules/automation/triggers/body.js';
 import type { Trigger } from '../../../../modules/automation/triggers/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { listTriggers, setTrigger, showTrigger, testTrigger } from '../../../operations/triggers.js';
@@ -42,7 +44,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   const task = {
     capability: capability === undefined ? undefined : readName(capability, '--capability'),
     parameters: hasEvents && input === undefined ? undefined : readInput(input),
-    ...(priority !== undefined && { priority: readPriority(priority) }),
+    ...(priority !== undefined && { priority: priority.includes('${') ? priority : readPriority(priority) }),
     ...readRequires(options),
     order_key: text(options, 'orderKey'),
     tenant: text(options, 'tenant'),
@@ -57,6 +59,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     task: defined(task),
     pattern,
     send: send && parseJson(send, '--send'),
+    reply: readReply(options),
     trusted: options.trusted,
     most_per_hour: count(options, 'mostPerHour'),
     most_per_minute: count(options, 'mostPerMinute'),
@@ -79,6 +82,13 @@ const flagOf = (option: string): string => `--${option.replace(/[A-Z]/g, (letter
 
 const defined = (fields: object) =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+
+function readReply(options: Options): object | undefined {
+  const [to, body, type] = ['replyTo', 'replyBody', 'replyType'].map((one) => text(options, one));
+  if ((options.reply ?? to ?? body ?? type) === undefined) return undefined;
+  const isJson = body !== undefined && !body.startsWith('${') && (type === undefined || isJsonType(type));
+  return defined({ to, body: isJson ? parseJson(body, '--reply-body') : body, content_type: type });
+}
 
 function readWhen(options: Options): object {
   const [kind, second] = (Object.keys(KINDS) as (keyof typeof KINDS)[]).filter((one) => options[one] !== undefined);
@@ -147,6 +157,8 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
       ['secret', 'webhook' in shown.when ? [shown.when.secret_env].flat().join(', ') : undefined],
       ['action', action(shown)],
       ['input', jsonOf(shown.send ?? shown.task.parameters)],
+      ['reply', shown.reply && (shown.reply.to ?? "the message's reply_to")],
+      ['reply body', jsonOf(shown.reply?.body)],
       ['tenant', shown.task.tenant],
       ['unique', jsonOf(shown.task.unique)],
       ['trusted', shown.trusted === true ? 'yes' : undefined],

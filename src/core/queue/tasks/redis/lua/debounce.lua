@@ -5,8 +5,10 @@
 -- The index of the last byte before the parameters. The fields before them contain no text chosen by users.
 local function before_parameters(body) return select(2, string.find(body, '"parameters":', 1, true)) end
 
--- The reply queue of a request, without its suffix: see replies/request.ts.
-local function requester_of(request) return request and string.match(request, '^{"queue":"([^":]*)') end
+-- The granted destination of a request, or its reply queue without the suffix: see replies/request.ts.
+local function requester_of(request)
+  return request and (string.match(request, '^{"queue":".-","granted"') or string.match(request, '^{"queue":"([^":]*)'))
+end
 
 -- `reply`: the submission's request for a reply | nil
 -- `debounce`: '<delay in ms> <maximum wait in ms | 0> <bytes of `body` after its parameters>'
