@@ -136,7 +136,7 @@ describeWithPostgres('outcomes for existing systems', () => {
       () => w.client.instance.ports.tasks.find('aimed-1'),
       (task) => task?.status === 'dead',
     );
-    expect(aimed!.error!.message).toContain("Add 'payroll' to 'destinations'");
+    expect(aimed!.error!.message).toContain(`Add "payroll" to 'destinations'`);
     expect(await channel.checkQueue('payroll')).toMatchObject({ messageCount: 0 });
   });
 });

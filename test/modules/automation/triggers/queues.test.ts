@@ -232,7 +232,7 @@ describe('with its queue', () => {
     await set({ reply: {} });
     await publish({}, { replyTo: QUEUE });
     expect(await started()).toEqual([]);
-    expect((await deadLetters())[0]!.error!.message).toContain("Add 'orders' to 'destinations'");
+    expect((await deadLetters())[0]!.error!.message).toContain(`Add "orders" to 'destinations'`);
   });
 
   it('keeps the bytes and headers of an unreadable message, and handles the next', async () => {

@@ -14,8 +14,7 @@ local found, bytes = {}, 0
 for i = 1, #due, 2 do
   local id, request = decode_task_entry(due[i])
   local tries = math.min(tonumber(max_tries), due[i + 1] % 1 * 1024 + 1)
-  local task = {}
-  if id ~= '' then task = HMGET(KEY.task(id), TASK.reply, TASK.traceparent) end
+  local task = HMGET(KEY.task(id), TASK.reply, TASK.traceparent)
   local outcome = id ~= '' and redis.call('GET', KEY.outcome(id)) or ''
   redis.call('ZADD', replies, ends + tries / 1024, due[i])
   found[#found + 1] = { id, request, digits(ends), tries, task.reply or '', outcome, task.traceparent or '' }
