@@ -69,6 +69,7 @@ import { carriedBy, type Origin } from '../../core/queue/tasks/origin.js';
 import { originOfParent } from '../../core/queue/tasks/parent.js';
 import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
 import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results/read.js';
+import { sourceIdOfKey } from '../../core/queue/tasks/source-id.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import { checkInput } from '../../core/queue/tasks/typed.js';
 import { markOfResult, strictest, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
@@ -512,7 +513,11 @@ export class Client {
         tenant: spec.tenant,
         hasBudget: (spec.budget ?? after?.[0]) !== undefined,
       });
-      const how = { idempotencyKey, after: after?.map(String), parent, ...carried };
+      const isOfHandler = step !== undefined || currentWork() !== undefined;
+      const sourceId = isOfHandler
+        ? undefined
+        : sourceIdOfKey(idempotencyKey, { parent: parent ?? this.#origin?.parent });
+      const how = { idempotencyKey, sourceId, after: after?.map(String), parent, ...carried };
       const task = await (transaction === undefined
         ? this.#sent(submitTask(this.#instance, spec, this.#origin, how))
         : outbox().submitInTransaction(this.#instance, transaction, spec, options, this.#origin, carried));
@@ -798,6 +803,7 @@ export class Client {
       parent: true,
       labels: true,
       tenant: true,
+      sourceId: true,
       assignedTo: true,
       requires: true,
       since: true,

@@ -18,6 +18,7 @@ import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import { findRefusal, taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
+import { findBySourceId } from '../../core/queue/tasks/source-id.js';
 import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
 import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
@@ -143,6 +144,7 @@ async function requireWork(
   const named = kind === 'letter' ? work.id.split(':', 1)[0]! : work.id;
   if (!(await isInScope(tasks, scope, named))) {
     if (work.orRefusal && (await findRefusal(letters, named, scope)) !== undefined) return;
+    if (work.orSourceId && (await findBySourceId(tasks, named, { scope })).length > 0) return;
     throw kind === 'task' ? await taskNotFound(letters, named, scope) : NOT_FOUND[kind](work.id);
   }
   if (reach === 'self') return;

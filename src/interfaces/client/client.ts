@@ -8,6 +8,7 @@ import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
+import { RANDOM_KEY_PREFIX } from '../../base/wire/random-key.js';
 import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
 import type { Topic } from '../../core/queue/subscriptions/topic.js';
 import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
@@ -111,7 +112,7 @@ export class HttpClient {
     const { id, deduplicated } = await this.#api.call<TaskHandle>({
       path: '/tasks',
       body: { ...fields, key: after && options.key, after, parent: options.parent },
-      idempotencyKey: options.idempotencyKey ?? (after ? undefined : crypto.randomUUID()),
+      idempotencyKey: options.idempotencyKey ?? (after ? undefined : RANDOM_KEY_PREFIX + crypto.randomUUID()),
     });
     // Only an earlier try of this call can have used a random key.
     const mayExist = (options.idempotencyKey ?? options.unique) !== undefined;

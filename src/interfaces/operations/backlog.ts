@@ -90,7 +90,7 @@ export const runTasksNow = sdkOperation({
 export const operations = [cancelTasks, moveTasks, runTasksNow];
 
 export function filterOf(selection: TaskSelection): RepairFilter {
-  const { all: _, id, state, label, assigned_to, pinned_to, since, until, ...rest } = selection;
+  const { all: _, id, state, label, assigned_to, pinned_to, source_id, since, until, ...rest } = selection;
   return {
     ...rest,
     ids: id,
@@ -98,6 +98,7 @@ export function filterOf(selection: TaskSelection): RepairFilter {
     labels: readLabels(label),
     assignedTo: assigned_to,
     pinnedTo: pinned_to,
+    sourceId: source_id,
     since: since === undefined ? undefined : Date.parse(since),
     until: until === undefined ? undefined : Date.parse(until),
   };

@@ -15,6 +15,8 @@ export interface Work {
   readonly kind?: 'task' | 'workflow' | 'letter' | 'conversation';
   /** Also admits the id of a refused message in the scope. The handler must then read nothing but the refusal. */
   readonly orRefusal?: true;
+  /** Also admits a source id of work in the scope. The handler must then resolve it within the scope. */
+  readonly orSourceId?: true;
 }
 
 /** An empty declaration says that the operation returns no stored work, and changes none except by submitting tasks. */

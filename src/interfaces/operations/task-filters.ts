@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { agentName, name, runId, taskId } from '../../base/names.js';
 import { many, pageQuery, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
-import { taskState } from '../../core/queue/tasks/contract.js';
+import { sourceId, taskState } from '../../core/queue/tasks/contract.js';
 
 export const listQuery = {
   state: many(taskState).meta({ description: 'Only tasks in this state; repeat the parameter for several states.' }),
@@ -19,6 +19,7 @@ export const label = many(z.string().min(1).max(321)).meta({
 export const taskFilters = {
   tenant: tenantFilter,
   id: many(taskId).meta({ description: 'Only the task with this id; may be repeated.' }),
+  source_id: sourceId.optional().meta({ description: 'Only tasks with this message id or idempotency key.' }),
   run: runId.optional(),
   root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
   parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),

@@ -22,6 +22,7 @@ import { readLabels } from '../../core/queue/tasks/labels.js';
 import { findOrSurvivor } from '../../core/queue/tasks/merged.js';
 import { ownersOfParent } from '../../core/queue/tasks/parent.js';
 import { MAX_QUESTION } from '../../core/queue/tasks/rules/approvals.js';
+import { sourceIdOfKey } from '../../core/queue/tasks/source-id.js';
 import type { TaskStore } from '../../core/queue/tasks/store.js';
 import type { PageFilter } from '../../core/queue/tasks/store-types.js';
 import { withRoot } from '../../core/queue/tasks/views/list.js';
@@ -190,6 +191,7 @@ const sendTask = operation({
     if (after !== undefined) await client.instance.pendingTasks.awaitAll(after);
     const { id, deduplicated } = await submitTask(client.instance, spec, origin, {
       idempotencyKey,
+      sourceId: sourceIdOfKey(idempotencyKey, { ...client.callerContext.carried, parent: parent ?? origin?.parent }),
       after,
       parent,
       id: chosen,
@@ -216,8 +218,14 @@ const listTasks = storeQuery({
   output: taskPage,
   answer: 'A page of tasks.',
   errors: [],
-  run: async ({ tasks }, { id: ids, label, assigned_to: assignedTo, pinned_to: pinnedTo, ...query }) =>
-    pageOfTasks(tasks, await withRoot(tasks, { ...query, ids, assignedTo, pinnedTo, labels: readLabels(label) })),
+  run: async (
+    { tasks },
+    { id: ids, label, assigned_to: assignedTo, pinned_to: pinnedTo, source_id: sourceId, ...query },
+  ) =>
+    pageOfTasks(
+      tasks,
+      await withRoot(tasks, { ...query, ids, assignedTo, pinnedTo, sourceId, labels: readLabels(label) }),
+    ),
 });
 
 export const getReadyTasks = storeQuery({

@@ -89,6 +89,7 @@ class Operating:
         run: str = ALL,
         root: str = ALL,
         parent: str = ALL,
+        source_id: str = ALL,
         since: datetime | None = None,
         until: datetime | None = None,
         limit: int | None = None,
@@ -108,6 +109,7 @@ class Operating:
             run=filter_of("run", run),
             root=filter_of("root", root),
             parent=filter_of("parent", parent),
+            source_id=filter_of("source_id", source_id),
             since=since and instant(since),
             until=until and instant(until),
         )

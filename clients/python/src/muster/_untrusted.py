@@ -209,7 +209,8 @@ class MarkedTransport:
         headers = dict(options.pop("headers", None) or {})
         key = headers.get("idempotency-key")
         if key == "":
-            headers["idempotency-key"] = uuid.uuid4().hex
+            # The server does not record a key with this prefix as a source id.
+            headers["idempotency-key"] = f"muster-random-{uuid.uuid4().hex}"
 
         async def send(recording: Mapping[str, str]) -> httpx.Response:
             return await self.send(method, path, content, headers={**headers, **recording}, **options)

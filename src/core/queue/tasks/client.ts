@@ -232,6 +232,7 @@ export async function submitTask(
     readonly payer?: Origin['payer'];
     /** See Origin. */
     readonly reply?: Origin['reply'];
+    readonly sourceId?: Origin['sourceId'];
   },
 ): Promise<TaskHandle> {
   const { id: instance, taskCommands, ports, config, offerWatch } = core;
@@ -259,6 +260,7 @@ export async function submitTask(
       ...carriedBy(origin, how),
       ...(how.isAccepted && { isAccepted: true }),
       ...(how.reply && { reply: how.reply }),
+      ...(how.sourceId && { sourceId: how.sourceId }),
     });
     if (run === undefined) {
       const submit = () => taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);

@@ -181,6 +181,14 @@ export const orderKey = z
       'Tasks with the same order key run one at a time in submission order, whatever their capability or priority.',
   });
 
+/** Without control characters, since terminals show what a sender has chosen. */
+export const sourceId = z
+  .string()
+  .regex(/^[^\x00-\x1f\x7f-\x9f]{1,256}$/, 'must have 1 to 256 characters, and no control character')
+  .meta({
+    description: 'The id of the message or webhook from which a trigger started the task, or its idempotency key.',
+  });
+
 const taskFields = {
   capability: name.meta({ description: 'The capability that an agent must offer to run the task.' }),
   /** The priority, as for submit(). */
@@ -292,6 +300,7 @@ export const taskMessage = z.looseObject({
   defaults: storedLevel
     .optional()
     .meta({ description: 'Set by Muster if the task continues earlier work: the `defaults` of that task.' }),
+  source_id: sourceId.optional(),
   edited_in: z.string().optional().meta({ description: 'Set by Muster: the last dead letter whose input was edited.' }),
   fork_of: taskId.optional().meta({ description: 'The workflow of which this task is a fork.' }),
   parent: taskId.optional().meta({ description: 'The task whose handler submitted this task.' }),
@@ -422,6 +431,7 @@ export const task = z.strictObject({
   parent: taskId.optional().meta({ description: 'The task whose handler submitted this task.' }),
   step: z.string().optional().meta({ description: 'The name of the task in its tree.' }),
   path: taskPath,
+  source_id: sourceId.optional(),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   detached: z.boolean().optional().meta({ description: 'True if a cancellation from above stops at this task.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),

@@ -32,6 +32,12 @@ export const IdempotencyConflict = defineError(
   (key: string) =>
     `Idempotency key '${key}' was already used with a different body. The first submission is unchanged; use a new key for different work.`,
 );
+export const IdAmbiguous = defineError(
+  'ID_AMBIGUOUS',
+  { status: 409, retryable: false },
+  (id: string, matches: string) =>
+    `${JSON.stringify(id)} is the source id of several tasks: ${matches}. Use the id of one of them, or name a tenant.`,
+);
 export const ReplyUnavailable = defineError(
   'REPLY_UNAVAILABLE',
   { status: 409, retryable: false },

@@ -142,7 +142,7 @@ export const taskKeys = {
   ),
   label: key(
     (digest: string) => `label:${digest}`,
-    'zset per label name and value; run id -> ms submitted; runs that contain tasks with the label, until they are deleted',
+    'zset per label name and value, and per source id; run id -> ms submitted; runs that contain tasks with the label, until they are deleted',
   ),
   // Named like `label`, so that existing Redis users may access it.
   tenantRuns: key(
@@ -241,6 +241,7 @@ export const TASK = defineHash('TASK', {
   parent: text('pa', 'task whose handler submitted it'),
   ancestors: text('an', 'tasks above its parent, from the top down, separated by spaces'),
   step: text('sp', 'its name in its tree'),
+  source_id: text('si', 'id of the message from which a trigger started it, or its idempotency key'),
   labels: json('lb', 'JSON of its labels, including inherited ones'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),

@@ -22,11 +22,11 @@ export const INHERITED = [
   'trace_extras',
 ] as const;
 export type Inherited = Pick<TaskMessage, (typeof INHERITED)[number]>;
-export type Lineage = Inherited & Pick<TaskMessage, 'step' | 'detached'>;
+export type Lineage = Inherited & Pick<TaskMessage, 'step' | 'detached' | 'source_id'>;
 /** The options that a task takes from its submitter unless it states its own. */
 type Defaults = Pick<TaskMessage, 'tenant' | 'priority'>;
 
-const FIELDS = [...INHERITED, 'step', 'detached'] as const;
+const FIELDS = [...INHERITED, 'step', 'detached', 'source_id'] as const;
 
 /** Returns undefined for a message without any of these fields. */
 export function lineageOf(message: Lineage): Lineage | undefined {

@@ -56,6 +56,8 @@ export interface Origin {
   readonly isAccepted?: boolean | undefined;
   /** Where the outcome of a standalone task goes. Its descendants do not inherit this. */
   readonly reply?: ReplyRequest | undefined;
+  /** Likewise: see source-id.ts. */
+  readonly sourceId?: string | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
   readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;
 }

@@ -50,7 +50,10 @@ export function oversize(
 }
 
 type TaskTemplate = Omit<SingleTaskSpec, 'key' | 'after' | 'on_failure'> &
-  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by' | 'parameters_blob' | 'defaults'> &
+  Pick<
+    TaskMessage,
+    'schedule' | 'workflow_type' | 'event_source' | 'submitted_by' | 'parameters_blob' | 'defaults' | 'source_id'
+  > &
   Inherited;
 
 /** In schema order. Messages are stored and compared as strings, so the field order must be stable. */
@@ -132,6 +135,7 @@ export function prepareForeign(id: string, task: TaskMessage, traceparent: strin
 const NOT_COMPARED: readonly string[] = [
   'traceparent',
   'step',
+  'source_id',
   'defaults',
   'parameters',
   'parameters_blob',

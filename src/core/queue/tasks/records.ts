@@ -81,6 +81,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     root: fields.root,
     parent: fields.parent,
     step: fields.step,
+    source_id: fields.source_id,
     labels: fields.labels,
     detached: fields.detached,
     budgeted: fields.budgeted,
@@ -217,11 +218,20 @@ function gateOf({ approval, suspensions, not_before, locks, limit }: TaskFields)
 }
 
 /** The hash fields of a task's lineage, except those that are JSON. */
-export function lineageFields({ parent, ancestors, step, detached, detached_ancestor, budgeted }: Lineage = {}) {
+export function lineageFields({
+  parent,
+  ancestors,
+  step,
+  detached,
+  detached_ancestor,
+  budgeted,
+  source_id,
+}: Lineage = {}) {
   return {
     parent,
     ancestors: ancestors?.join(' ') || undefined,
     step: step,
+    source_id,
     detached: detached || undefined,
     detached_ancestor,
     budgeted: budgeted || undefined,
@@ -279,6 +289,7 @@ export function isWantedTask(task: FilteredTask, filter: Omit<PageFilter, 'limit
     (filter.exceptTenant === undefined || task.tenant !== filter.exceptTenant) &&
     (filter.root === undefined || rootOfTask(task) === filter.root) &&
     (filter.parent === undefined || task.parent === filter.parent) &&
+    (filter.sourceId === undefined || task.source_id === filter.sourceId) &&
     (filter.roots !== true || isOfRoot(task)) &&
     hasLabels(task.labels, filter.labels) &&
     submittedAt >= since &&
@@ -293,7 +304,7 @@ export const isOfRoot = (task: Pick<Task, 'id' | 'root' | 'parent'>): boolean =>
 
 /** The strings that the filter `text` searches. */
 export function searchedStrings(
-  task: Pick<Task, 'id' | 'capability' | 'step' | 'labels' | 'tool_errors' | 'warnings'> & {
+  task: Pick<Task, 'id' | 'capability' | 'step' | 'source_id' | 'labels' | 'tool_errors' | 'warnings'> & {
     readonly parameters?: unknown;
   },
   error = '',
@@ -303,6 +314,7 @@ export function searchedStrings(
     id,
     capability,
     patternNameOf(task) ?? '',
+    task.source_id ?? '',
     step,
     error,
     ...tool_errors,

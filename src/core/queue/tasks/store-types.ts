@@ -902,6 +902,8 @@ export interface PageFilter extends TaskFilter {
   readonly assignedTo?: string | undefined;
   /** The task is one of these. Has no index. */
   readonly ids?: readonly string[] | undefined;
+  /** See source-id.ts. */
+  readonly sourceId?: string | undefined;
   /** The release that the task is pinned to. */
   readonly pinnedTo?: string | undefined;
   /** Tags that the task requires, possibly among others. */

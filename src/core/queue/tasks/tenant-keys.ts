@@ -11,7 +11,7 @@ import { digestOfKey } from './unique.js';
 type Tasks = NewTaskStore & TaskListing & TaskLookup;
 
 /** The task with this id, the task into which it was merged, or the first task of the run. */
-export async function findOwner(tasks: Tasks, id: string): Promise<Owned | undefined> {
+export async function findOwner(tasks: TaskListing & TaskLookup, id: string): Promise<Owned | undefined> {
   const [[task], survivor, members] = await Promise.all([
     tasks.findTreeTasks([id]),
     tasks.survivorOf(id),

@@ -1,14 +1,24 @@
 // Long-polling routes for the outcome of a task or run. With `wait`, they respond as soon as it finishes.
 
 import { z } from 'zod';
-import { runId, taskId } from '../../../base/names.js';
+import { runId, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
+import { tenantFilter } from '../../../base/paging.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { missingPermission } from '../../../core/queue/access/rules.js';
 import { findRefusal, refusedOutcome } from '../../../core/queue/dead-letters/refusals.js';
-import { isFinal, run, type TaskOutcome, taskOutcome, taskState } from '../../../core/queue/tasks/contract.js';
+import {
+  isFinal,
+  run,
+  sourceId,
+  type TaskOutcome,
+  taskOutcome,
+  taskState,
+} from '../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
+import { isNotFound } from '../../../core/queue/tasks/pending.js';
 import { forgetWait, recordWaitOverHttp } from '../../../core/queue/tasks/replay/client-waits.js';
 import { areInScope, isInScope } from '../../../core/queue/tasks/scope.js';
+import { resolveSourceId } from '../../../core/queue/tasks/source-id.js';
 import { VALUE_ERRORS } from '../../../core/queue/values/errors.js';
 import { namedAgent } from '../actor.js';
 import { longPoll, waitQuery } from '../long-poll.js';
@@ -37,28 +47,45 @@ export const taskResult = route({
   path: '/api/v1/tasks/{task_id}/result',
   id: 'taskResult',
   tag: 'tasks',
-  scope: { work: ({ task_id: id }) => [{ id, orRefusal: true }] },
+  scope: { work: ({ task_id: id }) => [{ id, orRefusal: true, orSourceId: true }] },
   summary: 'Get the outcome of a task, or wait for it',
+  description: 'If no task has this id, it may be the id of a message that a trigger has read, or an idempotency key.',
   role: 'viewer',
-  params: z.strictObject({ task_id: taskId }),
-  query: z.strictObject(waitQuery),
+  params: z.strictObject({ task_id: sourceId.meta({ description: 'The id of a task, or its source id.' }) }),
+  query: z.strictObject({
+    ...waitQuery,
+    tenant: tenantFilter.meta({ description: 'The tenant whose source id is meant.' }),
+  }),
   responses: {
     200: { description: 'The task has finished: it is completed, dead or cancelled.', schema: outcome },
     202: { description: 'The task has not finished. Poll again.', schema: pendingTask },
   },
-  errors: ['TASK_NOT_FOUND', 'CLOSED', ...VALUE_ERRORS],
+  errors: ['TASK_NOT_FOUND', 'ID_AMBIGUOUS', 'CLOSED', ...VALUE_ERRORS],
   async handle(call) {
-    const { client, params, query } = call;
-    if (await isHidden(call, params.task_id)) return ok(await outcomeOfRefusal(call, params.task_id));
-    const waiter = await recordWait(call, params.task_id);
-    const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
-    // The task may have been in the outbox at first.
-    if (waiter === undefined && ended?.status !== 'completed') await recordWait(call, params.task_id);
-    if (waiter !== undefined && ended?.status === 'completed')
-      await forgetWait(client.instance.ports.tasks, waiter, params.task_id);
-    return ended === undefined ? currentState(call, params.task_id) : ok(ended);
+    const { client, params, query, principal } = call;
+    const { task_id: named } = params;
+    try {
+      if (!TASK_ID_PATTERN.test(named)) throw TaskNotFound(named);
+      return await resultOfTask(call, named, query.wait);
+    } catch (error) {
+      const within = { scope: principal.scope, tenant: query.tenant };
+      const id = isNotFound(error) ? await resolveSourceId(client.instance.ports.tasks, named, within) : undefined;
+      if (id === undefined) throw error;
+      return resultOfTask(call, id, query.wait);
+    }
   },
 });
+
+async function resultOfTask(call: Call<unknown, unknown, unknown>, id: string, wait: number): Promise<RouteResponse> {
+  const { client } = call;
+  if (await isHidden(call, id)) return ok(await outcomeOfRefusal(call, id));
+  const waiter = await recordWait(call, id);
+  const ended = await longPoll(call, wait, (signal) => client.outcome(id, signal));
+  // The task may have been in the outbox at first.
+  if (waiter === undefined && ended?.status !== 'completed') await recordWait(call, id);
+  if (waiter !== undefined && ended?.status === 'completed') await forgetWait(client.instance.ports.tasks, waiter, id);
+  return ended === undefined ? currentState(call, id) : ok(ended);
+}
 
 /** Records the wait of a handler, and resolves to its task. A replay may have come first, so it drops a cached failure. */
 async function recordWait(

@@ -8,6 +8,8 @@ import { shortId } from './rows.js';
 interface NameProps {
   readonly id: string;
   readonly name: string;
+  /** Shown instead of the id. */
+  readonly sourceId?: string | undefined;
   readonly summary?: string | undefined;
   readonly error?: string | undefined;
   /** An error that has not failed the task. */
@@ -15,10 +17,10 @@ interface NameProps {
 }
 
 /** The link that opens a row, with its id and error. */
-export const NameCell = ({ id, name, summary, error, warning }: NameProps) => (
+export const NameCell = ({ id, name, sourceId, summary, error, warning }: NameProps) => (
   <th scope="row" class="name">
     <a href={at(['runs', id])} title={id} data-row>
-      <span>{name}</span> <span class="mono soft">{shortId(id)}</span>
+      <span>{name}</span> <span class="mono soft">{sourceId ?? shortId(id)}</span>
     </a>
     {summary !== undefined && (
       <p class="summary soft" title={summary}>

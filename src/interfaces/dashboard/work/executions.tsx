@@ -75,7 +75,14 @@ function Row({ execution, view }: { readonly execution: ListedExecution; readonl
   };
   return (
     <tr>
-      <NameCell id={id} name={name} summary={execution.summary} error={error} warning={execution.tool_error} />
+      <NameCell
+        id={id}
+        name={name}
+        sourceId={execution.source_id}
+        summary={execution.summary}
+        error={error}
+        warning={execution.tool_error}
+      />
       <StateCell state={stateOfExecution(execution)} />
       <td class="soft">{progressOf(execution)}</td>
       <td class="labels">

@@ -14,7 +14,7 @@ export interface View {
 }
 
 const SHARED = ['text', 'state', 'capability', 'label', 'since', 'until'];
-const OF_TASKS_ONLY = ['id', 'agent', 'assigned_to', 'pinned_to', 'requires', 'run', 'root', 'parent'];
+const OF_TASKS_ONLY = ['id', 'source_id', 'agent', 'assigned_to', 'pinned_to', 'requires', 'run', 'root', 'parent'];
 const NAMES: Readonly<Record<List, readonly string[]>> = {
   executions: SHARED,
   tasks: [...SHARED, ...OF_TASKS_ONLY],

@@ -59,6 +59,7 @@ function Row({ task }: { readonly task: Task }) {
       <NameCell
         id={id}
         name={titleOf(task)}
+        sourceId={task.source_id}
         error={status === 'completed' ? undefined : error?.message}
         warning={task.warnings?.at(-1) ?? task.tool_errors?.at(-1)}
       />

@@ -26,7 +26,9 @@ export function readBody(bytes: Buffer, contentType: string): ReadBody {
   const type = mediaTypeOf(contentType);
   const charset = type?.params.get('charset') ?? undefined;
   const decoded = readStoredText(bytes, charset);
-  const json = 'problem' in decoded ? decoded : (exceedsMemory(decoded.text) ?? readSendersJson(decoded.text));
+  const tooLarge = 'text' in decoded && OPENS_JSON.test(decoded.text) ? exceedsMemory(decoded.text) : undefined;
+  if (tooLarge !== undefined) return tooLarge;
+  const json = 'problem' in decoded ? decoded : readSendersJson(decoded.text);
   if (isJsonType(contentType)) return json;
   // Many clients label JSON as text/plain or application/octet-stream. With such a label, '42' is text.
   if ('value' in json && (type === undefined || (typeof json.value === 'object' && json.value !== null))) return json;

@@ -14,7 +14,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
 import { backlogFull } from '../../../core/queue/backlog/caps.js';
-import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
+import { sourceId, TASK_STATES } from '../../../core/queue/tasks/contract.js';
 import { oweStored } from '../../../core/queue/tasks/replies/owe.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
@@ -77,6 +77,10 @@ export const UNFINISHED_STATES = TASK_STATES.filter((state) => !isFinalState(sta
 
 /** The source with which a trigger on a webhook or queue marks its work. */
 export const sourceOf = ({ name, when }: EventTrigger): string => `${'queue' in when ? 'queue' : 'webhook'}:${name}`;
+
+/** The id of an event on a topic is a digest. */
+export const sourceIdOf = ({ when }: EventTrigger, { id }: Arrival): string | undefined =>
+  'topic' in when ? undefined : sourceId.safeParse(id).data;
 
 export const markOfSender = (trigger: EventTrigger): Untrusted | undefined =>
   trigger.trusted === true ? undefined : untrustedFrom(sourceOf(trigger));
@@ -268,7 +272,7 @@ async function start(
   }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
-  const origin = { traceparent, traceExtras, untrusted, isAccepted, reply };
+  const origin = { traceparent, traceExtras, untrusted, isAccepted, reply, sourceId: sourceIdOf(trigger, incoming) };
   const { id, deduplicated } = await submitOnce(instance, trigger.name, receipts.keys[0], spec, origin);
   if (deduplicated && task.unique?.debounce_ms === undefined)
     return { outcome: 'duplicate', reason: `task ${id} holds its unique key`, task: id };

@@ -26,6 +26,7 @@ import {
   entryOf,
   type Incoming,
   markOfSender,
+  sourceIdOf,
   sourceOf,
   tryDelivery,
   within,
@@ -110,7 +111,14 @@ export async function storeDelivery(
     retry: RETRY,
   };
   await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [DELIVERY_CAPABILITY]);
-  const origin = { traceparent, traceExtras, untrusted, isAgent: true, author: submitterOf(name, incoming) };
+  const origin = {
+    traceparent,
+    traceExtras,
+    untrusted,
+    isAgent: true,
+    author: submitterOf(name, incoming),
+    sourceId: sourceIdOf(spec, incoming),
+  };
   const stored = await submitOnce(instance, name, key, task, origin);
   if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, task: stored.id, reason: reason! });
   return log({ outcome, reason, task: stored.id });

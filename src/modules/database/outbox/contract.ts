@@ -7,7 +7,7 @@ import { limitKey, runId, shortString, taskId } from '../../../base/names.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
-import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
+import { singleTaskSpec, sourceId, taskMessage } from '../../../core/queue/tasks/contract.js';
 import { grantedRequest, type ReplyRequest } from '../../../core/queue/tasks/replies/request.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import { messageKey, stepName } from '../../../core/runtime/workflows/contract.js';
@@ -109,6 +109,10 @@ export function replyOfRow(row: unknown): ReplyRequest | undefined {
     traceparent: traceOfRow(row).traceparent,
   });
 }
+
+/** The idempotency key from which an SDK has derived the row's id. It is nested like the trace headers. */
+export const sourceIdOfRow = (row: unknown): string | undefined =>
+  sourceId.safeParse(['origin', 'traceparent', 'source_id'].reduce(propertyOf, row)).data;
 
 export const outboxState = z.strictObject({
   rows: z.int().meta({ description: 'The committed rows that wait for the relay, counted up to 100,000.' }),

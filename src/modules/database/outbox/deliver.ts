@@ -14,7 +14,16 @@ import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
 import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
 import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
-import { isMessage, type MessageRow, messageRow, outboxRow, type Row, replyOfRow, traceOfRow } from './contract.js';
+import {
+  isMessage,
+  type MessageRow,
+  messageRow,
+  outboxRow,
+  type Row,
+  replyOfRow,
+  sourceIdOfRow,
+  traceOfRow,
+} from './contract.js';
 import { replaceRejected } from './rejected.js';
 
 /** Throws MALFORMED or INVALID_INPUT. */
@@ -54,7 +63,16 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   const caller = isTraced
     ? { traceparent: traceparent ?? newTraceparent(instance.ports.random, true), traceExtras }
     : undefined;
-  const how = { id, parent, tenant, untrusted, payer, isAccepted: parent !== undefined, reply: replyOfRow(row) };
+  const how = {
+    id,
+    parent,
+    tenant,
+    untrusted,
+    payer,
+    isAccepted: parent !== undefined,
+    reply: replyOfRow(row),
+    sourceId: sourceIdOfRow(row),
+  };
   const submit = async (): Promise<string> => (await submitTask(instance, spec, caller, how)).id;
   return submit().catch((error) => replaceRejected(instance, id, submit, error));
 }

@@ -22,6 +22,7 @@ import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import { checkLabels } from '../../../core/queue/tasks/lineage.js';
 import { type Carried, carriedBy, type Origin } from '../../../core/queue/tasks/origin.js';
 import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
+import { sourceIdOfKey } from '../../../core/queue/tasks/source-id.js';
 import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
@@ -54,7 +55,11 @@ export async function submitInTransaction(
   // The caller can still react to these errors. After the commit, they would make a dead letter.
   checkLabels(caller?.labels, spec.labels);
   withAbsoluteTimes(spec, 0);
-  const origin = { traceparent: traceField(caller), parent, ...carriedBy(caller, carried) };
+  const origin = {
+    traceparent: traceField(caller, sourceIdOfKey(key, { ...carried, parent })),
+    parent,
+    ...carriedBy(caller, carried),
+  };
   const id =
     key === undefined
       ? colocatedId(caller?.root ?? '', instance.ports.names.runId())
@@ -68,10 +73,10 @@ export async function submitInTransaction(
 }
 
 /** An earlier manager refuses a row with an unknown field, but ignores a `traceparent` that is no string. */
-function traceField(caller: Pick<EventOrigin, 'traceparent' | 'traceExtras'> | undefined): unknown {
+function traceField(caller: Pick<EventOrigin, 'traceparent' | 'traceExtras'> | undefined, source_id?: string): unknown {
   const traceparent = currentTraceparent() ?? caller?.traceparent;
   const extras = currentExtras(caller?.traceExtras);
-  return extras === undefined ? traceparent : { traceparent, ...extras };
+  return (extras ?? source_id) === undefined ? traceparent : { traceparent, ...extras, source_id };
 }
 
 /** It is always the tenant's own key, since only Redis knows whether a shared one exists. */

@@ -5,7 +5,7 @@
 
 import { agentOf } from '../../../base/instances.js';
 import { isOfRoot, searchedStrings } from '../../../core/queue/tasks/records.js';
-import { labelDigest } from '../../../core/queue/tasks/redis/run-indexes.js';
+import { indexedLabels, labelDigest } from '../../../core/queue/tasks/redis/run-indexes.js';
 import { RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
 import type { ListedRun, PageFilter, RunFilter } from '../../../core/queue/tasks/store-types.js';
 import { type Packed, unpack } from './packing.js';
@@ -58,7 +58,7 @@ export function rowOf(tree: ArchivedTree, run: RunLine): RunRow {
   const strings = new Set<string>();
   for (const [i, line] of tree.tasksOf(run).entries()) {
     const task = line.fields.capability === RUN_PATTERN ? wholeOf(line) : outlineOf(line);
-    for (const fact of labelFacts(task.labels)) indexed.add(fact);
+    for (const fact of labelFacts(indexedLabels(task.labels, task.source_id))) indexed.add(fact);
     indexed.add(`capability:${task.capability}`);
     if (task.tenant !== undefined) indexed.add(tenantTerm(task.tenant));
     facts.add(`state:${task.status}`);
@@ -103,7 +103,10 @@ export function queryOfTasks(filter: PageFilter): RunQuery | undefined {
   const { states, labels, capability, agent, roots, tenant, text, since, until } = filter;
   const final = states?.filter((state) => ['completed', 'dead', 'cancelled'].includes(state));
   if (final?.length === 0) return undefined;
-  const wanted = [...labelFacts(labels), ...(capability === undefined ? [] : [storable(`capability:${capability}`)])];
+  const wanted = [
+    ...labelFacts(indexedLabels(labels, filter.sourceId)),
+    ...(capability === undefined ? [] : [storable(`capability:${capability}`)]),
+  ];
   const { terms, facts } = narrowed(wanted, tenant, final?.includes('completed') === false);
   return {
     terms,

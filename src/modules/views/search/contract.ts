@@ -1,7 +1,7 @@
 // The schema of an entry in the list of executions. An execution is a root with all its descendants.
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';
-import { taskState } from '../../../core/queue/tasks/contract.js';
+import { sourceId, taskState } from '../../../core/queue/tasks/contract.js';
 
 export const executionState = z.enum(['running', 'completed', 'failed', 'cancelled']).meta({
   description: 'running: the root has not ended; it may be queued or waiting. failed: a task of the root is dead.',
@@ -11,6 +11,7 @@ export type ExecutionState = z.infer<typeof executionState>;
 export const listedExecution = z.strictObject({
   id: taskId,
   name: z.string().meta({ description: 'The capability, workflow or pattern. For a run: its first capabilities.' }),
+  source_id: sourceId.optional(),
   state: executionState,
   task: z
     .strictObject({ status: taskState, waiting_for: z.array(z.string()) })

@@ -40,6 +40,7 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   return {
     id,
     name,
+    ...(single?.source_id !== undefined && { source_id: single.source_id }),
     ...ending,
     ...(toolError !== undefined && { tool_error: toolError }),
     ...(summary !== undefined && { summary }),

@@ -36,17 +36,35 @@ export async function listExecutions(
   from?: TaskCursor,
 ): Promise<ExecutionPage> {
   const read = (filter.text ?? filter.capability) === undefined ? byRuns : byTasks;
-  const items: ListedExecution[] = [];
+  // A search reads a limited range, so the work whose source id is the text comes first, however old it is.
+  const exact = await withSourceId(stores, filter);
+  const items = from === undefined ? await describeWanted(stores, exact, filter) : [];
   let place = from;
   for (let reads = 0; reads < MAX_READS && items.length < filter.limit; reads++) {
     const { ids, next } = await read(stores, { ...filter, limit: filter.limit - items.length }, place);
-    for (const found of await Promise.all(ids.map((id) => describeOwn(stores, id, filter.tenant))))
-      if (found && (filter.states?.includes(found.state) ?? true) && hasLabels(found.labels, filter.labels))
-        items.push(found);
+    const others = ids.filter((id) => !exact.includes(id));
+    items.push(...(await describeWanted(stores, others, filter)));
     if (next === undefined) return { items };
     place = next;
   }
   return { items, next: place };
+}
+
+/** Leaves room for one more item, since only the search yields a cursor. */
+async function withSourceId(
+  { tasks }: SearchStores,
+  { text, states: _, ...filter }: ExecutionFilter,
+): Promise<string[]> {
+  if (text === undefined || filter.limit === 1) return [];
+  const found = await tasks.page({ ...filter, sourceId: text, roots: true, outline: true, limit: filter.limit - 1 });
+  return found.tasks.map(({ id }) => id);
+}
+
+async function describeWanted(stores: SearchStores, ids: readonly string[], filter: ExecutionFilter) {
+  const found = await Promise.all(ids.map((id) => describeOwn(stores, id, filter.tenant)));
+  return found.flatMap((one) =>
+    one && (filter.states?.includes(one.state) ?? true) && hasLabels(one.labels, filter.labels) ? [one] : [],
+  );
 }
 
 async function describeOwn(stores: SearchStores, id: string, tenant: string | undefined) {

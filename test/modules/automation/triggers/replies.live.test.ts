@@ -1,7 +1,8 @@
 // Triggers send outcomes to granted destinations only, on real servers and with the logins of `muster access apply`.
-import type { TriggerSpec } from '../../../../src/modules/automation/triggers/contract.js';
+
 import type { ConfirmChannel, ConsumeMessage, Options } from 'amqplib';
 import { type Client, capability, NonRetryableError, type Task } from '../../../../src/index.js';
+import type { TriggerSpec } from '../../../../src/modules/automation/triggers/contract.js';
 import { muster } from '../../../interfaces/cli/terminal.js';
 import { strangerAt } from '../../../support/amqp.js';
 import { DeployedWorld } from '../../../support/deployed-world.js';

@@ -23,7 +23,7 @@ import type {
 } from '../store-types.js';
 import { markJson } from '../untrusted/rules.js';
 import { rootOf } from './replies.js';
-import { indexNames } from './run-indexes.js';
+import { indexedLabels, indexNames } from './run-indexes.js';
 
 export const CHUNK_TASKS = 500;
 const CHUNK_EDGES = 5000;
@@ -170,7 +170,10 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
   };
   option('unique', unique?.digest);
   option('span', unique && span(unique));
-  option('indexes', indexNames(rootOf(task.id), context.root, task.lineage?.labels, [task]));
+  option(
+    'indexes',
+    indexNames(rootOf(task.id), context.root, indexedLabels(task.lineage?.labels, task.lineage?.source_id), [task]),
+  );
   option('debounce', unique?.debounce && debounceText(unique.debounce));
   option('merge_digest', context.mergeDigest);
   option('recheck_ms', task.hasMessage === true ? RECHECK_MS : undefined);

@@ -8,7 +8,7 @@ import { EPOCH } from '../keys.js';
 import { isNewer } from '../records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../store-types.js';
 import { replies } from './reading.js';
-import { labelDigest } from './run-indexes.js';
+import { indexedLabels, labelDigest } from './run-indexes.js';
 import { taskScript } from './scripts.js';
 
 export interface TaskPosition extends TaskCursor {
@@ -20,7 +20,7 @@ const PAGE = 500;
 const filterRuns = taskScript('filter-runs');
 
 /** Narrows the runs by index. `since` and `until` bound a run's submission time. Callers still check each task. */
-type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'tenant'>;
+type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId' | 'tenant'>;
 
 /**
  * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
@@ -155,8 +155,8 @@ async function* treePages(
   if (own !== undefined) yield [own];
 }
 
-async function smallestIndex(redis: Redis, keys: CoreKeys, { labels = {}, tenant }: Bounds): Promise<string> {
-  const indexes = Object.entries(labels).flatMap(([name, value]) =>
+async function smallestIndex(redis: Redis, keys: CoreKeys, { labels, sourceId, tenant }: Bounds): Promise<string> {
+  const indexes = Object.entries(indexedLabels(labels, sourceId) ?? {}).flatMap(([name, value]) =>
     value === null ? [] : [keys.label(labelDigest(name, value))],
   );
   if (tenant !== undefined) indexes.push(keys.tenantRuns(tenant));

@@ -446,10 +446,10 @@ export function taskQueries(connection: TaskConnection) {
           const tasks = filter.outline === true ? wanted : await whole();
           return next === undefined ? { tasks } : { tasks, next };
         };
-        const { run, since, until: latest, root, labels } = filter;
+        const { run, since, until: latest, root, labels, sourceId } = filter;
         const tenant = await indexedTenant(redis, keys, filter.tenant);
         const among = await fewInState(filter);
-        const which = { run, since, until: latest, root, labels, tenant, from, among };
+        const which = { run, since, until: latest, root, labels, sourceId, tenant, from, among };
         for await (const places of taskPages(redis, keys, which)) {
           const before = wanted.length;
           const placeOf = new Map(places.map((place) => [place.id, place]));

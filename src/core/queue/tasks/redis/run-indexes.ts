@@ -7,6 +7,16 @@ import type { Labels } from '../contract.js';
 export const labelDigest = (name: string, value: string): string =>
   hash('sha256', JSON.stringify([name, value]), 'base64url').slice(0, 16);
 
+/** A source id is indexed like a label, under a name that is too long for one. */
+const SOURCE_ID = '#source id'.padEnd(65);
+
+/** What the indexes of labels know of a task, or are asked for. */
+export const indexedLabels = <Value extends string | null>(
+  labels: Readonly<Record<string, Value>> | undefined,
+  sourceId: string | undefined,
+): Readonly<Record<string, Value | string>> | undefined =>
+  sourceId === undefined ? labels : { ...labels, [SOURCE_ID]: sourceId };
+
 export const tenantIndex = (tenant: string): string => `label:#tenant:{${tenant}}`;
 
 type Tenants = readonly { readonly tenant?: string | undefined }[];

@@ -56,8 +56,10 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     let spec = specs[0]!;
     if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const submitted_by = submitterOf(origin);
-    const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
-    const template = isPlain ? spec : extended(spec, extended(inherit(origin, labels), { submitted_by }));
+    const source_id = origin.sourceId;
+    const isPlain =
+      (submitted_by ?? source_id ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
+    const template = isPlain ? spec : extended(spec, extended(inherit(origin, labels), { submitted_by, source_id }));
     this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     if (origin.reply !== undefined) Object.assign(this.#built, { reply: JSON.stringify(origin.reply) });
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));

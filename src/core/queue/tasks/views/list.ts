@@ -5,7 +5,7 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { agentName, limitKey, splitTaskId, taskId } from '../../../../base/names.js';
 import { unknownName } from '../../../../base/validation/closest.js';
 import { validate } from '../../../../base/validation/validate.js';
-import { type Task, taskState } from '../contract.js';
+import { sourceId, type Task, taskState } from '../contract.js';
 import { rootOfTask } from '../records.js';
 import { statesNamed } from '../rules/state-names.js';
 import type { TaskListing, TaskLookup } from '../store.js';
@@ -21,6 +21,8 @@ export interface TaskListOptions extends Partial<TaskFilter> {
   readonly parent?: string;
   /** The tasks with all of these labels. null matches any value. */
   readonly labels?: LabelFilter;
+  /** The tasks with this message id or idempotency key. */
+  readonly sourceId?: string;
   /** The tasks of this tenant. */
   readonly tenant?: string;
   /** The tasks that are addressed to this agent. */
@@ -41,6 +43,7 @@ export const listOptions = z.looseObject({
   parent: taskId.optional(),
   labels: labelFilter.optional(),
   tenant: limitKey.optional(),
+  sourceId: sourceId.optional(),
   assignedTo: agentName.optional(),
   requires: z.array(z.string()).optional(),
   states: z.array(z.string()).optional(),

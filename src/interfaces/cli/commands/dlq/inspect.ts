@@ -2,12 +2,14 @@
 
 import { describeError } from '../../../../base/errors/describe.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
+import { propertyOf } from '../../../../base/errors/record.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/queue/tasks/replay/advice.js';
+import { resolveSourceId } from '../../../../core/queue/tasks/source-id.js';
 import type { TaskLookup } from '../../../../core/queue/tasks/store.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
@@ -144,7 +146,12 @@ export async function dlqStats(output: Output, _: Args, options: Options): Promi
 export async function dlqShow(output: Output, [id = '']: Args): Promise<number> {
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
-    const opened = await deadLetters.show(id);
+    const opened = await deadLetters.show(id).catch(async (error) => {
+      const isUnknown = propertyOf(error, 'code') === 'LETTER_NOT_FOUND';
+      const task = isUnknown ? await resolveSourceId(instance.ports.tasks, id, { states: ['dead'] }) : undefined;
+      if (task === undefined) throw error;
+      return deadLetters.show(task);
+    });
     const { letter: stored, body, edits: made } = opened;
     const notice = await deadLetters.notice(opened);
     const notes = notice.notes.length === 0 ? undefined : notice.notes;

@@ -38,6 +38,7 @@ function queryOf(terms: readonly string[]): Record<string, string | string[]> {
 function row({
   id,
   name,
+  source_id,
   state,
   cost,
   labels,
@@ -49,7 +50,7 @@ function row({
   const took = finished_at === undefined ? '' : formatDuration(Date.parse(finished_at) - Date.parse(submitted_at));
   return [
     id,
-    name,
+    source_id === undefined ? name : `${name} ${source_id}`,
     painted(state),
     took,
     amountsText(cost),

@@ -9,6 +9,7 @@ const withFilters = (command: Command): Command =>
     .option('--status <state>', 'the same as --state', collect)
     .option('-c, --capability <name>', 'only this capability')
     .option('--id <id>', 'only this task; may be repeated', collect)
+    .option('--source-id <id>', 'only with this message id or idempotency key')
     .option('--root <id>', 'only this tree: the id of its root or of any member')
     .option('--parent <id>', 'only tasks that this task submitted')
     .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
@@ -21,13 +22,20 @@ const withFilters = (command: Command): Command =>
     .option('--requires <tag>', 'only tasks that require this tag; may be repeated', collect)
     .option('--search <text>', 'only with this text in the id, the capability or the error');
 
-const asRepair = (command: Command): Command =>
+const inBulk = (command: Command): Command =>
   withFilters(command)
     .option('--all', 'every task; required if there is no filter')
     .option('-n, --limit <count>', 'change at most this many tasks')
-    .option('--reason <text>', 'the reason, for the journal')
     .option('--dry-run', 'show what would happen, and change nothing')
     .option('-y, --yes', 'do not ask for confirmation');
+
+const asRepair = (command: Command): Command =>
+  inBulk(command).option('--reason <text>', 'the reason, for the journal');
+
+const asDecision = (command: Command): Command =>
+  inBulk(command)
+    .argument('[id]', 'a task; omit it to select by filter, and see the questions first')
+    .option('-r, --run <id>', 'only this run, or this standalone task');
 
 export function registerTasks(program: Command): void {
   const task = program.command('task').description('inspect, cancel and approve tasks and runs');
@@ -50,8 +58,9 @@ export function registerTasks(program: Command): void {
   withAction(
     task
       .command('show')
-      .argument('<id>', 'a task, or a run')
+      .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
       .description('show all details of a task, or a run and its tasks')
+      .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
       .option('-t, --trace', 'show how long each task of the run waited and ran, as a chart')
       .option('--summary', 'count the tasks of the run by capability and state'),
     async () => (await module()).taskShow,
@@ -85,8 +94,9 @@ export function registerTasks(program: Command): void {
   withAction(
     task
       .command('why')
-      .argument('<id>', 'a task, or a run')
-      .description('explain in one sentence why a task is waiting, is running or has failed'),
+      .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
+      .description('explain in one sentence why a task is waiting, is running or has failed')
+      .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant'),
     async () => (await module()).taskWhy,
   );
   withAction(
@@ -132,24 +142,20 @@ export function registerTasks(program: Command): void {
     async () => (await module()).taskPriority,
   );
   withAction(
-    task
-      .command('approve')
-      .argument('<id>', 'a task')
-      .description('approve a task that is awaiting approval')
+    asDecision(task.command('approve'))
+      .description('approve a task that is awaiting approval, or all that match a filter')
       .option('--key <text>', 'only the approval that the handler requested with this key')
       .option('--note <text>', 'a comment, recorded in the journal and in the decision')
       .option('--data <json>', 'data that the handler requested: JSON, @file, or - for stdin')
       .option('--question <text>', 'only if its handler still asks this question'),
-    async () => (await module()).taskApprove,
+    async () => (await import('./decide.js')).taskApprove,
   );
   withAction(
-    task
-      .command('refuse')
-      .argument('<id>', 'a task')
+    asDecision(task.command('refuse'))
       .description('refuse an approval; the task is cancelled, or its handler continues without the approval')
       .requiredOption('--reason <text>', 'the reason, for the task and the journal')
       .option('--key <text>', 'only the approval that the handler requested with this key')
       .option('--question <text>', 'only if its handler still asks this question'),
-    async () => (await module()).taskRefuse,
+    async () => (await import('./decide.js')).taskRefuse,
   );
 }

@@ -1,6 +1,5 @@
 // `muster task cancel|move|run-now` with filters. On Ctrl-C, they stop after the current batch and print a report.
 import { InvalidInput } from '../../../../base/errors/errors.js';
-import { systemClock } from '../../../../base/time/clock.js';
 import type { RepairReport } from '../../../../modules/backlog/contract.js';
 import { reportLines } from '../../../../modules/backlog/text.js';
 import { cancelTasks, moveTasks, runTasksNow } from '../../../operations/backlog.js';
@@ -15,13 +14,10 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 import { listenForInterrupt } from '../../runtime/end-signals.js';
-import { readSelection } from './selection.js';
+import { hasFilter, readSelection } from './selection.js';
 import { cancelById } from './task.js';
 
 const MAX_COUNT = 10_000_000;
-
-const hasFilter = (options: Options): boolean =>
-  options.all === true || Object.values(readSelection(options)(systemClock.now())).some((value) => value !== undefined);
 
 export const taskCancel: Action = async (output, [id], options) => {
   const isRepair =

@@ -1,5 +1,7 @@
 // Reads the filters that `muster task list` and the repairs share.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import { systemClock } from '../../../../base/time/clock.js';
 import { STATE_NAMES, statesNamed } from '../../../../core/queue/tasks/rules/state-names.js';
 import type { TaskSelection } from '../../../operations/backlog.js';
 import { quote, readName, readPastTime, readTaskId, readTenant } from '../../input/option-values.js';
@@ -21,6 +23,7 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
     state: states.length === 0 ? undefined : states,
     capability: read('capability', readName),
     id: (options.id as string[] | undefined)?.map((id) => readTaskId(id)),
+    source_id: text(options, 'sourceId'),
     run,
     root,
     parent,
@@ -37,3 +40,6 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
     return { ...selection, since: read('since', time), until: read('until', time) };
   };
 }
+
+export const hasFilter = (options: Options): boolean =>
+  options.all === true || Object.values(readSelection(options)(systemClock.now())).some((value) => value !== undefined);

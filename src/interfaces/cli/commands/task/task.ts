@@ -1,10 +1,10 @@
-// `muster task list|ready|show|why|cancel|approve|refuse`: inspects and changes tasks and runs.
+// `muster task list|ready|show|why|cancel|priority`: inspects and changes tasks and runs.
 
-import type { Client } from '../../../../app/client/client.js';
-import { type StoreReader, storeReader } from '../../../../app/stores.js';
+import type { StoreReader } from '../../../../app/stores.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { propertyOf } from '../../../../base/errors/record.js';
+import { TASK_ID_PATTERN } from '../../../../base/names.js';
 import { redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, shorten } from '../../../../base/wording.js';
@@ -13,12 +13,14 @@ import { findRefusal, refusedOutcome } from '../../../../core/queue/dead-letters
 import type { Refusal } from '../../../../core/queue/dead-letters/store.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
-import { questionsOf } from '../../../../core/queue/tasks/approvals/questions.js';
-import { isFinal, type PastAttempt, type Task } from '../../../../core/queue/tasks/contract.js';
+import type { PastAttempt, Task } from '../../../../core/queue/tasks/contract.js';
+import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
 import { labelsText } from '../../../../core/queue/tasks/labels.js';
 import { attemptColumn, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
 import { countsByName, stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { findBySourceId, matchesText, resolveSourceId } from '../../../../core/queue/tasks/source-id.js';
+import { findOwner } from '../../../../core/queue/tasks/tenant-keys.js';
 import { chainText } from '../../../../core/queue/tasks/untrusted/rules.js';
 import { findTasks } from '../../../../core/queue/tasks/views/list.js';
 import { MAX_READY } from '../../../../core/queue/tasks/views/ready.js';
@@ -29,23 +31,13 @@ import type { ShownTask } from '../../../../modules/views/tasks/contract.js';
 import { renderWaterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
 import { MAX_ROWS } from '../../../../modules/views/tasks/waterfall.js';
 import { tasksWithPaths, withPaths } from '../../../../modules/views/tree/paths.js';
-import { approvalBelow } from '../../../../modules/views/why/approval-below.js';
 import { explain } from '../../../../modules/views/why/read.js';
-import { openApprovalText } from '../../../../modules/views/why/rules/approval.js';
 import { msSince, type Why } from '../../../../modules/views/why/rules/snapshot.js';
 import { filterOf } from '../../../operations/backlog.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { cancelRun, showRun, showRunSummary, showWaterfall } from '../../../operations/runs.js';
-import {
-  approveTask,
-  cancelTask,
-  getReadyTasks,
-  isRun,
-  refuseTask,
-  setTaskPriority,
-  showTask,
-} from '../../../operations/tasks.js';
-import { readCount, readInputOnce, readTaskId } from '../../input/option-values.js';
+import { cancelTask, getReadyTasks, isRun, setTaskPriority, showTask } from '../../../operations/tasks.js';
+import { readCount, readTaskId, readTenant } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
@@ -75,7 +67,7 @@ export async function taskList(output: Output, _words: Args, options: Options): 
         : namedTable(
             ['task', 'capability', 'priority', 'state', 'attempt', 'age', 'agent'],
             found.map((task) => row(task, nowMs)),
-            shown.map(({ path }) => path),
+            shown.map(({ path, source_id }) => path ?? source_id),
           ),
     );
     if (matching.length > limit) output.note('More tasks match. Raise --limit, or add a filter.');
@@ -118,9 +110,23 @@ function row(task: Task, nowMs: number): string[] {
   ];
 }
 
+/** The id of a task or run always means that work. Any other word may be a source id. Rejects with ID_AMBIGUOUS. */
+async function idMeantBy(output: Output, { tasks }: StoreReader, word: string, options: Options): Promise<string> {
+  const tenant = readTenant(text(options, 'tenant'));
+  const own = TASK_ID_PATTERN.test(word) ? await findOwner(tasks, word) : undefined;
+  if (own !== undefined && own.tenant === (tenant ?? own.tenant)) {
+    const others = (await findBySourceId(tasks, word, { tenant })).filter(({ id }) => id !== word);
+    if (others.length > 0) output.note(`This is also the source id of ${matchesText(others)}.`);
+    return word;
+  }
+  const id = await resolveSourceId(tasks, word, { tenant });
+  if (id === undefined && (own !== undefined || !TASK_ID_PATTERN.test(word))) throw TaskNotFound(word);
+  return id ?? word;
+}
+
 export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
-  const named = readTaskId(word ?? '');
   return withStores(async (stores) => {
+    const named = await idMeantBy(output, stores, word ?? '', options);
     await pendingTasksOf(stores).awaitAll([named]);
     const id = (await stores.tasks.survivorOf(named)) ?? named;
     if (options.trace === true) return trace(output, stores, id);
@@ -204,6 +210,7 @@ function taskText(task: ShownTask): string[] {
   return pairs([
     ['task', paint.bold(task.id)],
     ['name', task.path],
+    ['source id', task.source_id],
     ['capability', task.capability],
     ['moved from', task.moved_from?.join(', ')],
     ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
@@ -291,57 +298,9 @@ export async function taskPriority(output: Output, [word, priority]: Args): Prom
   });
 }
 
-export async function taskApprove(output: Output, [word]: Args, options: Options): Promise<number> {
-  const data = text(options, 'data');
-  const given = {
-    ...approvalOf(word, options),
-    note: text(options, 'note'),
-    data: data === undefined ? undefined : readInputOnce(undefined, data, '--data'),
-  };
-  return withClient(async (client) => {
-    const answer = await perform(approveTask, cliCaller(client), checked(approveTask, given, 'The approval'));
-    if (!answer.approved) return reportUnanswered(output, client, answer);
-    output.result(answer, () => `${answer.id} approved`);
-    return EXITS.ok.code;
-  });
-}
-
-export async function taskRefuse(output: Output, [word]: Args, options: Options): Promise<number> {
-  const given = { ...approvalOf(word, options), reason: text(options, 'reason') };
-  return withClient(async (client) => {
-    const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
-    if (!answer.refused) return reportUnanswered(output, client, answer);
-    const next = isFinal(answer.status) ? `has ended (${stateName(answer.status)})` : 'resumes to handle the refusal';
-    output.result(answer, () => `${answer.id} refused; the task ${next}`);
-    return EXITS.ok.code;
-  });
-}
-
-const approvalOf = (word: string | undefined, options: Options) => ({
-  task_id: readTaskId(word ?? ''),
-  key: text(options, 'key'),
-  question: text(options, 'question'),
-});
-
-/** Names the approval that the caller may have meant, and leaves it open. */
-async function reportUnanswered(output: Output, client: Client, answer: Pick<Task, 'id' | 'status'>): Promise<number> {
-  const { id, status } = answer;
-  const { tasks, now } = storeReader(client.instance);
-  const [task, nowMs] = await Promise.all([tasks.find(id), now()]);
-  const [own] = task === undefined ? [] : await questionsOf(tasks, task, nowMs);
-  const open = own === undefined ? task && (await approvalBelow(tasks, task, nowMs)) : { ...own, task: id };
-  output.result(answer, () =>
-    own === undefined
-      ? `${id} is not awaiting approval; it is ${stateName(status)}`
-      : `${id} has no open approval that matches; nothing was changed`,
-  );
-  if (open !== undefined) output.note(openApprovalText(open, { id }));
-  return EXITS.conflict.code;
-}
-
-export async function taskWhy(output: Output, [word]: Args): Promise<number> {
-  const id = readTaskId(word ?? '');
+export async function taskWhy(output: Output, [word]: Args, options: Options): Promise<number> {
   return withStores(async (stores) => {
+    const id = await idMeantBy(output, stores, word ?? '', options);
     const answer: Why = await explain(stores, id);
     const subject = [answer.path, answer.id === id ? undefined : answer.id].filter((part) => part !== undefined);
     const { logs } = await logsOfFailure(stores, answer.id);
