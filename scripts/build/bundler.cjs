@@ -5,9 +5,6 @@ const { join } = require('node:path');
 const { brotliCompressSync } = require('node:zlib');
 const { transformSync } = require('esbuild');
 
-/** Namespaces that contain zod's translations, which make up half of its size. */
-const UNUSED_OF_ZOD = ['locales', 'core', 'z', 'default'];
-
 exports.buildForBundlers = function buildForBundlers(src, dist) {
   const folder = join(dist, 'bundler');
   mkdirSync(folder);
@@ -24,7 +21,12 @@ exports.buildForBundlers = function buildForBundlers(src, dist) {
   });
   write('index.mjs', lines.join(''));
 
-  const members = Object.keys(require('zod').z).filter((name) => !UNUSED_OF_ZOD.includes(name));
+  // Only what Muster uses: zod's translations make up half of its size, and the application may have an earlier version.
+  const modules = readdirSync(dist, { recursive: true }).filter(
+    (file) => file.endsWith('.js') && !file.includes('dashboard'),
+  );
+  const uses = modules.flatMap((file) => [...readFileSync(join(dist, file), 'utf8').matchAll(/\bzod_1\.z\s*\.(\w+)/g)]);
+  const members = [...new Set(uses.map(([, name]) => name))].sort();
   const fields = members.map((name) => `  ${name}: zod.${name},\n`).join('');
   write('zod.mjs', `import * as zod from 'zod';\nexport const z = {\n${fields}};\n`);
 
@@ -33,8 +35,7 @@ exports.buildForBundlers = function buildForBundlers(src, dist) {
   const texts = `JSON.parse(require('node:zlib').brotliDecompressSync(Buffer.from('${packed}', 'base64')))`;
   write('lua.js', `const TEXTS = ${texts};\nexports.luaText = (path) => TEXTS[path];\n`);
 
-  for (const file of readdirSync(dist, { recursive: true }))
-    if (file.endsWith('.js') && !file.includes('dashboard')) redirect(join(dist, file), 'zod', '#zod');
+  for (const file of modules) redirect(join(dist, file), 'zod', '#zod');
   redirect(join(dist, 'app/client/connect.js'), './parts.js', '#parts');
   redirect(join(dist, 'base/redis/script.js'), './lua.js', '#lua');
 };

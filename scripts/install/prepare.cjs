@@ -46,10 +46,13 @@ function installBuildDependencies() {
   if (existsSync(MODULES) || isLink(MODULES)) return installDependencies();
 
   // npm cannot install some devDependencies and omit others, so it gets a package.json that names only these.
-  const { dependencies, optionalDependencies, devDependencies, overrides } = readJson('package.json');
+  const { dependencies, optionalDependencies, devDependencies, peerDependencies, peerDependenciesMeta, overrides } =
+    readJson('package.json');
   const manifest = {
     dependencies,
     optionalDependencies,
+    peerDependencies,
+    peerDependenciesMeta,
     devDependencies: Object.fromEntries(names.map((name) => [name, devDependencies[name]])),
     overrides,
   };

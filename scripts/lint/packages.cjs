@@ -40,13 +40,21 @@ function namedRegistries(tree, folder) {
 }
 
 module.exports = function lintPackages(tree) {
-  const { dependencies, optionalDependencies, devDependencies } = JSON.parse(tree.read('package.json'));
+  const { dependencies, optionalDependencies, devDependencies, peerDependencies } = JSON.parse(
+    tree.read('package.json'),
+  );
   const site = JSON.parse(tree.read('site/package.json'));
 
   return {
     'docs/internals/dependencies.md must list every package of package.json': differences(
       captures(tree.read('docs/internals/dependencies.md'), /^\| `([^`]+)` \|/gm),
-      Object.keys({ ...dependencies, ...optionalDependencies, ...devDependencies, ...site.dependencies }),
+      Object.keys({
+        ...dependencies,
+        ...optionalDependencies,
+        ...devDependencies,
+        ...peerDependencies,
+        ...site.dependencies,
+      }),
     ),
     [`${BUILD_PACKAGES} must list the development packages that the build and the examples import`]: omittedByStart(
       tree,

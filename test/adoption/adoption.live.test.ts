@@ -1,9 +1,12 @@
 // A team with RabbitMQ adopts Muster, as docs/integrations/rabbitmq.md describes it. Muster's processes have the logins of
 // `muster access apply`, and the team's applications keep theirs. The tests share one installation, in order.
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { runInThisContext } from 'node:vm';
 import { capability, NonRetryableError } from 'muster';
 import { LockedWorld } from '../access/locked-world.js';
 import { BUILT, type Started, start } from '../interfaces/cli/terminal.js';
@@ -208,5 +211,19 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
     const followers = refused.map(({ error }) => /Celery task has (\w+)/.exec(error!.message)?.[1]);
     expect(followers.toSorted()).toEqual(['callbacks', 'chain', 'chord', 'errbacks']);
     expect(ran('summarize')).toHaveLength(before);
+  });
+
+  it("gets a copy through a topic exchange, and unwraps Celery's typed arguments as the manual shows", async () => {
+    const channel = await (await locked.w.amqp()).createChannel();
+    await channel.assertExchange('reports', 'topic');
+    await channel.bindQueue('celery', 'reports', '#');
+    const before = ran('summarize').length;
+    const env = { ...process.env, AMQP_URL: locked.services.amqpUrl };
+    await promisify(execFile)(PYTHON, [join(__dirname, 'celery_types.py')], { env });
+    const input = await eventually(() => ran('summarize')[before], Boolean);
+    const manual = readFileSync(join(__dirname, '../../docs/integrations/rabbitmq.md'), 'utf8');
+    const unwrap = runInThisContext(/^const unwrap = (.*);$/m.exec(manual)![1]!);
+    expect(unwrap(input).args).toEqual(['7'.padStart(32, '0'), '2027-01-05', '1.10', 'ab']);
+    expect(await channel.checkQueue('reports')).toMatchObject({ messageCount: 1 });
   });
 });

@@ -30,9 +30,9 @@ describe('docs/start/concepts.md', () => {
   });
 });
 
-const { zod } = require('../../package.json').dependencies;
+const { version: zod } = require('zod/package.json');
 
-// The types of two minor versions are incompatible, so a range would break a new project when zod has a release.
+// A project that links a checkout has two copies of zod, and the types of two minor versions are incompatible.
 it.each(['worker', 'chat'])("the template %s has Muster's version of zod", (name) => {
   expect(require(`../../templates/${name}/package.json`).dependencies.zod).toBe(zod);
 });
@@ -56,7 +56,7 @@ describe('the reading path', () => {
 
 it('the pages, the Python package and the images name the version of package.json', () => {
   const { version } = JSON.parse(read('../package.json')) as { version: string };
-  expect(read('start/install.md')).toContain(`npm install ../muster/muster-${version}.tgz --save-exact zod@${zod}\n`);
+  expect(read('start/install.md')).toContain(`npm install ../muster/muster-${version}.tgz\n`);
   expect(read('../README.md')).toContain(`version ${version}.`);
   expect(captures(read('../CHANGELOG.md'), /^## (\S+)/gm)[0]).toBe(version);
   expect(read('../clients/python/pyproject.toml')).toContain(`version = "${version.replace('-dev', '.dev0')}"`);

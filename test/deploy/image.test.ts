@@ -1,8 +1,10 @@
 // Static checks of the Dockerfile: the copied files exist in the build context, and the user and command are right.
+
 import { execSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { builtinModules } from 'node:module';
 import { join } from 'node:path';
+import { REQUIRED_PACKAGES } from '../support/required-packages.js';
 import { DEFAULT_PORTS, inFolder, ROOT, read } from './tools.js';
 
 interface Step {
@@ -123,7 +125,7 @@ it('keeps secrets and the rest of a checkout out of the build', () => {
 
 it('includes every package that the program loads as a production dependency', () => {
   const found = JSON.parse(read('package.json')) as Record<string, Record<string, string>>;
-  const dependencies = { ...found.dependencies, ...found.optionalDependencies };
+  const installed = ['muster', ...REQUIRED_PACKAGES, ...Object.keys(found.optionalDependencies!)];
   const loaded = (readdirSync(join(ROOT, 'src'), { recursive: true }) as string[])
     // The dashboard bundles its packages, and programs with graphs provide their own.
     .filter(
@@ -142,7 +144,7 @@ it('includes every package that the program loads as a production dependency', (
     )
     .filter((name) => !name.startsWith('node:') && !builtinModules.includes(name));
   expect(loaded.length).toBeGreaterThan(10);
-  expect([...new Set(loaded)].filter((name) => !(name in dependencies) && name !== 'muster')).toEqual([]);
+  expect([...new Set(loaded)].filter((name) => !installed.includes(name))).toEqual([]);
 });
 
 it('installs the packages of agents that use muster/ai, in their locked versions', () => {

@@ -1,10 +1,12 @@
 // Follows pages of the manual like a reader: applies their edits, runs their commands in real shells, and compares the
 // output with the page. A test consumes the code blocks in order, so none can go untested.
+
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { eventually } from './eventually.js';
 import { aFolder, muster, root } from './muster-program.js';
+import { REQUIRED_PACKAGES } from './required-packages.js';
 
 export const read = (...path: string[]): string => readFileSync(join(...path), 'utf8');
 
@@ -44,8 +46,8 @@ function install(project: string): void {
   });
   symlinkSync('../muster/bin/muster.cjs', join(modules, '.bin/muster'));
   for (const [name, text] of Object.entries(TSX)) writeFileSync(join(modules, 'tsx', name), text);
-  const { dependencies, optionalDependencies } = JSON.parse(read(root, 'package.json'));
-  for (const name of [...Object.keys({ ...dependencies, ...optionalDependencies, ...ALIASES }), 'esbuild']) {
+  const { optionalDependencies } = JSON.parse(read(root, 'package.json'));
+  for (const name of [...REQUIRED_PACKAGES, ...Object.keys({ ...optionalDependencies, ...ALIASES }), 'esbuild']) {
     mkdirSync(dirname(join(modules, name)), { recursive: true });
     symlinkSync(join(root, 'node_modules', ALIASES[name] ?? name), join(modules, name));
   }

@@ -30,6 +30,7 @@ const EXTENDED = [
   'e2e/init.test.ts',
   'e2e/npm-ci.test.ts',
   'e2e/package.test.ts',
+  'e2e/peers.test.ts',
   'e2e/runtimes.test.ts',
   'e2e/site.test.ts',
   'faults/backup-restore.test.ts',

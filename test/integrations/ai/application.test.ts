@@ -1,8 +1,10 @@
 // A strict TypeScript application compiles against the built package and this project's version of the AI SDK.
+
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import { REQUIRED_PACKAGES } from '../../support/required-packages.js';
 import { AI_VERSION } from './version.js';
 
 const root = resolve(__dirname, '../../..');
@@ -22,7 +24,7 @@ it('compiles', () => {
       recursive: true,
       filter: (path) => !/\.(js|map)$/.test(path),
     });
-  for (const name of [...Object.keys(require('../../../package.json').dependencies), '@types/node']) link(name, name);
+  for (const name of [...REQUIRED_PACKAGES, '@types/node']) link(name, name);
   for (const name of ['ai', '@ai-sdk/anthropic', '@ai-sdk/openai'])
     link(name, AI_VERSION === 6 ? name : name.replace(/^ai$|^@ai-sdk/, 'ai-7').replace('/', '-'));
 

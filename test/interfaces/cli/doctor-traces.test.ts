@@ -1,6 +1,9 @@
 // `muster doctor` says where spans go, by the same decision that starts the exporters.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { loadConfig } from '../../../src/base/process/config.js';
-import { traceFindings } from '../../../src/interfaces/cli/commands/doctor/traces.js';
+import { applicationFindings, traceFindings } from '../../../src/interfaces/cli/commands/doctor/traces.js';
 
 const COLLECTOR = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://ann:hunter2@collector:4318/' };
 const RATIO = { OTEL_TRACES_SAMPLER: 'parentbased_traceidratio', OTEL_TRACES_SAMPLER_ARG: '0.01' };
@@ -22,4 +25,19 @@ it.each([
 ])('reports %j', (variables, level, cause) => {
   const findings = traceFindings(loadConfig({ ...COLLECTOR, ...variables }, '/'));
   expect(findings.at(-1)).toMatchObject({ level, cause: expect.stringContaining(cause) });
+});
+
+it.each([
+  ['@sentry/node', '10.78.3', []],
+  ['@sentry/node', '11.30.0', ['enableOpenTelemetrySetup']],
+  ['@opentelemetry/api', '1.10.0', ['npm dedupe']],
+])('says why a project with %s %s would receive no spans', (name, version, advice) => {
+  const project = mkdtempSync(join(tmpdir(), 'muster-project-'));
+  const folder = join(project, 'node_modules', name);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ version }));
+  writeFileSync(join(folder, 'index.js'), '');
+  const findings = applicationFindings(project);
+  rmSync(project, { recursive: true });
+  expect(findings.map(({ next }) => next)).toEqual(advice.map((words) => expect.stringContaining(words)));
 });

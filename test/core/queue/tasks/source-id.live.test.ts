@@ -65,7 +65,7 @@ it("finds a trigger's work by the id of its message", async () => {
   expect(await document('dlq', 'show', '2027/001 A')).toMatchObject({ task: id });
   expect((await document('search', '2027/001 A')).items).toMatchObject([{ id, source_id: '2027/001 A' }]);
   expect((await run('task', 'list')).out).toContain('2027/001 A');
-  expect((await run('task', 'show', '2027/none')).err).toContain('TASK_NOT_FOUND');
+  expect((await run('task', 'show', '2027/none')).err).toContain("No task or run '2027/none'");
 });
 
 it('leads to an unreadable message, and after its replay to the work', async () => {
@@ -99,7 +99,7 @@ it('reports a key that two tenants have, and shows each API key only its own wor
     ['acme', 'bolt'].map((tenant) => operator.submit('book', tenant, { tenant, idempotencyKey: 'inv/7' })),
   );
   const { code, err } = await run('task', 'show', 'inv/7');
-  expect([code === 0, err.includes('ID_AMBIGUOUS'), err.includes(acme!.id), err.includes(bolt!.id)]).toEqual([
+  expect([code === 0, err.includes('several tasks'), err.includes(acme!.id), err.includes(bolt!.id)]).toEqual([
     false,
     true,
     true,
@@ -111,7 +111,7 @@ it('reports a key that two tenants have, and shows each API key only its own wor
   const { config, ports } = server.instance;
   const api = await serving(server, { authenticator: openAccess(config, ports.apiKeys, ports.clock, false) });
   const resultFor = async (scope: string[], query = '') => {
-    const { secret } = await document('access', 'keys', 'create', '--label', 'test', '--role', 'viewer', ...scope);
+    const { key: secret } = await document('access', 'keys', 'create', '--label', 'test', '--role', 'viewer', ...scope);
     const headers = { authorization: `Bearer ${secret}` };
     const response = await fetch(`${api.api.url}/api/v1/tasks/inv%2F7/result?wait=20${query}`, { headers });
     return [response.status, Object(await response.json()).output];

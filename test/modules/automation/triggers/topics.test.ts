@@ -34,6 +34,14 @@ it('starts a task for each matching event, and passes on its mark', async () => 
   expect(new Set(tasks.map((one) => one?.id)).size).toBe(3);
 });
 
+it("reads another program's long integer as a string", async () => {
+  await client.triggers.set({ name: 'a', when: { topic: 'paid' }, task: { capability: 'work' } });
+  const body = Buffer.from('{"id":1234567890123456789}');
+  await client.instance.ports.bus.publish({ exchange: 'muster.event', routingKey: 'event.paid', body });
+  const [{ task } = {}] = await deliveries('a', 1);
+  expect((await client.task(task!))!.parameters).toEqual({ id: '1234567890123456789' });
+});
+
 it('ends a cycle of triggers, also through subtasks', async () => {
   const player = await agent('player', [
     capability('ping').handle(async (_, context) => void (await context.client.submit('relay', {}))),

@@ -53,7 +53,7 @@ import { postgresLoginFindings } from './postgres-login.js';
 import { exitCodeOf, notChecked, Report, reportText, unlessDenied } from './report.js';
 import { retentionFindings } from './retention.js';
 import { hiddenFindings, storeTrial } from './store-trial.js';
-import { traceFindings } from './traces.js';
+import { applicationFindings, traceFindings } from './traces.js';
 
 const TIMEOUT_MS = 4000;
 const MAX_LOCKS = 1000;
@@ -90,7 +90,7 @@ export async function doctor(output: Output, _words: readonly unknown[], options
       await Promise.all([broker?.bus.close(), postgres?.close()]);
     }
   }
-  report.add(...traceFindings(config));
+  report.add(...traceFindings(config), ...applicationFindings(process.cwd()));
   const result = report.result();
   const { status, findings, unchecked } = result;
   const document = {
