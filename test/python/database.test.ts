@@ -14,16 +14,23 @@ import { killPythons, runPython, startAgent } from './support.js';
 describeWithPostgres("Python and the application's database", () => {
   let app: Application;
   let http: Caller;
+  let results: string;
+  const replies: Record<string, unknown> = {};
   const ran: unknown[] = [];
   const options = () => ({
     api: http.api.url,
-    env: { SHOP_URL: app.url, MUSTER_PREFIX: app.w.prefix },
+    env: { SHOP_URL: app.url, MUSTER_PREFIX: app.w.prefix, RESULTS: results },
   });
 
   beforeAll(async () => {
     app = await application();
     app.w.note('shop', ['book', 'decline', 'delegate', 'misspelled']);
-    await app.w.manager();
+    await app.w.manager({ MUSTER_DESTINATIONS: 'amq.gen-*' });
+    const channel = await (await app.w.amqp()).createChannel();
+    results = (await channel.assertQueue('', { exclusive: true })).queue;
+    await channel.consume(results, (message) => {
+      if (message !== null) replies[message.properties.correlationId] = JSON.parse(message.content.toString()).output;
+    });
     await app.w.join(
       'worker',
       capability('note').handle((input) => {
@@ -48,6 +55,19 @@ describeWithPostgres("Python and the application's database", () => {
     await Promise.all((await client.tasks()).map(({ id }) => client.outcome(id)));
     expect(ran.sort()).toEqual(['100% \0', 'async', 'keyed']);
     expect(await app.entries('client')).toEqual(['client']);
+  });
+
+  test('the rows of both SDKs keep their idempotency key, and name where the outcome goes', async () => {
+    const { client } = app.w;
+    const how = { idempotencyKey: 'order 2', replyTo: results, correlationId: 'of TypeScript' };
+    await expect(client.submit('note', 'second', how)).rejects.toThrow("also pass 'transaction'");
+    await app.inTransaction((transaction) => client.submit('note', 'second', { ...how, transaction }));
+    await eventually(
+      () => Object.keys(replies),
+      (ids) => ids.length === 2,
+    );
+    expect(replies).toEqual({ 'of Python': 'keyed', 'of TypeScript': 'second' });
+    expect((await client.tasks()).flatMap(({ source_id }) => source_id ?? [])).toEqual(['order 2', 'order 1']);
   });
 
   test('every method joins or refuses a transaction, and a committed event reaches its workflow', async () => {

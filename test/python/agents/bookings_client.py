@@ -37,8 +37,11 @@ with Client() as client, ConnectionPool(URL, min_size=1, open=True) as pool:
             client.submit("note", "rolled back", transaction=connection)
         with connection.transaction():
             task = client.submit("note", "100% \0", transaction=connection.cursor(), order_key="k", timeout=9)
-            print(client.submit("note", "keyed", transaction=connection, idempotency_key="order 1", tenant="acme"))
+            options = {"idempotency_key": "order 1", "tenant": "acme", "reply_to": os.environ["RESULTS"]}
+            print(client.submit("note", "keyed", transaction=connection, correlation_id="of Python", **options))
     assert client.result(task) == "100% \0"
+    with pytest.raises(TypeError, match="pass `transaction`"):
+        client.submit("note", reply_to="results")
     with pytest.raises(TypeError, match="not the pool"):
         client.submit("note", transaction=pool)
     with psycopg.connect(URL, autocommit=True) as idle, pytest.raises(InvalidInput, match="at once"):
