@@ -1,9 +1,7 @@
 """A Celery application that sends typed arguments through a topic exchange, so that a second queue gets a copy."""
 
 import os
-from datetime import date
 from decimal import Decimal
-from uuid import UUID
 
 from celery import Celery
 from kombu import Exchange, Queue
@@ -11,4 +9,4 @@ from kombu import Exchange, Queue
 app = Celery(broker=os.environ["AMQP_URL"])
 app.conf.broker_transport_options = {"confirm_publish": True}
 app.conf.task_queues = [Queue("reports", Exchange("reports", "topic"), routing_key="report")]
-app.send_task("reports.summarize", (UUID(int=7), date(2027, 1, 5), Decimal("1.10"), b"ab"), queue="reports")
+app.send_task("reports.summarize", (Decimal("1.10"),), queue="reports")

@@ -78,6 +78,7 @@ const task = {
   event_source: '/shop',
   fork_of: 'order-7',
   edited_in: 'a:1',
+  source_id: '2027/001',
   defaults: '0.3',
   step: 'summarize 3',
   detached: true,

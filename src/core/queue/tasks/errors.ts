@@ -36,7 +36,7 @@ export const IdAmbiguous = defineError(
   'ID_AMBIGUOUS',
   { status: 409, retryable: false },
   (id: string, matches: string) =>
-    `${JSON.stringify(id)} is the source id of several tasks: ${matches}. Use the id of one of them, or name a tenant.`,
+    `'${id}' is the source id of several tasks: ${matches}. Use the id of one of them, or name a tenant.`,
 );
 export const ReplyUnavailable = defineError(
   'REPLY_UNAVAILABLE',

@@ -163,7 +163,7 @@ async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, 
   if (tenant !== undefined && (await isErased(instance.ports, tenant)))
     return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };
   if (ignored !== undefined) return { obstacle: 'invalid', reason: ignored };
-  const { receipts, task } = await findReceipts(instance, trigger, incoming.receipts);
+  const { receipts, task } = await findReceipts(instance, trigger, incoming.receipts, tenant);
   if (task !== undefined) {
     const isSame = await claimId(instance, spec, receipts, workIfValid(spec, incoming));
     return isSame ? repeated(instance, spec, task, incoming) : { obstacle: 'invalid', reason: ID_CONFLICT };
@@ -216,17 +216,24 @@ async function claimId({ ports }: TriggerHost, { name }: EventTrigger, receipts:
 
 /**
  * The receipts of this delivery, and the task that they name if they exist. A receipt does not count if it predates the
- * removal of the trigger, or if its task has failed and the trigger has been set again since.
+ * removal of the trigger, or if its task has failed and the trigger has been set again since. Tenants that share a queue
+ * have separate ids.
  */
 async function findReceipts(
   { ports }: TriggerHost,
   { spec, generation, setAt }: StoredTrigger<EventTrigger>,
   given: Receipts,
+  tenant: string | undefined,
 ): Promise<{ readonly receipts: Receipts; readonly task: string | undefined }> {
   for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
     const task = await ports.triggers.receipt(spec.name, receipts.keys);
     if (task === undefined) return { receipts, task };
     const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;
+    const isOfTenants = 'queue' in spec.when && spec.task.tenant?.includes('${') === true;
+    if (isOfTenants && tenant !== undefined && found?.tenant !== undefined && found.tenant !== tenant) {
+      receipts = within(receipts, `tenant ${tenant}`);
+      continue;
+    }
     const hasFailed = found?.status === 'dead' || found?.status === 'cancelled';
     if (!hasFailed || Date.parse(found.submitted_at) >= setAt) return { receipts, task };
     receipts = within(receipts, task);

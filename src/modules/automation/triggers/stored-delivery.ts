@@ -78,7 +78,6 @@ export async function storeDelivery(
   const { receipts, cause, untrusted, traceExtras, traceparent = newTraceparent(ports.random, true) } = incoming;
   const log = async (delivered: Delivered): Promise<Delivered> => {
     const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(spec, incoming) }, delivered);
-    if (blocked.obstacle === 'invalid') await refuseDelivery(instance, spec, incoming, failureOf(name, entry.reason!));
     await ports.triggers.record(name, entry);
     return { ...delivered, reason: entry.reason };
   };
@@ -86,8 +85,11 @@ export async function storeDelivery(
   let key = `delivery ${receipts.keys[0]} ${receipts.content ?? ''} ${setAt}`;
   const earlier = await ports.tasks.find(idOfKey(name, key));
   if (earlier !== undefined) {
-    if (!isFinal(earlier.status) || (earlier.status === 'dead' && outcome === 'failed'))
+    if (!isFinal(earlier.status) || (earlier.status === 'dead' && outcome === 'failed')) {
+      // The stored copy answers only the sender of the first.
+      if (outcome === 'failed') await refuseDelivery(instance, spec, incoming, failureOf(name, blocked.reason));
       return log({ outcome: 'duplicate', reason: `it is already stored: ${blocked.reason}`, task: earlier.id });
+    }
     // Receipts keep two stored copies from both starting work.
     key = `${key} ${ports.names.name(16)}`;
   }
@@ -184,8 +186,10 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
     const entry = entryOf(instance, stored, { outcome: 'failed', reason: tried.reason, task: grant.id });
     await ports.triggers.record(name, entry);
     emitter.emit('trigger.failed', { trigger: name, task: grant.id, reason: entry.reason! });
+  }
+  if (!retryable) {
     const arrival = { ...stored, event: 'value' in read ? read.value : undefined, traceparent };
-    await refuseDelivery(instance, trigger.spec, arrival, failureOf(name, entry.reason!));
+    await refuseDelivery(instance, trigger.spec, arrival, failureOf(name, tried.reason));
   }
   // `muster status` then advises an edit, since a replay alone would fail again.
   const isUnreadable = 'problem' in read && read.problem.startsWith(UNREADABLE);

@@ -31,7 +31,7 @@ export async function submitOnce(
   } catch (error) {
     // An earlier try stored the task but no receipt, and the trigger has changed since.
     if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
-    const id = idOfKey(trigger, key);
+    const id = String(error.details?.id ?? idOfKey(trigger, key));
     if (origin.reply !== undefined)
       await oweStored(instance.ports.tasks, instance.backup, { ...task, id }, origin.reply);
     return { id, deduplicated: false };

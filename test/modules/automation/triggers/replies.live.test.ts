@@ -110,6 +110,19 @@ it('gives a repeated message the first outcome, and another body with its id a r
   expect(runs.filter((input) => Object(input).n === 'once')).toHaveLength(1);
 });
 
+it('keeps the ids of two tenants apart', async () => {
+  const call = await trigger('tenants', { task: { capability: 'book', tenant: '${delivery.headers.tenant}' } });
+  const send = (id: string, tenant: string, body: object) => call(id, body, { messageId: 'same', headers: { tenant } });
+  await Promise.all([send('acme', 'acme', { n: 1 }), send('bolt', 'bolt', { n: 2 })]);
+  const first = await Promise.all(['acme', 'bolt'].map((id) => reply(id)));
+  await send('cole', 'cole', { n: 1 });
+  await send('bolt again', 'bolt', { n: 2 });
+  const all = [...first, await reply('cole'), await reply('bolt again')];
+  const tasks = await Promise.all(all.map(({ body }) => operator.task(body.id)));
+  expect(tasks.map((task) => task?.tenant)).toEqual(['acme', 'bolt', 'cole', 'bolt']);
+  expect(all[3]!.body).toEqual(all[1]!.body);
+});
+
 it("gives no caller the result of another's debounced input", async () => {
   const call = await trigger('bursts', { task: { capability: 'book', unique: { key: 'k', debounce_ms: 2000 } } });
   const other = (await application.assertQueue('', { exclusive: true })).queue;

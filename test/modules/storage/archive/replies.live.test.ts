@@ -34,6 +34,20 @@ describeWithPostgres('the archive', () => {
     expect((await shop.reply('owed')).body.output).toBe('done');
   });
 
+  it('finds an archived task by its source id, also after it has returned to Redis', async () => {
+    const operator = await world.connect('operator');
+    const submit = () => operator.submit('echo', {}, { idempotencyKey: '2027/001' });
+    const { id } = await submit();
+    await operator.result(id);
+    await eventually(
+      () => archiveAll(world.admin).then(() => isInRedis(id)),
+      (isThere) => !isThere,
+    );
+    expect(await operator.tasks({ sourceId: '2027/001' })).toMatchObject([{ id }]);
+    await submit();
+    expect(await operator.tasks({ sourceId: '2027/001' })).toMatchObject([{ id }]);
+  });
+
   it('gives the outcome of an archived task to its publisher again', async () => {
     await shop.publish('old', { capability: 'echo' });
     await shop.reply('old');

@@ -2,10 +2,12 @@
 //
 // Invariant: with a filter, the command decides only the questions that it has shown. Each decision names its key, question
 // and risk, so one that has changed since stays open.
+
 import type { Client } from '../../../../app/client/client.js';
 import { type StoreReader, storeReader } from '../../../../app/stores.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import { redactText } from '../../../../base/telemetry/redact.js';
 import { count } from '../../../../base/wording.js';
 import type { ApprovalQuestion } from '../../../../core/queue/tasks/approvals/contract.js';
 import { questionsOf } from '../../../../core/queue/tasks/approvals/questions.js';
@@ -95,12 +97,13 @@ async function decideMany(
   return withClient(async (client) => {
     const questions = await openQuestions(storeReader(client.instance), options, limit);
     const decisions = questions.map(({ task, key, question, risk }) => how({ task_id: task, key, question, risk }));
+    const shown = questions.map((one) => ({ ...one, question: one.question && redactText(one.question) }));
     if (isDryRun || questions.length === 0) {
       const summary = `${count(questions.length, 'question')} would be ${done}`;
-      output.result({ questions, [done]: 0 }, () => [...questions.flatMap(questionLines), summary]);
+      output.result({ questions: shown, [done]: 0 }, () => [...shown.flatMap(questionLines), summary]);
       return EXITS.ok.code;
     }
-    for (const line of questions.flatMap(questionLines)) output.note(line);
+    for (const line of shown.flatMap(questionLines)) output.note(line);
     if (
       mustAsk &&
       !/^y(es)?$/i.test(await ask(`${count(questions.length, 'question')} will be ${done}. Continue? [y/N] `))
@@ -118,7 +121,7 @@ async function decideMany(
       if (problem !== undefined) skipped.push({ task, key, problem });
     }
     const decided = questions.length - skipped.length;
-    output.result({ questions, [done]: decided, skipped }, () => [
+    output.result({ questions: shown, [done]: decided, skipped }, () => [
       `${count(decided, 'question')} ${done}`,
       ...skipped.map(({ task, key, problem }) => `${task}, ${key}: not ${done}: ${problem}`),
     ]);
