@@ -38,7 +38,8 @@ async function readEvent(
   const maxBytes = maxBodyBytes(instance.config);
   const plain = decompress(message.body, { contentEncoding: compressionOf(message), maxBytes });
   const decoded = 'problem' in plain ? plain : readStoredText(plain.bytes);
-  const read = 'problem' in decoded ? decoded : (exceedsMemory(decoded.text) ?? readJson(quoteLongNumbers(decoded.text)));
+  const read =
+    'problem' in decoded ? decoded : (exceedsMemory(decoded.text) ?? readJson(quoteLongNumbers(decoded.text)));
   const receipts = receiptsOfEvent(message, type, 'value' in read ? read.value : undefined) ?? receiptsWithoutId(token);
   const about = { id: receipts.keys[0], type, receipts, ...traceOf(message) };
   if ('value' in read) return { ...about, event: read.value, ...(await originOf(instance, type, read.value)) };
