@@ -32,7 +32,7 @@ import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from '
 import { type Interruption, Meter, type Quote } from './quote.js';
 import type { Receipt, Receipts } from './receipts.js';
 import { reporting } from './report.js';
-import { isTimeout, withTimeout } from './timeout.js';
+import { firstPartMs, isTimeout, withTimeout } from './timeout.js';
 import type { Tokens } from './tokens.js';
 import { isValid } from './validity.js';
 
@@ -281,7 +281,9 @@ class Call {
     };
     const send = async (): Promise<Received> => {
       signal?.throwIfAborted();
-      const timed = withTimeout(reporter, this.#services.clock, chosen.timeoutMs);
+      // A request has no later try, which would wait longer.
+      const firstMs = this.#call.receipts && firstPartMs(this.#timeouts[chosen.index]!);
+      const timed = withTimeout(reporter, this.#services.clock, chosen.timeoutMs, firstMs);
       const answer = await this.#call.send(timed, request).catch((error) => {
         // A provider charges for an aborted request too.
         const received = receivedBefore(error) ?? (signal?.aborted ? {} : undefined);

@@ -25,7 +25,7 @@ import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { EmbeddingModel, Model, Part, ToolCallPart } from './protocol.js';
 import { toolStepRules } from './rules.js';
 import { Session } from './session.js';
-import { type StreamSource, stream } from './stream.js';
+import { type Streamed, type StreamSource, stream } from './stream.js';
 import { durableApproval } from './tool-approval.js';
 import { modelOutputOf } from './tool-run.js';
 import { durableTools, type ToolsOptions } from './tools.js';
@@ -89,7 +89,7 @@ export function durable(target: Flow | Context): Durable {
     tools: (tools, options = {}) => durableTools(steps, session.calls, tools, options) as never,
     mcpTools: (server, connect, options = {}) => mcpTools(steps, session, server, connect, options) as never,
     toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
-    stream: (make) => stream(steps, session.pipes, make),
+    stream: async (make) => (await stream(steps, session.pipes, make)).text,
   };
 }
 
@@ -123,12 +123,12 @@ export function continueWork(flow: Flow, earlier: Earlier): void {
   });
 }
 
-/** Durable.stream() for the turn of a chat. The conversation that `make` returns has a key. */
-export function streamAnswer(flow: Flow, make: Parameters<Durable['stream']>[0]): Promise<string> {
-  const ai = durable(flow);
+/** Durable.stream() for the turn of a chat. The conversation that `make` returns has a key. Call it after durable(). */
+export function streamAnswer(flow: Flow, make: Parameters<Durable['stream']>[0]): Promise<Streamed> {
+  const session = byContext.get(flow.context)!;
   const answerKey = new AnswerKey();
-  byContext.get(flow.context)!.answerKey = answerKey;
-  return ai.stream(async () => {
+  session.answerKey = answerKey;
+  return stream(byTarget.get(flow)!, session.pipes, async () => {
     const source = await make();
     answerKey.onReturned(source);
     return source;

@@ -20,7 +20,15 @@ export type StreamSource =
 const SOURCES = 'Return the result of streamText(), or a UI message stream such as result.toUIMessageStream()';
 const ABORTED = 'The call was aborted';
 
-export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): Promise<string> {
+export interface Streamed {
+  /** Of the last step. */
+  readonly text: string;
+  readonly finishReason: unknown;
+  /** A model has responded, but with neither text nor a call nor a file. */
+  readonly isBlank: boolean;
+}
+
+export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): Promise<Streamed> {
   if (typeof make !== 'function')
     throw InvalidInput('The argument of ai.stream()', 'it is not a function. Write ai.stream(() => streamText(...))');
   const { signal } = steps.context;
@@ -40,7 +48,7 @@ export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): P
   }
 }
 
-async function run(steps: Steps, pipe: Pipe, make: () => unknown): Promise<string> {
+async function run(steps: Steps, pipe: Pipe, make: () => unknown): Promise<Streamed> {
   let isFinal = true;
   try {
     return await read(steps, pipe, await make());
@@ -52,18 +60,22 @@ async function run(steps: Steps, pipe: Pipe, make: () => unknown): Promise<strin
   }
 }
 
-async function read(steps: Steps, pipe: Pipe, source: unknown): Promise<string> {
+async function read(steps: Steps, pipe: Pipe, source: unknown): Promise<Streamed> {
   /** By the text that stands for them in a chunk. */
   const errors = new Map<unknown, unknown>();
   let failure: { readonly error: unknown } | undefined;
   let finishReason: unknown;
   let text = '';
+  let hasStep = false;
+  let hasContent = false;
   try {
     for await (const chunk of chunksOf(source, errors)) {
       checkChunk(chunk);
       const { type, messageMetadata, errorText } = chunk;
       if (type === 'start-step') text = '';
       if (type === 'text-delta') text += chunk.delta;
+      hasStep ||= type === 'start-step';
+      hasContent ||= text !== '' || type === 'file' || type.startsWith('tool-');
       if (type === 'finish') finishReason = chunk.finishReason ?? finishReason;
       if (type === 'error') failure ??= { error: errors.get(errorText) ?? causeOf(pipe, String(errorText)) };
       // A replay has a new signal, and gets the recorded abort as an error.
@@ -81,7 +93,7 @@ async function read(steps: Steps, pipe: Pipe, source: unknown): Promise<string> 
   const timeout = unhandledTimeout(steps);
   if (failure !== undefined || timeout !== undefined) throw timeout ?? failure!.error;
   if (finishReason !== undefined) await pipe.write({ type: 'finish', finishReason });
-  return text;
+  return { text, finishReason, isBlank: hasStep && !hasContent };
 }
 
 function chunksOf(source: unknown, errors: Map<unknown, unknown>): AsyncIterable<Part> {

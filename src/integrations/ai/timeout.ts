@@ -10,15 +10,22 @@ const DEFAULT_MS = 3_600_000;
 /** The longest pause within a text part. */
 const DEFAULT_TEXT_MS = 600_000;
 
+/** For the first sign of life of a stream, in the first try. */
+const FIRST_PART_MS = 60_000;
+
+/** Each timeout extends the limit, because a local model may load for minutes before it responds. */
+export const firstPartMs = (timeouts: number): number => Math.min(DEFAULT_MS, FIRST_PART_MS * 4 ** timeouts);
+
 /** The reason with which AbortSignal.timeout() and the SDK's `timeout` abort. */
 export const isTimeout = (reason: unknown): boolean => propertyOf(reason, 'name') === 'TimeoutError';
 
 /**
  * The same model, whose request fails with a TimeoutError if the response, or the next part of its stream, takes longer
  * than `timeoutMs`. A timeout also ends the wait for a model that ignores its signal. Its stream is only async
- * iterable: each web stream in between would cost a token as much as storing it.
+ * iterable: each web stream in between would cost a token as much as storing it. `firstMs`: the default until a
+ * stream has begun.
  */
-export function withTimeout(model: Model, clock: Clock, timeoutMs: number | undefined): Model {
+export function withTimeout(model: Model, clock: Clock, timeoutMs: number | undefined, firstMs = DEFAULT_MS): Model {
   return {
     specificationVersion: model.specificationVersion,
     provider: model.provider,
@@ -39,10 +46,11 @@ export function withTimeout(model: Model, clock: Clock, timeoutMs: number | unde
       async function* parts(stream: AsyncIterable<Part>): AsyncGenerator<Part> {
         const source = stream[Symbol.asyncIterator]();
         try {
-          for (let ms = DEFAULT_MS; ; ) {
+          for (let ms = firstMs; ; ) {
             const { done, value } = await watchdog.within(source.next(), timeoutMs ?? ms);
             if (done) return;
-            ms = value.type === 'text-delta' ? DEFAULT_TEXT_MS : DEFAULT_MS;
+            // The provider's package adds this part without hearing from the provider.
+            if (value.type !== 'stream-start') ms = value.type === 'text-delta' ? DEFAULT_TEXT_MS : DEFAULT_MS;
             yield value;
           }
         } finally {
@@ -53,7 +61,7 @@ export function withTimeout(model: Model, clock: Clock, timeoutMs: number | unde
       }
       try {
         const opened = Promise.resolve(model.doStream(watchdog.request));
-        const result = (await watchdog.within(opened, timeoutMs ?? DEFAULT_MS)) as { stream: AsyncIterable<Part> };
+        const result = (await watchdog.within(opened, timeoutMs ?? firstMs)) as { stream: AsyncIterable<Part> };
         return { ...result, stream: parts(result.stream) };
       } catch (error) {
         watchdog.stop();

@@ -104,7 +104,7 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     continueWork(flow, { work, made, running });
     withholdResults(flow, recalled.messages, modelOutputs);
     const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
-    const text = await streamAnswer(flow, () =>
+    const { text, finishReason, isBlank } = await streamAnswer(flow, () =>
       answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }),
     ).catch(async (cause) => {
       const refusal = refusalIn(cause, deps.clock.now());
@@ -112,6 +112,10 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
       if (turn !== undefined) await remember(deps, conversation, flow.id, { isTooLong: refusal === 'too long' });
       throw MessagesRefused(errorMessage(cause), { cause });
     });
+    // Some providers report a refusal as an empty answer. One that continues an earlier answer may have nothing to add.
+    const isEmpty = isBlank && finishReason === 'stop' && turn !== undefined && keptOf(turn).parts.length === 0;
+    if (isEmpty || finishReason === 'content-filter')
+      throw MessagesRefused(isEmpty ? 'its answer is empty' : 'a content filter stopped its answer');
     await flow.step(SAVE_STEP, () => save(flow.context, conversation, turn!));
     return text;
   }

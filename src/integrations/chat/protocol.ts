@@ -69,7 +69,7 @@ export interface ChatApproval {
   readonly input: unknown;
 }
 
-/** The data of the part `data-delay`, which an open answer gets while a deployment, a pause or a rate limit holds it. */
+/** The data of the part `data-delay`, which an open answer gets while a deployment, a rate limit or a silent model holds it. */
 export interface ChatDelay {
   /** False once the answer continues. */
   readonly isDelayed: boolean;

@@ -14,6 +14,7 @@ const call = (name: string, input: object, text?: string): ScriptedReply => ({ t
 
 export function script({ text, tools, toolResults }: ScriptedRequest): ScriptedReply {
   const last = toolResults.at(-1);
+  if (last?.isError && /already/.test(String(last.output))) return 'That order has already been refunded.';
   if (last?.isError) return last.name === 'refund' ? 'I have not refunded anything.' : 'Sorry, I could not find that.';
   if (tools.includes('track')) {
     if (last === undefined) return call('track', { parcel: text });

@@ -11,10 +11,19 @@ export function findOrder(customer: string, id: string) {
   return order;
 }
 
-/** Runs again if a crash interrupts it. A payment service pays only once for each idempotency key. */
+/** By order: the idempotency key of its refund. In your database, make the order a unique key of the refunds. */
+const refunds = new Map<string, string | undefined>();
+
+/**
+ * The customer approves this call, so the shop's own rules must hold here. A call that a crash has interrupted runs again
+ * with the same idempotency key, for which a payment service pays only once.
+ */
 export async function payBack(customer: string, id: string, usd: number, idempotencyKey?: string) {
   const order = findOrder(customer, id);
   if (usd > order.usd) throw new Error(`Order ${id} cost only $${order.usd}.`);
+  const isRepeat = idempotencyKey !== undefined && refunds.get(id) === idempotencyKey;
+  if (refunds.has(id) && !isRepeat) throw new Error(`Order ${id} has already been refunded.`);
+  refunds.set(id, idempotencyKey);
   console.log(`Refunded $${usd} for order ${id}, with the key ${idempotencyKey}`);
   return { refundedUsd: usd };
 }

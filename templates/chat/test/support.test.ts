@@ -50,6 +50,16 @@ test('a refund is paid only after its approval', async (t) => {
   assert.deepEqual(model.requests[1]?.toolResults, [{ name: 'refund', output: { refundedUsd: 49 }, isError: false }]);
 });
 
+test('an order is refunded only once', async (t) => {
+  const refund = { toolCalls: [{ name: 'refund', input: { order: '1002', usd: 85 } }] };
+  const model = scriptedModel([refund, refund, 'Refunded once.']);
+  const { world, answer } = await ask(t, model, 'ann', 'Refund my blanket twice.');
+  await (await world.approval()).approve();
+  await (await world.approval()).approve();
+  await world.until(answer);
+  assert.match(String(model.requests[2]?.toolResults.at(-1)?.output), /has already been refunded/);
+});
+
 test("a customer cannot read another customer's order", async (t) => {
   const model = scriptedModel([{ toolCalls: [{ name: 'lookUpOrder', input: { order: '1001' } }] }, 'Sorry.']);
   const { world, answer } = await ask(t, model, 'bob', 'What is in order 1001?');

@@ -139,7 +139,8 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
   });
 
   it.each([
-    [{}, [HOUR / 2, 1000, 1000], 'word word word '],
+    [{}, [50_000, 300_000, 1000], 'word word word '],
+    [{}, [70_000], 'fallback'],
     [{}, [1000, HOUR / 2], 'fallback'],
     [{ timeoutMs: 100 }, [90, 90, 90], 'word word word '],
     [{ timeoutMs: 100 }, [90, 110], 'fallback'],

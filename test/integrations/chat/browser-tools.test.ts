@@ -1,4 +1,5 @@
 // Invariant: a message is one task however often the browser runs a tool, and each call runs once.
+import { setTimeout as delay } from 'node:timers/promises';
 import {
   convertToModelMessages,
   generateText,
@@ -204,4 +205,29 @@ it('explains the wait for a call that began before a reload', async () => {
   first.close();
   await tab().shows('seat', 'tool-seat input-available | data-delay');
   expect(effects).toEqual(['charge']);
+});
+
+describe('the output of a page that was reloaded during a call', () => {
+  const isAsking = ({ lines }: ReturnType<typeof openTab>): boolean => lines().at(-1) === 'tool-seat input-available';
+
+  it.each([0, 1, 5])('reaches the model once if it is given %i ms after the call appears', async (ms) => {
+    const { tab, model, handler } = await open();
+    await tab(BY_HAND).say('seat');
+    // The replay of the stream is slow to begin, and slow to end.
+    const slow: Handler = async (request) => {
+      const response = await handler(request);
+      if (!request.url.includes('turn=')) return response;
+      const delayed = new TransformStream({ transform: (bytes, out) => delay(20).then(() => out.enqueue(bytes)) });
+      return new Response(response.body?.pipeThrough(delayed), response);
+    };
+    const reloaded = tab({ onToolCall: undefined }, slow);
+    await eventually(() => isAsking(reloaded) || reloaded.lines().at(-1)?.includes('data-delay'), Boolean, {
+      everyMs: 1,
+    });
+    await delay(ms);
+    const { toolCallId } = Object(reloaded.chat.messages.at(-1)!.parts.find(({ type }) => type === 'tool-seat'));
+    await reloaded.chat.addToolOutput({ tool: 'seat', toolCallId, output: '7A' });
+    await reloaded.shows('seat', SEATED);
+    expect(model.requests.map(({ toolResults }) => toolResults.map(({ output }) => output))).toEqual([[], ['7A']]);
+  });
 });

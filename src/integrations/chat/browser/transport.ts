@@ -4,9 +4,11 @@
 // the page's messages with the stored ones. So a stream that cannot continue just ends, and the page converges.
 import type { ChatTransport, UIMessage } from 'ai';
 import type { UiChunk } from '../../ai/web/parts.js';
+import type { ChatMessage } from '../conversations/contract.js';
 import { type ChatApproval, isForPage, type Snapshot, type ToolResult } from '../protocol.js';
 import { receiveAnswer } from './answer.js';
-import { type FollowedChat, Page } from './page.js';
+import { Outbox } from './outbox.js';
+import { type FollowedChat, hasResult, Page } from './page.js';
 import { isTransient, pause, Route, type RouteOptions } from './route.js';
 
 /** A shorter outage is not shown as an error. */
@@ -29,6 +31,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   readonly resumeStreamIsReplay = true;
   readonly #id: string;
   readonly #route: Route;
+  readonly #outbox: Outbox;
   #page: Page | undefined;
   /** The revision that the page shows. Undefined: it may differ from every revision. */
   #revision: number | undefined;
@@ -60,13 +63,14 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       throw new TypeError("chatTransport() needs the option 'id': the id of the conversation, as in useChat({ id }).");
     this.#id = options.id;
     this.#route = new Route(options);
+    this.#outbox = new Outbox(options.id);
   }
 
   /** Loads the history, and keeps the page equal to the stored conversation until the returned function is called. */
   follow(chat: FollowedChat<Message>): () => void {
     if (chat.id !== this.#id)
       throw new TypeError(`The chat has the id '${chat.id}', and its transport '${this.#id}'. Give both the same id.`);
-    const page = new Page(chat as FollowedChat);
+    const page = new Page(chat as FollowedChat, this.#outbox);
     const following = new AbortController();
     this.#page = page;
     this.#route.tab ??= randomId();
@@ -96,6 +100,27 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     page.showEarlier(messages, before);
   }
 
+  /** Undefined once the conversation has this message. An `unsent` one stays on the page until resend() or discard(). */
+  deliveryOf(messageId: string): 'sending' | 'unsent' | undefined {
+    return this.#outbox.find(messageId)?.state;
+  }
+
+  /** Sends an unsent message again, as the latest one. It is added once, even if the first try did arrive. */
+  async resend(messageId: string): Promise<void> {
+    const unsent = this.#outbox.find(messageId);
+    if (unsent?.state !== 'unsent' || this.#page?.chat.sendMessage === undefined) return;
+    this.#outbox.put({ ...unsent, state: 'sending' });
+    this.#page.refresh(messageId);
+    await this.#page.chat.sendMessage(unsent.message as never);
+  }
+
+  /** Removes an unsent message from the page. */
+  discard(messageId: string): void {
+    if (this.deliveryOf(messageId) !== 'unsent') return;
+    this.#outbox.remove(messageId);
+    this.#page?.refresh(messageId);
+  }
+
   /** Stops all open answers. While the chat is followed, its own stop() does this too. */
   async stop(): Promise<void> {
     await this.#command({ action: 'stop' });
@@ -113,18 +138,66 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
 
   /** Called by useChat to send a message. Resolves to the stream of the answer. */
   async sendMessages(sending: Sending<Message>): Promise<Chunks<Message>> {
-    const { body, headers, abortSignal } = sending;
-    const asked = askedBy(sending);
-    const revision = this.#revision;
+    const { headers, abortSignal } = sending;
+    const outbox = this.#outbox;
+    const messages = sending.messages.filter(
+      ({ id }, i, { length }) => i === length - 1 || outbox.find(id)?.state !== 'unsent',
+    );
+    const asked = askedBy({ ...sending, messages });
+    const message = asked.message as ChatMessage | undefined;
+    const earlier = outbox.find(message?.id);
+    const request = (asked.kind === 'edit' ? undefined : earlier?.request) ?? randomId();
+    const body = sending.body ?? earlier?.body;
+    const command = { action: 'send', request, revision: this.#revision, body, ...asked };
     const stream = this.#begin(abortSignal);
-    const sent = this.#command({ action: 'send', request: randomId(), revision, body, ...asked }, headers);
-    const page = this.#page;
-    if (page !== undefined) page.unsent = undefined;
-    const failed = (error: unknown): never => {
-      if (asked.kind === 'new' && page !== undefined && this.#stream === stream) page.unsent = asked.message?.id;
-      throw error;
+    if (asked.kind === 'results') return this.#deliver(stream, this.#sendResults(command, headers), true);
+    const sent = this.#command(command, headers);
+    if (message === undefined || (asked.kind !== 'new' && earlier === undefined))
+      return this.#deliver(stream, sent, false);
+    const after = messages.findLast(({ id, role }) => role === 'user' && id !== message.id)?.id;
+    outbox.put({ message, request, body, after, state: 'sending' });
+    this.#page?.refresh();
+    const confirmed = sent.then(
+      (response) => {
+        outbox.remove(message.id);
+        return response;
+      },
+      (error) => {
+        if (outbox.find(message.id) !== undefined) outbox.put({ message, request, body, after, state: 'unsent' });
+        throw error;
+      },
+    );
+    return this.#deliver(
+      stream,
+      confirmed.finally(() => this.#page?.refresh()),
+      false,
+    );
+  }
+
+  /** The results stay in the outbox until the route has responded, and follow() sends them again. */
+  async #sendResults(command: object, headers?: Sending<Message>['headers']): Promise<Response> {
+    this.#outbox.results = command;
+    const settle = (): void => {
+      if (this.#outbox.results === command) this.#outbox.results = undefined;
     };
-    return this.#deliver(stream, sent.catch(failed), asked.kind === 'results');
+    try {
+      const response = await this.#command(command, headers);
+      settle();
+      return response;
+    } catch (error) {
+      if (!isTransient(error)) settle();
+      throw error;
+    }
+  }
+
+  /** useChat does not send the results that a page gave to taken calls while their stream was replayed. */
+  #rescueResults({ last }: Page, snapshot: Snapshot): void {
+    const calls = openCalls(snapshot).map(({ toolCallId }) => toolCallId);
+    const isAnswered = (id: unknown) => last?.parts.some((part) => part.toolCallId === id && hasResult(part));
+    if (!calls.some((id) => this.#taken.has(id)) || !calls.every(isAnswered)) return;
+    for (const id of calls) this.#taken.delete(id);
+    const results = resultsOf(last as UIMessage);
+    this.#outbox.results = { action: 'send', request: randomId(), kind: 'results', answer: last!.id, results };
   }
 
   /** Called by useChat to resume. Resolves to the stream of the open turn, if there is one. */
@@ -286,23 +359,32 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       this.#quiet = new AbortController();
       const signal = AbortSignal.any([following, this.#quiet.signal]);
       try {
+        if (this.#outbox.results !== undefined) {
+          // The next snapshot shows the answer to them.
+          await (await this.#sendResults(this.#outbox.results)).body?.cancel();
+          this.#revision = undefined;
+          continue;
+        }
         const snapshot = await this.#route.snapshot({ revision: this.#revision }, signal);
         if (signal.aborted) continue;
         failures = 0;
         if (snapshot === undefined) continue;
+        const calls = openCalls(snapshot);
+        const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
+        const messages = hasNewCall ? withPendingCalls(snapshot) : this.#withDelay(snapshot);
         // A new conversation keeps the messages with which the application has started it.
-        page.show(this.#withDelay(snapshot), snapshot.before, snapshot.revision === 0 && !hasMessages);
+        page.show(messages, snapshot.before, snapshot.revision === 0 && !hasMessages);
         hasMessages = snapshot.revision > 0;
-        // Resuming would clear the error of that message.
-        if (snapshot.isOpen && page.unsent !== undefined) {
+        this.#rescueResults(page, snapshot);
+        if (this.#outbox.results !== undefined) continue;
+        // useChat streams only into the last message.
+        if (snapshot.isOpen && this.#outbox.find(page.last?.id) !== undefined) {
           await pause(3, signal);
           continue;
         }
         if (!snapshot.isOpen) resumes = 0;
         else if (resumes++ > 1) await pause(Math.min(resumes, 3), signal);
         if (signal.aborted) continue;
-        const calls = openCalls(snapshot);
-        const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
         for (const { toolCallId } of calls) this.#calls.add(toolCallId);
         if (snapshot.isOpen || hasNewCall || hasShownError || this.#error !== undefined) await page.chat.resumeStream();
         else await this.#rest(page, snapshot, signal);
@@ -322,6 +404,13 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
 }
 
 const openCalls = ({ messages }: Snapshot) => messages.at(-1)?.parts.filter(isForPage) ?? [];
+
+/** A replay of the stream follows, which would overwrite a result. So the calls do not ask for one yet. */
+function withPendingCalls({ messages }: Snapshot): Snapshot['messages'] {
+  const answer = messages.at(-1)!;
+  const parts = answer.parts.map((part) => (isForPage(part) ? { ...part, state: 'input-streaming' } : part));
+  return [...messages.slice(0, -1), { ...answer, parts }];
+}
 
 const delayPart = (message: string) => ({
   type: 'data-delay',

@@ -2,6 +2,9 @@
 import { membersOf } from '../../../core/queue/tasks/cancellation/members.js';
 import { APPROVAL, REFUSAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
 import { DEFERRING_CODES, RATE_LIMIT_WAIT } from '../../../core/queue/tasks/rules/verdict.js';
+import type { TreeTask } from '../../../core/queue/tasks/store-types.js';
+import { parseAiStep } from '../../ai/history/model-steps.js';
+import { progressOfTask } from '../../ai/history/tool-calls.js';
 import type { MessagePart } from './contract.js';
 import type { ChatDeps } from './ports.js';
 
@@ -13,11 +16,27 @@ export const delayPart = (isDelayed: boolean): MessagePart => ({
   data: { isDelayed, message: isDelayed ? DELAYED : '' },
 });
 
-/** Whether a task of the turn is deferred, for example because a deployment holds it. */
-export async function isDelayed(deps: ChatDeps, task: string): Promise<boolean> {
-  const retrying = (await membersOf(deps.tasks, task)).filter(({ status }) => status === 'retrying');
-  const found = await Promise.all(retrying.map(({ id }) => deps.tasks.find(id)));
-  return found.some((each) => [...DEFERRING_CODES, RATE_LIMIT_WAIT].includes(each?.error?.code));
+/** A shorter silence is normal while a step is retried, and while a model works. */
+const SILENT_MS = { retry: 5000, model: 45_000 };
+const MAX_HISTORIES = 20;
+
+/**
+ * Whether a task of the turn is deferred, waits to retry a step, or waits for a silent model. `silentMs`: how long the
+ * stream of the turn has been silent.
+ */
+export async function isDelayed(deps: ChatDeps, task: string, silentMs = 0): Promise<boolean> {
+  const holds = async ({ id, status }: TreeTask): Promise<boolean> => {
+    if (status === 'retrying')
+      return [...DEFERRING_CODES, RATE_LIMIT_WAIT].includes((await deps.tasks.find(id))?.error?.code);
+    if (status === 'running' && silentMs >= SILENT_MS.model) {
+      const { doing = {} } = (await deps.histories.workflows.find(id)) ?? {};
+      if (Object.keys(doing).some((name) => parseAiStep(name)?.kind === 'model')) return true;
+    }
+    return Boolean((await progressOfTask(deps.histories, id))?.retries.size);
+  };
+  const states = ['retrying', 'suspended', ...(silentMs >= SILENT_MS.retry ? ['running'] : [])];
+  const members = (await membersOf(deps.tasks, task)).filter(({ status }) => states.includes(status));
+  return (await Promise.all(members.slice(0, MAX_HISTORIES).map(holds))).includes(true);
 }
 
 /** The part of an approval with the decision that its task has yet to receive. Any other part is returned as it is. */

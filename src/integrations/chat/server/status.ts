@@ -14,11 +14,12 @@ export async function* withStatus(deps: ChatDeps, task: string, pages: Pages): A
   /** The latest chunk of each approval, by its id. */
   const approvals = new Map<unknown, UiChunk>();
   let wasDelayed = false;
+  let heardAt = deps.clock.monotonic();
   async function changes(): Promise<UiChunk[]> {
     const decided = await Promise.all([...approvals.values()].map((chunk) => withDecision(deps, chunk)));
     const chunks = decided.filter((chunk) => approvals.get(chunk.id) !== chunk);
     for (const chunk of chunks) approvals.set(chunk.id, chunk);
-    if ((await isDelayed(deps, task)) === wasDelayed) return chunks;
+    if ((await isDelayed(deps, task, deps.clock.monotonic() - heardAt)) === wasDelayed) return chunks;
     wasDelayed = !wasDelayed;
     return [...chunks, delayPart(wasDelayed)];
   }
@@ -28,6 +29,7 @@ export async function* withStatus(deps: ChatDeps, task: string, pages: Pages): A
       if (changed.length > 0) yield { type: 'status', chunks: changed };
       continue;
     }
+    heardAt = deps.clock.monotonic();
     const hasResumed: boolean = wasDelayed && !(await isDelayed(deps, task));
     if (hasResumed) yield { type: 'status', chunks: [delayPart(false)] };
     wasDelayed &&= !hasResumed;

@@ -1,6 +1,6 @@
 'use client';
 import { useChat } from '@ai-sdk/react';
-import { chatTransport } from 'muster/chat/browser';
+import { ChatError, chatTransport } from 'muster/chat/browser';
 import { useEffect, useMemo, useState } from 'react';
 import { type Message, Parts } from './parts.tsx';
 
@@ -20,7 +20,9 @@ export function Chat({ id }: { id: string }) {
   const hasOpenCall = messages.at(-1)?.parts.some((part) => 'state' in part && part.state === 'input-available');
   // An answer that has failed shows its own error.
   const hasEnding = messages.at(-1)?.parts.at(-1)?.type === 'data-ending';
-  const error = problem ?? (hasEnding ? undefined : chat.error);
+  // So does a message that was not sent, unless the route has given a reason.
+  const isSent = transport.deliveryOf(messages.at(-1)?.id ?? '') === undefined;
+  const error = problem ?? (hasEnding || (!isSent && !(chat.error instanceof ChatError)) ? undefined : chat.error);
 
   function run(action: Promise<void>) {
     setProblem(undefined);
@@ -53,15 +55,27 @@ export function Chat({ id }: { id: string }) {
                 parts={parts}
                 onDecide={(approval, yes) => run(yes ? transport.approve(approval) : transport.refuse(approval))}
               />
+              {transport.deliveryOf(id) === 'sending' && <p className="note">Sending…</p>}
+              {transport.deliveryOf(id) === 'unsent' && (
+                <p className="unsent" role="alert">
+                  Not sent{' '}
+                  <button type="button" onClick={() => run(transport.resend(id))}>
+                    Send again
+                  </button>{' '}
+                  <button type="button" onClick={() => transport.discard(id)}>
+                    Discard
+                  </button>
+                </p>
+              )}
             </article>
           ))}
-          {isBusy && messages.at(-1)?.role === 'user' && <p className="note">Waiting for an answer…</p>}
+          {isBusy && isSent && messages.at(-1)?.role === 'user' && <p className="note">Waiting for an answer…</p>}
           {error && (
             <p className="error" role="alert">
               {error.message}
             </p>
           )}
-          {!isBusy && messages.length > 0 && (
+          {!isBusy && isSent && messages.length > 0 && (
             <button type="button" className="quiet" onClick={() => run(chat.regenerate())}>
               Regenerate
             </button>
