@@ -1,4 +1,5 @@
 // Builds and serves the site. VitePress reads its settings from .vitepress/config.mjs.
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { preview } from 'vite';
 import { build } from 'vitepress';
@@ -15,12 +16,25 @@ export async function buildSite() {
   return HTML;
 }
 
+/** Static hosts serve 404.html for a missing file, but Vite responds with nothing. */
+const notFoundPage = {
+  name: 'not-found-page',
+  configurePreviewServer: (server) => () =>
+    server.middlewares.use((request, response, next) => {
+      // Vite has resolved the URL to its file, and serves pages after this handler.
+      const { pathname } = new URL(request.url, 'http://site');
+      if (pathname.endsWith('.html') && existsSync(join(HTML, decodeURIComponent(pathname)))) return next();
+      response.writeHead(404, { 'content-type': 'text/html; charset=utf-8' }).end(readFileSync(join(HTML, '404.html')));
+    }),
+};
+
 /** Resolves to the site's URL. VitePress's own server would listen on all addresses. */
 export async function serveSite(port) {
   const { resolvedUrls } = await preview({
     configFile: false,
     root: SITE,
     appType: 'mpa',
+    plugins: [notFoundPage],
     build: { outDir: HTML },
     preview: { host: '127.0.0.1', port },
   });

@@ -113,6 +113,11 @@ describeInBrowser('the site', () => {
     expect(await link.getAttribute('href')).toBe('/sample/guide.html#2-what-clientrun-cant-do');
   });
 
+  it.each(['gone.html', 'sample/gone'])('says that %s is missing', async (path) => {
+    expect((await page.goto(url + path))?.status()).toBe(404);
+    await page.getByRole('heading', { name: 'Page not found' }).waitFor();
+  });
+
   it('draws a diagram', async () => {
     const image = page.getByRole('img', { name: 'Diagram' });
     const response = await fetch(new URL((await image.getAttribute('src'))!, url));
