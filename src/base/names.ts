@@ -1,6 +1,7 @@
 // Which names are allowed. Names become part of queue names, routing keys and Redis keys, where '#', '*', '.' and '{'
 // have a meaning.
 import { z } from 'zod';
+import { show } from './show.js';
 
 /** Capability names and task keys: lower case, 1-63 characters, no dots. */
 export const NAME_PATTERN = /^[a-z0-9][a-z0-9_-]{0,62}$/;
@@ -76,10 +77,7 @@ export const eventId = z.string().regex(/^(\d{1,15}(-\d{1,15})?|now)$/, {
   error: (issue) => `${show(issue.input)} is not an event id, such as 1042 or 1042-1764230000123`,
 });
 
-export function show(input: unknown): string {
-  const text = typeof input === 'string' ? input : String(input);
-  return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}...` : text);
-}
+export { show };
 
 /** Splits a task id. The key is '' for the only task of a run. */
 export function splitTaskId(id: string): { run: string; key: string } {

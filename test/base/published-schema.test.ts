@@ -9,7 +9,7 @@ import { compileSchema } from '../../src/base/json/schema.js';
 import { textPart, valueFrom } from '../../src/interfaces/api/a2a/parts.js';
 import { objectWith } from '../../src/interfaces/api/mcp/schemas.js';
 import { inputOf } from '../../src/interfaces/api/mcp/tools.js';
-import { fieldsOf } from '../../src/interfaces/dashboard/schema-form.js';
+import { fieldsOf } from '../../src/interfaces/dashboard/form/model.js';
 
 /** A schema, and values that it probably accepts. */
 type Sample = readonly [schema: z.ZodType, values: readonly unknown[]];
@@ -135,5 +135,5 @@ it('keeps the intended type of a converted value for tools, messages and forms',
   const parameters = publishedSchema(input, 'input');
   expect(inputOf({ name: 'a', description: '', tags: [], parameters }, { fast: 'false' })).toEqual({ fast: false });
   expect(valueFrom([textPart('Oslo')], parameters)).toEqual({ city: 'Oslo' });
-  expect(fieldsOf(parameters)?.map(({ kind }) => kind)).toEqual(['long', 'flag']);
+  expect(fieldsOf(parameters, undefined)?.map(({ kind }) => kind)).toEqual(['string', 'choice']);
 });

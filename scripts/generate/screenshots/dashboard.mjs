@@ -52,7 +52,7 @@ export async function failures(page, path) {
     await Promise.all(tasks.map((task) => client.outcome(task)));
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.goto(`${url}/failures`);
-    await page.getByRole('heading', { name: '7 tasks failed with 3 distinct errors.' }).waitFor();
+    await page.getByRole('heading', { name: '7 tasks failed, from 3 causes.' }).waitFor();
     await page.getByRole('button', { name: 'Replay 4 tasks' }).waitFor();
     await page.waitForTimeout(1000);
     await page.screenshot({ path });

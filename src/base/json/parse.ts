@@ -4,7 +4,7 @@
 
 import { InvalidInput } from '../errors/errors.js';
 import { readText } from '../files/read-text.js';
-import { show } from '../names.js';
+import { show } from '../show.js';
 
 /** A task's parameters may have 64 levels, and the JSON around them has a few more. */
 const MAX_LEVELS = 72;

@@ -63,10 +63,19 @@ export async function get<T>(path: string): Promise<T> {
   throw new Problem(404, 'NOT_SAVED', 'This is not included in the exported file.');
 }
 
+/** The idempotency keys of the requests whose outcome is unknown. The same request gets the same key until it is known. */
+const unanswered = new Map<string, string>();
+
 /** Rejects with a Problem if the API returns an error or is unreachable. */
 export async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
-  const response = await send(method, path, body);
-  const text = await response.text();
+  const request = JSON.stringify([method, path, body]);
+  const isKeyed = method === 'POST' && !['id', 'idempotency_key'].some((name) => name in Object(body));
+  if (isKeyed && !unanswered.has(request))
+    unanswered.set(request, crypto.getRandomValues(new Uint32Array(4)).join('-'));
+  const response = await send(method, path, body, unanswered.get(request));
+  const text = await response.text().catch(() => Promise.reject(unreachable(method)));
+  // After a timeout or an error of the server or a proxy, the request may have had its effect.
+  if (response.status < 500 && response.status !== 408) unanswered.delete(request);
   if (response.ok) return (text === '' ? undefined : JSON.parse(text)) as T;
   const problem = readProblem(response.status, text);
   if (problem.status === 401) requireSignIn(problem.message);
@@ -91,21 +100,26 @@ export function beforeRequests(hook: typeof prepare): void {
   prepare = hook;
 }
 
-async function send(method: string, path: string, body: unknown): Promise<Response> {
+async function send(method: string, path: string, body: unknown, idempotencyKey?: string): Promise<Response> {
   await prepare?.();
   const headers = {
     ...(key.value === undefined ? {} : { authorization: `Bearer ${key.value}` }),
     ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+    ...(idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey }),
   };
   try {
     return await fetch(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
   } catch {
-    throw new Problem(
-      0,
-      API_UNREACHABLE,
-      'The Muster API is not responding. The dashboard will reconnect automatically.',
-    );
+    throw unreachable(method);
   }
+}
+
+function unreachable(method: string): Problem {
+  const next =
+    method === 'GET'
+      ? 'The dashboard will reconnect automatically.'
+      : 'The request may have arrived. Send it again unchanged to find out.';
+  return new Problem(0, API_UNREACHABLE, `The Muster API is not responding. ${next}`);
 }
 
 function readProblem(status: number, text: string): Problem {

@@ -6,7 +6,7 @@ import { API_UNREACHABLE, call, caller } from './api.js';
 import { ago, duration, type Mark as Kind } from './format.js';
 import type { Loaded } from './load.js';
 import { saved } from './saved.js';
-import { isJson } from './schema-form.js';
+import type { Page } from './types.js';
 
 const SHAPES: Readonly<Record<Kind, JSX.Element>> = {
   done: <path d="M3 8.5 6.5 12 13 4.5" />,
@@ -17,6 +17,8 @@ const SHAPES: Readonly<Record<Kind, JSX.Element>> = {
   ask: <path d="M8 2l6 6-6 6-6-6z" />,
   off: <path d="M3 8h10" />,
   alert: <path d="M8 2v7.5M8 12.5v1" />,
+  no: <path d="M8 2.5a5.5 5.5 0 1 0 0 11 5.5 5.5 0 0 0 0-11zM4.5 11.5l7-7" />,
+  late: <path d="M8 2.5a5.5 5.5 0 1 0 0 11 5.5 5.5 0 0 0 0-11zM8 5.5V8h2" />,
 };
 
 /** A state icon. It always has an adjacent label, so it is hidden from screen readers. */
@@ -96,28 +98,30 @@ interface ActionProps {
   /** The action. If it fails, the error is shown beside the button. */
   readonly run: () => Promise<unknown>;
   readonly main?: boolean;
-  /** Does nothing until it is pressed a second time. */
-  readonly confirm?: boolean;
+  /** The question that the user must confirm first. */
+  readonly confirm?: string;
   /** The key that focuses this button. Enter then presses it. */
   readonly shortcut?: string;
   /** Available to every role. Otherwise the action requires the operator role. */
   readonly forAll?: boolean;
 }
 
-export function Action({ label, run, main = false, confirm = false, shortcut, forAll = false }: ActionProps) {
+/** After the first click of a double click, another button or a dialog may have moved under the pointer. */
+const isRepeatedClick = ({ detail }: MouseEvent): boolean => detail > 1;
+
+export function Action({ label, run, main = false, confirm, shortcut, forAll = false }: ActionProps) {
   const [state, setState] = useState<{
     readonly isBusy?: boolean;
-    readonly isAsked?: boolean;
     readonly problem?: string;
   }>({});
   if (saved !== undefined) return null;
   const role = caller.value?.role;
   const isForbidden = !forAll && role !== undefined && role !== 'operator' && role !== 'admin';
   const refusal = isForbidden ? `This requires the operator role, and your role is ${role}.` : undefined;
-  const press = async (): Promise<void> => {
-    if (state.isBusy) return;
+  const press = async (event: MouseEvent): Promise<void> => {
+    if (state.isBusy || isRepeatedClick(event)) return;
     if (refusal !== undefined) return setState({ problem: refusal });
-    if (confirm && !state.isAsked) return setState({ isAsked: true });
+    if (confirm !== undefined && !(await confirmed(confirm, label.replace(/…$/, '')))) return;
     setState({ isBusy: true });
     const problem = await run().then(
       () => undefined,
@@ -135,9 +139,8 @@ export function Action({ label, run, main = false, confirm = false, shortcut, fo
         title={refusal}
         data-key={shortcut}
         onClick={press}
-        onBlur={() => state.isAsked && setState({})}
       >
-        {state.isAsked ? `${label}: press again` : label}
+        {label}
       </button>
       {state.problem !== undefined && <ErrorMessage>{state.problem}</ErrorMessage>}
     </span>
@@ -151,6 +154,8 @@ interface PromptOptions {
   readonly ok?: string;
   /** The label of the other button. */
   readonly dismiss?: string;
+  /** Returns what is wrong with the typed text. */
+  readonly check?: (text: string) => string | undefined;
 }
 
 const question = signal<
@@ -170,14 +175,19 @@ export const ask = (text: string, asking: PromptOptions = {}): Promise<string | 
     };
   });
 
+export const confirmed = async (text: string, ok: string): Promise<boolean> =>
+  (await ask(text, { kind: 'sure', ok, dismiss: 'Back' })) !== undefined;
+
 export function Question() {
+  const [problem, setProblem] = useState<string | undefined>(undefined);
   const dialog = useRef<HTMLDialogElement>(null);
   const asked = question.value;
   useEffect(() => {
+    setProblem(undefined);
     if (asked !== undefined && dialog.current?.open === false) dialog.current.showModal();
   }, [asked]);
   if (asked === undefined) return null;
-  const { text, kind = 'line', ok = 'OK', dismiss = 'Cancel' } = asked;
+  const { text, kind = 'line', ok = 'OK', dismiss = 'Cancel', check } = asked;
   const finish = (given?: string): void => {
     // Returns the focus to the button that opened the dialog.
     dialog.current?.close();
@@ -186,25 +196,26 @@ export function Question() {
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     const given = String(new FormData(event.target as HTMLFormElement).get('text') ?? '').trim();
-    if (given !== '' || kind !== 'line') finish(given);
+    const found = given === '' ? undefined : check?.(given);
+    setProblem(found);
+    if (found === undefined && (given !== '' || kind !== 'line')) finish(given);
   };
-  const check = ({ currentTarget: field }: { readonly currentTarget: HTMLTextAreaElement }): void =>
-    field.setCustomValidity(field.value.trim() === '' || isJson(field.value) ? '' : 'This is not valid JSON.');
   return (
     <dialog
       ref={dialog}
       aria-labelledby={kind === 'sure' ? 'question' : undefined}
       onClose={() => question.value === asked && asked.answer()}
     >
-      <form onSubmit={submit}>
+      <form key={text} onSubmit={submit}>
         {kind === 'sure' ? <p id="question">{text}</p> : <label for="answer">{text}</label>}
         {kind === 'line' && <input id="answer" name="text" required maxLength={500} autocomplete="off" />}
-        {kind === 'json' && <textarea id="answer" name="text" class="mono" rows={4} onInput={check} />}
+        {kind === 'json' && <textarea id="answer" name="text" class="mono" rows={4} />}
+        {problem !== undefined && <ErrorMessage>{problem}</ErrorMessage>}
         <p class="actions">
-          <button type="button" onClick={() => finish()}>
+          <button type="button" onClick={(event) => isRepeatedClick(event) || finish()}>
             {dismiss}
           </button>
-          <button type="submit" class="main">
+          <button type="submit" class="main" onClick={(event) => isRepeatedClick(event) && event.preventDefault()}>
             {ok}
           </button>
         </p>
@@ -272,6 +283,28 @@ export function WithData<T>({
     </>
   );
 }
+
+/** The size of a list, beside its tab or heading. `isMore`: it is a lower bound. */
+export const Count = ({ of, isMore }: { readonly of: number | undefined; readonly isMore?: boolean }) =>
+  of === undefined ? null : (
+    <>
+      {' '}
+      <span class="count">
+        {of.toLocaleString('en')}
+        {isMore && '+'}
+      </span>
+    </>
+  );
+
+export const PageCount = ({ of }: { readonly of: Page<unknown> | undefined }) => (
+  <Count of={of?.items.length} isMore={of?.next !== undefined} />
+);
+
+export const Status = ({ state: [mark, word] }: { readonly state: readonly [Kind, string] }) => (
+  <span class={`pill ${mark}`}>
+    <Mark kind={mark} /> {word}
+  </span>
+);
 
 /** A table with an accessible label and header. */
 export function Table({

@@ -7,7 +7,7 @@ import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
 import { capabilitiesOf } from '../../modules/dead-letters/rules/groups.js';
 import type { listDeadLetters } from '../operations/dead-letters.js';
-import { Ago, WithData } from './components.js';
+import { Ago, Count, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
 import { Replay, ReplayOutcome, ReplayProgress } from './replay.js';
@@ -61,11 +61,11 @@ export function Failures() {
         return (
           <>
             <h1>
-              {count(total, nounOf(sorted))} failed with {count(sorted.length, 'distinct error')}.
+              {count(total, nounOf(sorted))} failed, from {count(sorted.length, 'cause')}.
             </h1>
             {progress}
             <div class="groups">
-              <ul class="rows" aria-label="Failure groups">
+              <ul class="rows" aria-label="Causes">
                 {sorted.slice(0, 100).map((group) => (
                   <li key={group.fingerprint} class={group === chosen ? 'chosen' : ''}>
                     <a
@@ -77,7 +77,13 @@ export function Failures() {
                       data-row
                       aria-current={group === chosen ? 'true' : undefined}
                     >
-                      <b>{group.count.toLocaleString('en')}</b>
+                      <b>
+                        {group.count.toLocaleString('en')}
+                        <small>
+                          {nounOf([group])}
+                          {group.count === 1 ? '' : 's'}
+                        </small>
+                      </b>
                       <span>
                         <strong>{group.code}</strong>
                         <span class="gist">{withoutStepIds(group.message)}</span>
@@ -90,7 +96,7 @@ export function Failures() {
                     </a>
                   </li>
                 ))}
-                {sorted.length > 100 && <li class="soft">and {sorted.length - 100} smaller groups</li>}
+                {sorted.length > 100 && <li class="soft">and {sorted.length - 100} smaller causes</li>}
               </ul>
               {chosen !== undefined ? (
                 <Group
@@ -160,7 +166,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
   return (
     <div class="group">
       <h2>{group.code}</h2>
-      <p class="quoted">{withoutStepIds(group.message)}</p>
+      <Messages group={group} />
       <dl class="facts">
         <dt>{group.subscriptions === undefined ? 'Capability' : 'Receiver'}</dt>
         <dd>
@@ -184,6 +190,10 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
         )}
       </dl>
       <Replay group={group} reload={changed} onReplayed={onReplayed} />
+      <h3 class="list-title">
+        Dead letters
+        <Count of={group.count} />
+      </h3>
       {(listed.current.data ?? listed.current.problem) === undefined && <p class="soft">Loading dead letters…</p>}
       <WithData of={listed.current}>
         {({ items, next }) => {
@@ -222,6 +232,22 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
   );
 }
 
+/** Several messages show whether the cause is really one. */
+function Messages({ group: { message, messages, count: total } }: { readonly group: DeadLetterGroup }) {
+  if (messages.length <= 1) return <p class="quoted">{withoutStepIds(message)}</p>;
+  const others = total - messages.reduce((sum, each) => sum + each.count, 0);
+  return (
+    <ul class="messages" aria-label="Messages">
+      {messages.map((each) => (
+        <li key={each.message}>
+          <b>{each.count.toLocaleString('en')} ×</b> <span class="quoted">{withoutStepIds(each.message)}</span>
+        </li>
+      ))}
+      {others > 0 && <li class="soft">and {count(others, 'dead letter')} with other messages</li>}
+    </ul>
+  );
+}
+
 function Change({ change }: { readonly change: LetterChange }) {
   const { capability } = change;
   switch (change.what) {
@@ -230,7 +256,7 @@ function Change({ change }: { readonly change: LetterChange }) {
     case 'version':
       return (
         <p>
-          {capability} last completed on version {change.version ?? 'unknown'}; these died on{' '}
+          {capability} last completed on version {change.version ?? 'unknown'}; these failed on{' '}
           {change.versions.join(', ')}
         </p>
       );

@@ -13,7 +13,7 @@ import type { Autonomy } from '../../modules/automation/autonomy/contract.js';
 import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
 import { API_UNREACHABLE, get, mayOperate } from './api.js';
-import { Action, Ago, ask, CloseBreaker, formatTime, Mark, post, Table } from './components.js';
+import { Action, Ago, ask, CloseBreaker, formatTime, PageCount, post, Status, Table } from './components.js';
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { type Loaded, useLoad } from './load.js';
 import { Releases } from './releases.js';
@@ -37,7 +37,7 @@ export function Fleet() {
       <Breakers breakers={breakers} />
       <Releases />
       <Agents agents={agents} />
-      <Queues breakers={breakers.data?.items ?? []} />
+      <Queues breakers={breakers.data?.items ?? []} online={online} />
       <Subscriptions />
       <Limits />
       <Locks />
@@ -87,7 +87,10 @@ function List<T>({ title, of, head, wide, none, row, children }: ListProps<T>) {
   if (of.data === undefined && problem === undefined) return null;
   return (
     <section>
-      <h2>{title}</h2>
+      <h2>
+        {title}
+        <PageCount of={of.data} />
+      </h2>
       {problem !== undefined && <p class="soft">{problem.message}</p>}
       {items.length === 0 ? (
         of.data !== undefined && <p class="soft">{none}</p>
@@ -148,7 +151,11 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
             {status === 'offline' ? null : draining ? (
               <Action label="Undrain" run={change(id, 'undrain')} />
             ) : (
-              <Action label="Drain" confirm run={change(id, 'drain')} />
+              <Action
+                label="Drain…"
+                confirm={`Drain ${id}? It finishes its tasks, and takes no new ones.`}
+                run={change(id, 'drain')}
+              />
             )}
           </td>
         </tr>
@@ -165,7 +172,7 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
   );
 }
 
-function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
+function Queues({ breakers, online }: Omit<QueueStateProps, 'queue'>) {
   const queues = useLoad<ResponseOf<typeof listQueues>>('/api/v1/queues?limit=200');
   const pause = async (capability: string): Promise<void> => {
     const reason = await ask(`Reason for pausing ${capability}`);
@@ -176,8 +183,8 @@ function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
     <List
       title="Capabilities"
       of={queues}
-      wide={[3, 4]}
-      head={['Capability', 'State', ['Agents', 'right'], ['Waiting, P0 to P3', 'right'], '']}
+      wide={[3, 5]}
+      head={['Capability', 'State', ['Agents', 'right'], ['Queued tasks', 'right'], 'By priority', '']}
       row={({ capability, paused, agents, classes }) => (
         <tr key={capability}>
           <th scope="row">
@@ -186,11 +193,12 @@ function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
             </a>
           </th>
           <td>
-            <QueueState queue={{ capability, paused, agents }} breakers={breakers} />
+            <Status state={stateOfQueue({ queue: { capability, paused, agents }, breakers, online })} />
           </td>
           <td class="right">{agents}</td>
-          <td class="right">
-            {classes.map(({ ready, is_more }) => `${ready.toLocaleString('en')}${is_more ? '+' : ''}`).join(' · ')}
+          <td class="right">{queuedText(classes)}</td>
+          <td class="soft">
+            {classes.flatMap((each) => (each.ready > 0 ? `${each.priority}: ${queuedText([each])}` : [])).join(', ')}
           </td>
           <td class="right">
             {paused ? (
@@ -205,31 +213,35 @@ function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
   );
 }
 
-function QueueState({
-  queue: { capability, paused, agents },
-  breakers,
-}: {
+function queuedText(classes: readonly { readonly ready: number; readonly is_more?: boolean }[]): string {
+  const total = classes.reduce((sum, { ready }) => sum + ready, 0);
+  return total.toLocaleString('en') + (classes.some(({ is_more }) => is_more) ? '+' : '');
+}
+
+interface QueueStateProps {
   readonly queue: { readonly capability: string; readonly paused: boolean; readonly agents: number };
   readonly breakers: readonly Breaker[];
-}) {
+  readonly online: readonly AgentRecord[];
+}
+
+function stateOfQueue({
+  queue: { capability, paused, agents },
+  breakers,
+  online,
+}: QueueStateProps): [MarkKind, string] {
   const open = breakers.filter(({ state }) => state !== 'closed').map(({ breaker }) => breaker);
+  if (paused) return ['hold', 'paused'];
+  if (open.includes(`capability:${capability}`)) return ['alert', 'breaker open'];
+  const offering = online.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
+  const states = offering.map(shownStatus).filter((state) => state === 'draining' || state === 'stalled');
+  // The list of agents may be incomplete.
+  if (states.length > 0 && states.length === offering.length && states.length >= agents)
+    return ['alert', `all agents ${[...new Set(states)].join(' or ')}`];
+  if (agents === 0) return ['alert', 'no agent'];
   const some = open.filter((name) =>
     [`${capability}@`, `tenant:${capability}:`, `capability:${capability}/`].some((start) => name.startsWith(start)),
   );
-  const [mark, word]: [MarkKind, string] = paused
-    ? ['hold', 'paused']
-    : open.includes(`capability:${capability}`)
-      ? ['alert', 'breaker open']
-      : agents === 0
-        ? ['alert', 'no agent']
-        : some.length > 0
-          ? ['alert', `${count(some.length, 'breaker')} open`]
-          : ['done', 'active'];
-  return (
-    <>
-      <Mark kind={mark} /> {word}
-    </>
-  );
+  return some.length > 0 ? ['alert', `${count(some.length, 'breaker')} open`] : ['done', 'active'];
 }
 
 function Breakers({ breakers }: { readonly breakers: Loaded<Page<Breaker>> }) {
@@ -243,7 +255,7 @@ function Breakers({ breakers }: { readonly breakers: Loaded<Page<Breaker>> }) {
         <tr key={breaker}>
           <th scope="row">{breaker}</th>
           <td>
-            <Mark kind="alert" /> {state.replace('_', ' ')}
+            <Status state={['alert', state.replace('_', ' ')]} />
           </td>
           <td class="quoted">{reason ?? error?.message}</td>
           <td>
@@ -270,8 +282,15 @@ function Subscriptions() {
         <tr key={name}>
           <th scope="row">{name}</th>
           <td>
-            <Mark kind={!attended ? (backlog > 0 ? 'alert' : 'off') : failure ? 'alert' : 'done'} />{' '}
-            {!attended ? 'no subscriber' : failure ? 'retrying' : 'active'}
+            <Status
+              state={
+                !attended
+                  ? [backlog > 0 ? 'alert' : 'off', 'no subscriber']
+                  : failure
+                    ? ['alert', 'retrying']
+                    : ['done', 'active']
+              }
+            />
           </td>
           <td class="right">{backlog.toLocaleString('en')}</td>
           <td>{patterns.join(', ')}</td>
@@ -362,15 +381,7 @@ function Schedules() {
           <th scope="row">{name}</th>
           <td>{task.capability}</td>
           <td class="mono">{cron ?? (everyMs !== undefined && `every ${duration(everyMs)}`)}</td>
-          <td>
-            {paused ? (
-              <>
-                <Mark kind="hold" /> paused
-              </>
-            ) : (
-              next !== undefined && formatTime(next)
-            )}
-          </td>
+          <td>{paused ? <Status state={['hold', 'paused']} /> : next !== undefined && formatTime(next)}</td>
           <td>
             {last !== undefined &&
               (lastTask === undefined ? (
@@ -393,11 +404,11 @@ function Schedules() {
 
 function Journal() {
   const journal = useLoad<ResponseOf<typeof listJournal>>('/api/v1/journal?of=operators&limit=20');
-  // The API returns the oldest first.
-  const items = journal.data?.items.toReversed();
+  // The API returns the oldest first. An approval that has lapsed is no manual change.
+  const items = journal.data?.items.filter(({ details }) => details?.lapse === undefined).toReversed();
   return (
     <List
-      title="Manual changes"
+      title="Latest manual changes"
       of={items === undefined ? journal : { ...journal, data: { items } }}
       none="No manual changes yet."
       wide={[4, 5]}
@@ -412,7 +423,8 @@ function Journal() {
             {action} <span class="mono">{object}</span>
           </td>
           <td>{reason}</td>
-          <td>{outcome}</td>
+          {/* Stored entries use the internal word. */}
+          <td>{outcome.replace('redriven', 'replayed')}</td>
         </tr>
       )}
     />
@@ -422,9 +434,5 @@ function Journal() {
 const AGENT_MARKS = { active: 'done', busy: 'run', draining: 'hold', stalled: 'alert', offline: 'off' } as const;
 
 function AgentState({ state }: { readonly state: ShownStatus }) {
-  return (
-    <>
-      <Mark kind={AGENT_MARKS[state]} /> {state}
-    </>
-  );
+  return <Status state={[AGENT_MARKS[state], state]} />;
 }

@@ -44,15 +44,6 @@ export function costText({ usd, ...others }: Readonly<Record<string, number>>): 
   ].join(', ');
 }
 
-/** A dead letter's body may not be JSON. */
-export function pretty(text: string): string {
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return text;
-  }
-}
-
 /** A task's title: its key in the run, or else its capability or pattern. */
 export function titleOf({
   key,
@@ -81,7 +72,10 @@ export function patternOf({
   return capability === RUN_PATTERN && typeof given?.pattern?.pattern === 'string' ? (given as PatternTask) : undefined;
 }
 
-export type Mark = 'done' | 'dead' | 'run' | 'wait' | 'hold' | 'ask' | 'off' | 'alert';
+export type Mark = 'done' | 'dead' | 'run' | 'wait' | 'hold' | 'ask' | 'off' | 'alert' | 'no' | 'late';
+
+/** How an approval ended. rejected: the code that asked did not accept its data. */
+export const OUTCOME_MARKS = { approved: 'done', refused: 'no', rejected: 'no', expired: 'late' } as const;
 
 /** The icon and label for a task's state. */
 export function markOf(status: string, waitingFor: readonly string[] = []): readonly [Mark, string] {

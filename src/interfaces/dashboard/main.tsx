@@ -51,7 +51,18 @@ interface Screen {
 
 const WORK = ['task.*', 'run.*', 'workflow.#'];
 /** Not all events: some report API requests, including the dashboard's own. */
-const FLEET = ['task.*', 'agent.*', 'queue.*', 'breaker.*', 'limit.*', 'lock.*', 'schedule.*', 'bus.*', 'store.*'];
+const FLEET = [
+  'task.*',
+  'agent.*',
+  'queue.*',
+  'breaker.*',
+  'limit.*',
+  'lock.*',
+  'schedule.*',
+  'bus.*',
+  'store.*',
+  'release.*',
+];
 const GROUP = ['session.*', 'finding.*', 'hypothesis.*', 'agent.action.*', 'agent.collab.*', 'vote.*'];
 const THREADS = ['thread.*', 'agent.message.*'];
 

@@ -3,6 +3,8 @@
 import { useEffect, useState } from 'preact/hooks';
 import { APPROXIMATE_COUNTS } from '../../core/queue/backlog/store.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
+import type { TaskDetails } from '../../modules/views/details/contract.js';
+import { taskRequests } from '../../modules/views/details/requests.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';
 import { recount } from './approvals/count.js';
 import {
@@ -11,6 +13,7 @@ import {
   AnswerButton,
   CloseBreaker,
   Command,
+  Count,
   Elapsed,
   Mark,
   post,
@@ -20,6 +23,7 @@ import {
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { at } from './router.js';
+import { Totals } from './totals.js';
 import { type Filter, queryOf } from './work/filters.js';
 
 /** How many items of each kind are shown before the list is expanded. */
@@ -70,6 +74,7 @@ export function Now() {
           <h1>{headline(data)}</h1>
           <p class="soft">{fleet(data)}</p>
           {data.counts_are_approximate && <p class="soft">{APPROXIMATE_COUNTS}</p>}
+          <Totals overview={data} />
           <Needs overview={data} reload={overview.reload} />
           <Capabilities overview={data} />
         </>
@@ -155,7 +160,7 @@ function NeedRow({ need, reload }: { readonly need: Need; readonly reload: () =>
 
 /** The buttons for an item, or the command that fixes it if it has none. */
 function Repair({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
-  const { kind, fingerprint, capability = '', task = '', key, breaker = '', vote = '', trigger = '', command } = need;
+  const { kind, fingerprint, capability = '', task = '', breaker = '', vote = '', trigger = '', command } = need;
   const doing = (path: string, body?: unknown) => () => post(path, body).then(reload);
   switch (kind) {
     case 'failures':
@@ -172,7 +177,11 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
       return (
         <>
           <ViewLink to={at(['runs', task])} label="View the task" />
-          <Action label="Cancel the task" confirm run={doing(`/api/v1/tasks/${encodeURIComponent(task)}/cancel`)} />
+          <Action
+            label="Cancel the task…"
+            confirm={`Cancel the task ${task}?`}
+            run={doing(`/api/v1/tasks/${encodeURIComponent(task)}/cancel`)}
+          />
         </>
       );
     case 'workflow_mismatch':
@@ -198,21 +207,8 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
           <CloseBreaker breaker={breaker} reload={reload} />
         </>
       );
-    case 'approval': {
-      const path = `/api/v1/tasks/${encodeURIComponent(task)}/approve`;
-      // Concurrent questions are answered individually on the task's screen.
-      const { question } = need;
-      const isSeveral = key === undefined && need.detail !== undefined;
-      return (
-        <>
-          <ViewLink to={at(['runs', task])} />
-          {!isSeveral && (
-            <Action label="Approve" shortcut="a" run={doing(path, { key: key ?? '#approval', question })} />
-          )}
-          {key !== undefined && <AnswerButton path={path} approval={key} question={question} reload={reload} />}
-        </>
-      );
-    }
+    case 'approval':
+      return <ApprovalButtons need={need} reload={reload} />;
     case 'trigger_stopped':
       return (
         <>
@@ -234,6 +230,30 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     default:
       return <code>{command}</code>;
   }
+}
+
+/** Concurrent questions, and those with a form, are answered on the task's screen. */
+function ApprovalButtons({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
+  const { task = '', key, question, detail } = need;
+  const { data } = useLoad<TaskDetails>(key === undefined ? undefined : taskRequests(task).details.path);
+  const isPlain =
+    key === undefined
+      ? detail === undefined
+      : data?.questions.some((each) => each.key === key && each.schema === undefined);
+  const path = `/api/v1/tasks/${encodeURIComponent(task)}/approve`;
+  return (
+    <>
+      <ViewLink to={at(['runs', task])} label={isPlain ? 'View' : 'Review'} />
+      {isPlain && (
+        <Action
+          label="Approve"
+          shortcut="a"
+          run={() => post(path, { key: key ?? '#approval', question }).then(reload)}
+        />
+      )}
+      {isPlain && key !== undefined && <AnswerButton path={path} approval={key} question={question} reload={reload} />}
+    </>
+  );
 }
 
 /** The overview counts the tasks of all tenants. */
@@ -262,17 +282,20 @@ function Capabilities({ overview }: { readonly overview: Overview }) {
     ) : null;
   return (
     <section>
-      <h2>Capabilities</h2>
+      <h2>
+        Capabilities
+        <Count of={capabilities.length + idle.length} />
+      </h2>
       {capabilities.length > 0 && (
         <Table
           label="Capabilities"
           wide={[4, 5, 6]}
           head={[
             'Capability',
-            ['Waiting', 'right'],
+            ['Queued tasks', 'right'],
             'Agent slots',
             'Finished, last 20 min',
-            ['Last min', 'right'],
+            ['Completed, last min', 'right'],
             ['Typical time', 'right'],
             ['Longest wait', 'right'],
           ]}
@@ -331,19 +354,22 @@ function Slots({ state }: { readonly state: CapabilityState }) {
   const words = `${Math.min(busy, slots)} of ${slots} busy${others > 0 ? `, and ${others} with other work` : ''}`;
   if (slots > DRAWN_SLOTS) return <>{words}</>;
   return (
-    <svg class="slots" role="img" aria-label={words} width={slots * 11} height="10">
-      {Array.from({ length: slots }, (_, i) => (
-        <rect
-          key={i}
-          x={i * 11 + 0.5}
-          y="0.5"
-          width="9"
-          height="9"
-          rx="1.5"
-          class={i < busy ? 'busy' : i < busy + others ? 'other' : ''}
-        />
-      ))}
-    </svg>
+    <>
+      <svg class="slots" aria-hidden="true" width={slots * 11} height="10">
+        {Array.from({ length: slots }, (_, i) => (
+          <rect
+            key={i}
+            x={i * 11 + 0.5}
+            y="0.5"
+            width="9"
+            height="9"
+            rx="1.5"
+            class={i < busy ? 'busy' : i < busy + others ? 'other' : ''}
+          />
+        ))}
+      </svg>{' '}
+      <span class="soft">{words}</span>
+    </>
   );
 }
 
@@ -359,10 +385,11 @@ function Minutes({ completed, dead }: { readonly completed: readonly number[]; r
   const max = Math.max(1, ...completed.map((done, i) => done + (dead[i] ?? 0)));
   const total = completed.reduce((sum, each) => sum + each, 0);
   const died = dead.reduce((sum, each) => sum + each, 0);
-  const words = `${count(total, 'task')} completed${died === 0 ? '' : `, ${died.toLocaleString('en')} died`}`;
+  const words = `${count(total, 'task')} completed${died === 0 ? '' : `, ${died.toLocaleString('en')} failed`}`;
   const tall = (number: number): number => (number === 0 ? 0 : Math.max(2, (number / max) * BAR.height));
   return (
     <svg class="minutes" role="img" aria-label={words} width={completed.length * BAR.width} height={BAR.height + 1}>
+      <title>{words}</title>
       <line x1="0" x2="100%" y1={BAR.height + 0.5} y2={BAR.height + 0.5} />
       {completed.map((done, i) => {
         const [doneTall, deadTall] = [tall(done), tall(dead[i] ?? 0)];

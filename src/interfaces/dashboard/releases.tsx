@@ -10,7 +10,7 @@ import {
   stayGroups,
 } from '../../modules/automation/releases/text.js';
 import { call } from './api.js';
-import { Action, Ago, ask, Mark, Table } from './components.js';
+import { Action, Ago, ask, Count, Status, Table } from './components.js';
 import { costText, count, duration, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { at } from './router.js';
@@ -28,6 +28,11 @@ const MAX_EXAMPLES = 3;
 
 const pathOf = (name: string): string => `/api/v1/releases/${encodeURIComponent(name)}`;
 
+const checkPercent = (text: string): string | undefined =>
+  /^0*[1-9]\d? ?%?$/.test(text)
+    ? undefined
+    : 'Enter a whole number from 1 to 99. To give it all new work, use Promote.';
+
 export function Releases() {
   const { data, reload } = useLoad<{ items: Release[] }>('/api/v1/releases');
   const [report, setReport] = useState<MoveReport | undefined>(undefined);
@@ -43,9 +48,12 @@ export function Releases() {
     reload();
   };
   const startCanary = async ({ name, capability, rollback_if }: ReleaseRow): Promise<void> => {
-    const percent = await ask(`Percentage of new work for ${name}, from 1 to 99`);
+    const percent = await ask(`Percentage of new work for ${name}, from 1 to 99`, {
+      ok: 'Start the canary',
+      check: checkPercent,
+    });
     if (percent !== undefined)
-      await change(name, 'promote', { percent: Number.parseFloat(percent), capability, rollback_if });
+      await change(name, 'promote', { percent: Number.parseInt(percent, 10), capability, rollback_if });
   };
   const rollBack = async ({ name, capability }: ReleaseRow): Promise<void> => {
     const reason = await ask(`Reason for rolling back ${name}`);
@@ -59,7 +67,7 @@ export function Releases() {
       <tr key={label}>
         <th scope="row">{label}</th>
         <td>
-          <Mark kind={MARKS[status]} /> {status} <span class="soft">{releaseText(release)}</span>
+          <Status state={[MARKS[status], status]} /> <span class="soft">{releaseText(release)}</span>
         </td>
         <td class="right">{agents}</td>
         <td class="right">{pinned.toLocaleString('en')}</td>
@@ -71,7 +79,11 @@ export function Releases() {
           {!isCurrent && agents > 0 && (
             <>
               <Action label="Canary…" run={() => startCanary(release)} />{' '}
-              <Action label="Promote" confirm run={() => change(name, 'promote', { capability })} />
+              <Action
+                label="Promote…"
+                confirm={`Give all new work${capability ? ` of ${capability}` : ''} to ${name}?`}
+                run={() => change(name, 'promote', { capability })}
+              />
             </>
           )}{' '}
           {takesWork && <Action label="Roll back…" run={() => rollBack(release)} />}
@@ -81,7 +93,10 @@ export function Releases() {
   };
   return (
     <section>
-      <h2>Releases</h2>
+      <h2>
+        Releases
+        <Count of={rows.length - (showsUnused ? 0 : unused)} />
+      </h2>
       <Table
         label="Releases"
         wide={[3, 5]}

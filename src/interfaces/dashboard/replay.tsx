@@ -6,6 +6,8 @@ import type { planReplay, replayDeadLetters } from '../operations/dead-letter-ch
 import { call } from './api.js';
 import { Action, ask, post, WithData } from './components.js';
 import { count } from './format.js';
+import { maySendTo } from './known-capability.js';
+import { mayReplay, unsaved } from './letter-actions.js';
 import { useLoad } from './load.js';
 import { address, setQuery } from './router.js';
 import { isScoped, letterFilters } from './scope/scope.js';
@@ -42,7 +44,11 @@ export function Replay({
     ...(all > first && { canary: first }),
     ...(to.trim() !== '' ? { to: { capability: to.trim() } } : isOnCurrent && { to: { current_release: true } }),
   };
+  // A plan describes only the options with which it was made.
+  useEffect(() => setPlan(undefined), [first, rate, to, isOnCurrent]);
   const replay = async (): Promise<void> => {
+    if (to.trim() !== '' && !(await maySendTo(to.trim()))) return;
+    if (!(await mayReplay(fingerprint))) return;
     // Scoped credentials cannot replay in the background.
     if (isScoped()) {
       const report = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
@@ -54,8 +60,11 @@ export function Replay({
     setQuery({ replay: id, of: noun === 'event' ? noun : undefined });
   };
   const discard = async (): Promise<void> => {
-    const reason = await ask(`Reason for permanently discarding ${count(total, noun)}`);
-    if (reason !== undefined) await post('/api/v1/dead-letters/discard', { select, reason }).then(reload);
+    const reason = await ask(`Reason for permanently discarding ${count(total, noun)}`, { ok: 'Discard' });
+    if (reason === undefined) return;
+    await post('/api/v1/dead-letters/discard', { select, reason });
+    for (const each of unsaved.values()) if (each.fingerprint === fingerprint) unsaved.delete(each.id);
+    reload();
   };
   if (all === 0)
     return (
@@ -99,7 +108,7 @@ export function Replay({
         )}
         .{superseded > 0 && ` Skip ${count(superseded, 'superseded task')}.`}
       </p>
-      {subscriptions === undefined && Boolean(releases.data?.items.length) && (
+      {subscriptions === undefined && to.trim() === '' && Boolean(releases.data?.items.length) && (
         <p>
           <label>
             <input type="checkbox" checked={isOnCurrent} onChange={() => setIsOnCurrent(!isOnCurrent)} /> On the current

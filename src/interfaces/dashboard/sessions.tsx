@@ -1,5 +1,6 @@
 // Shared investigations, with their findings, proposed actions and questions, and votes.
 
+import { useState } from 'preact/hooks';
 import type { Vote } from '../../core/ports/votes/contract.js';
 import type {
   Finding,
@@ -7,7 +8,7 @@ import type {
   SessionRecord,
   SessionSummary,
 } from '../../modules/collaboration/sessions/contract.js';
-import { Action, Ago, ask, Code, Command, Mark, post, Table, WithData } from './components.js';
+import { Action, Ago, ask, Code, Command, Count, Mark, post, Status, Table, WithData } from './components.js';
 import { count, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { address, at } from './router.js';
@@ -16,6 +17,8 @@ import type { Page } from './types.js';
 
 const API = '/api/v1/collaboration';
 
+const MAX_VOTES = 50;
+
 export function Sessions() {
   const [, id] = address.value.path;
   return id === undefined ? <AllSessions /> : <Session id={id} />;
@@ -23,11 +26,11 @@ export function Sessions() {
 
 function AllSessions() {
   const sessions = useLoad<Page<SessionSummary>>(`${API}/sessions?limit=100`);
-  const votes = useLoad<Page<Vote>>(`${API}/votes?limit=50`);
+  const votes = useLoad<Page<Vote>>(`${API}/votes?limit=${MAX_VOTES}`);
   return (
     <>
       <h1>Sessions</h1>
-      <SessionTabs current="sessions" />
+      <SessionTabs current="sessions" page={sessions.data} />
       <p class="soft">Agents and people share findings and make decisions in sessions.</p>
       <WithData of={sessions}>
         {({ items }) =>
@@ -51,7 +54,7 @@ function AllSessions() {
                   </th>
                   <td>{topic}</td>
                   <td>
-                    <Mark kind={state === 'open' ? 'run' : 'done'} /> {state}
+                    <Status state={[state === 'open' ? 'run' : 'done', state]} />
                   </td>
                   <td class="right">{findings}</td>
                   <td class="right">{actions}</td>
@@ -71,7 +74,10 @@ function AllSessions() {
 
 const Votes = ({ items }: { readonly items: readonly Vote[] }) => (
   <section>
-    <h2>Votes</h2>
+    <h2>
+      Votes
+      <Count of={items.length} isMore={items.length === MAX_VOTES} />
+    </h2>
     <Table label="Votes" wide={[3, 4]} head={['Question', 'State', 'Opened by', 'Opened']}>
       {items.map(({ id, question, decision, opened_by: by, opened_at: opened }) => (
         <tr key={id}>
@@ -81,7 +87,7 @@ const Votes = ({ items }: { readonly items: readonly Vote[] }) => (
             </a>
           </th>
           <td>
-            <Mark kind={markOfVote(decision)} /> {decision ?? 'open'}
+            <Status state={[markOfVote(decision), decision ?? 'open']} />
           </td>
           <td>{by}</td>
           <td>
@@ -265,9 +271,13 @@ export function VoteScreen() {
   const id = address.value.path[1] ?? '';
   const path = `${API}/votes/${encodeURIComponent(id)}`;
   const vote = useLoad<Vote>(path);
+  const [ballot, setBallot] = useState<{ readonly vote: string; readonly choice: string }>();
   const cast = (choice: string) => async () => {
     const reason = await ask(`Reason for voting ${choice}`);
-    if (reason !== undefined) await post(`${path}/ballots`, { choice, reason }).then(vote.reload);
+    if (reason === undefined) return;
+    await post(`${path}/ballots`, { choice, reason });
+    setBallot({ vote: id, choice });
+    vote.reload();
   };
   return (
     <WithData of={vote} title="Vote">
@@ -276,18 +286,21 @@ export function VoteScreen() {
           <h1>{question}</h1>
           <p class="soft">
             Asked by {by}, <Ago at={opened} />. Needs{' '}
-            {quorum === 'threshold' ? `${(threshold ?? 0) * 100} % yes` : quorum} of {count(voters.length, 'voter')}:{' '}
-            {voters.join(', ')}.
+            {quorum === 'threshold' ? `${((threshold ?? 0) * 100).toLocaleString('en')} % yes` : quorum} of{' '}
+            {count(voters.length, 'voter')}: {voters.join(', ')}.
           </p>
           <p class="why">
             <Mark kind={markOfVote(decision)} /> {decision ?? 'The ballots are hidden until the vote closes.'}
           </p>
+          <p role="status">{ballot?.vote === id && `Your ballot was recorded: ${ballot.choice}.`}</p>
           {decision === undefined ? (
-            <p class="actions left">
-              <Action label="Yes…" forAll run={cast('yes')} />
-              <Action label="No…" forAll run={cast('no')} />
-              <Action label="Abstain…" forAll run={cast('abstain')} />
-            </p>
+            ballot?.vote !== id && (
+              <p class="actions left">
+                <Action label="Yes…" forAll run={cast('yes')} />
+                <Action label="No…" forAll run={cast('no')} />
+                <Action label="Abstain…" forAll run={cast('abstain')} />
+              </p>
+            )
           ) : (
             <Table label="Ballots" head={['Voter', 'Choice', 'Reason', 'When']}>
               {ballots.map(({ voter, choice, reason, at: when }) => (

@@ -7,13 +7,13 @@ import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
 import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import type { Pattern } from '../../modules/automation/patterns/contract.js';
 import type { Overview } from '../../modules/views/overview/contract.js';
-import { call, caller, Problem, thisApi } from './api.js';
+import { call, caller, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
-import { Fields } from './fields.js';
+import { FormControls, useForm } from './form/form.js';
 import { type Loaded, useLoad } from './load.js';
+import { patternPrograms, programs } from './programs.js';
 import { rootFieldsOf, type TaskFields, type TypedRoot } from './root-fields.js';
 import { address, at, go, setQuery } from './router.js';
-import { type Field, fieldsOf, inputOf, jsonOf, patternPrograms, programs } from './schema-form.js';
 import { currentTenant, isScoped } from './scope/scope.js';
 import { SubmitRun } from './submit-run.js';
 import type { Page } from './types.js';
@@ -44,7 +44,7 @@ function SubmitInScope() {
       </form>
       {capability !== '' && (
         <Input
-          fields={undefined}
+          schema={undefined}
           send={(parameters, root) => submitTask(capability, parameters, { ...root, ...owner })}
           programs={(input, root) => programs(thisApi(), capability, input, { ...root, ...owner })}
         />
@@ -140,7 +140,7 @@ function Choose({ known, capability, agents }: ChooseProps) {
                 {found?.description !== undefined && <p>{found.description}</p>}
                 <Input
                   key={capability}
-                  fields={fieldsOf(offer.current?.parameters)}
+                  schema={offer.current?.parameters}
                   send={(parameters, root) => submitTask(capability, parameters, root)}
                   programs={(input, root) => programs(thisApi(), capability, input, root)}
                 />
@@ -187,7 +187,7 @@ function ChoosePattern() {
                 <p>{chosen.description}</p>
                 <Input
                   key={name}
-                  fields={fieldsOf(chosen.input)}
+                  schema={chosen.input}
                   send={async (input, root) =>
                     (
                       await call<{ workflow_id: string }>('POST', '/api/v1/patterns/runs', {
@@ -211,50 +211,29 @@ function ChoosePattern() {
 type Submission = Parameters<InputProps['send']>;
 
 interface InputProps {
-  readonly fields: readonly Field[] | undefined;
+  readonly schema: unknown;
   /** Resolves to the id of the new task. */
   readonly send: (input: unknown, root: RootFields) => Promise<string>;
   /** The equivalent commands and code. */
   readonly programs: (input: unknown, root: RootFields) => Readonly<Record<string, string>>;
 }
 
-function Input({ fields, send, programs: programsOf }: InputProps) {
-  const [typed, setTyped] = useState<Readonly<Record<string, string>>>(() =>
-    Object.fromEntries((fields ?? []).map(({ name, value }) => [name, value])),
-  );
-  const [whole, setWhole] = useState('{}');
+function Input({ schema, send, programs: programsOf }: InputProps) {
+  const form = useForm(schema, { blank: '{}' });
   const [root, setRoot] = useState<TypedRoot>({ budget: '', asks: false, labels: '' });
-  const read = (): Submission => [
-    fields === undefined ? jsonOf('The input', whole) : inputOf(fields, typed),
-    rootFieldsOf(root),
-  ];
-  const submit = async (): Promise<void> => {
-    go(at(['runs', await send(...given())]));
-  };
-  const given = (): Submission => {
-    try {
-      return read();
-    } catch (error) {
-      throw new Problem(0, 'NO_JSON', (error as Error).message);
-    }
-  };
+  const submit = async (): Promise<void> => go(at(['runs', await send(form.take(), rootFieldsOf(root))]));
   return (
     <div class="split">
       <form class="schema" onSubmit={(event) => event.preventDefault()}>
-        {fields === undefined ? (
-          <label>
-            Input, as JSON
-            <textarea class="mono" rows={10} value={whole} onInput={(event) => setWhole(event.currentTarget.value)} />
-          </label>
-        ) : (
-          <Fields form="field" fields={fields} typed={typed} set={setTyped} />
-        )}
+        <FormControls form={form} label="Input, as JSON" />
         <RootControls typed={root} set={setRoot} />
         <p class="actions left">
           <Action label="Submit" main forAll run={submit} />
         </p>
       </form>
-      <EquivalentRequest read={read} programs={programsOf} />
+      {form.value !== undefined && (
+        <EquivalentRequest read={() => [form.value, rootFieldsOf(root)]} programs={programsOf} />
+      )}
     </div>
   );
 }

@@ -29,6 +29,7 @@ import { EntryNotFound, WorkflowNotFound } from '../../core/runtime/workflows/er
 import { whichInterrupted } from '../../core/runtime/workflows/interrupted.js';
 import { pageOfTenantWorkflows, pageOfWorkflows, viewIf } from '../../core/runtime/workflows/list.js';
 import { ownersOfWorkflow as owners } from '../../core/runtime/workflows/owners.js';
+import { previewRewind } from '../../core/runtime/workflows/preview-rewind.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../../core/runtime/workflows/view.js';
 import { schemaChecks } from '../../modules/dead-letters/schema.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
@@ -410,6 +411,25 @@ const agents = z.array(identity).max(MAX_PARTICIPANTS).optional().meta({
   description: 'The participants, who may update the workflow. The caller is always one.',
 });
 
+const preview = z.union([
+  z.strictObject({ again: z.array(z.string()).meta({ description: 'The steps that would run again.' }) }),
+  z.strictObject({ refused: z.string().meta({ description: 'Why it would be refused.' }) }),
+]);
+
+export const previewWorkflowRewind = operation({
+  id: 'previewWorkflowRewind',
+  path: 'GET /api/v1/workflows/{workflow_id}/steps/{number}/rewind',
+  role: 'operator',
+  scope: ofWorkflow(),
+  summary: 'Show what a restore or a fork after a step would do, without changing anything',
+  params: params.extend({ number: entryNumber.meta({ description: 'The number of the entry in the timeline.' }) }),
+  output: gives('RewindPreview', z.strictObject({ restore: preview, fork: preview })),
+  answer: 'The preview.',
+  errors: ['WORKFLOW_NOT_FOUND'],
+  run: ({ client, actor, origin }, { workflow_id: id, number }) =>
+    previewRewind(client.instance, id, number, { identity: actor, scope: origin?.scope }),
+});
+
 const createWorkflow = operation({
   id: 'createWorkflow',
   path: 'PUT /api/v1/workflows/{workflow_id}',
@@ -485,6 +505,7 @@ export const operations = [
   postOrStartWorkflow,
   restoreWorkflow,
   forkWorkflow,
+  previewWorkflowRewind,
   createWorkflow,
   updateWorkflow,
   checkpointWorkflow,

@@ -732,6 +732,8 @@ describe('every operation', () => {
     expect((await call('sendWorkflowEvent', { path, body: { event: 'go', data: 'ü' } })).body).toEqual({ sent: true });
     expect(await fleet.client.result(started.workflow_id)).toBe('ü');
     expect((await call('cancelWorkflow', { path })).body).toMatchObject({ cancelled: false, state: 'completed' });
+    const { body: preview } = await call('previewWorkflowRewind', { path: { ...path, number: '1' } });
+    expect(preview.fork.again).toContain('go');
     const { body: forked } = await call('forkWorkflow', { path, body: { step: 'go' } });
     expect(await fleet.client.result(forked.workflow_id)).toBe('ü');
     expect((await call('showWorkflow', { path: forked })).body.forked_from).toMatchObject({ ...path, step: 'go' });

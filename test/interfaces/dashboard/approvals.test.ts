@@ -70,7 +70,7 @@ describeInBrowser('the approvals inbox', () => {
     ]);
     await page.emulateMedia({ colorScheme: 'dark' });
     await page.setViewportSize({ width: 400, height: 800 });
-    expect([await inaccessible(page), faults.filter((fault) => !fault.includes('422'))]).toEqual([[], []]);
+    expect([await inaccessible(page), faults]).toEqual([[], []]);
     await ann.stop();
   });
 

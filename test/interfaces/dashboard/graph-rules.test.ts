@@ -1,9 +1,12 @@
 // The logic of the dependency graph: folds, edges and layout.
 import fc from 'fast-check';
+import type { TreeTask } from '../../../src/core/queue/tasks/store-types.js';
 import { BOX, layoutOf } from '../../../src/interfaces/dashboard/execution/graph-layout.js';
 import { graphOf } from '../../../src/interfaces/dashboard/execution/graph-model.js';
 import { treeOf } from '../../../src/interfaces/dashboard/execution/tree.js';
+import { assemble } from '../../../src/modules/views/executions/assemble.js';
 import type { ExecutionNode } from '../../../src/modules/views/executions/contract.js';
+import { StepLog } from '../../../src/modules/views/executions/steps.js';
 
 const node = (id: string, from: number, to: number, more: Partial<ExecutionNode> = {}): ExecutionNode => ({
   id,
@@ -72,4 +75,37 @@ it('shows the part of a long chain around the selection', () => {
     expect([boxes.length, hidden]).toEqual([120, 9880]);
     expect(boxes.map(({ id }) => id)).toContain(selected);
   }
+});
+
+it("orders steps and tasks by the history, although the agent's clock is ahead of the store's", () => {
+  const log = new StepLog();
+  log.add({ kind: 'step', name: 'plan', at: 1050, ms: 5 }, 1010);
+  for (const step of ['a', 'b']) log.add({ kind: 'wait', step, for: 'task', at: 1051, target: step }, 1011);
+  for (const name of ['b', 'a']) log.add({ kind: 'task', name, task: name, at: 1060, ms: 9 }, 1020);
+  log.add({ kind: 'step', name: 'join', at: 1062, ms: 1 }, 1022);
+  const details = { after: [], past: [], failures: 0 };
+  const task = (id: string, submittedAt: number, finishedAt: number, more = {}) =>
+    ({
+      id,
+      capability: id,
+      status: 'completed',
+      path: [],
+      submittedAt,
+      finishedAt,
+      details,
+      ...more,
+    }) as never as TreeTask;
+  const { nodes } = assemble({
+    tasks: [
+      task('flow', 1000, 1100),
+      ...['a', 'b'].map((id) => task(id, 1012, 1019, { parent: 'flow', path: ['flow'] })),
+    ],
+    histories: new Map([['flow', { workflow: { doing: {}, startedAt: 1001 }, steps: log.steps }]]),
+    patterns: new Map(),
+    taskCosts: [],
+    stepCosts: [],
+    nowMs: 1100,
+  });
+  expect(nodes.map(({ name }) => name)).toEqual(['flow', 'plan', 'a', 'b', 'join']);
+  expect(arrows(nodes.slice(1))).toEqual(['flow#plan > a', 'flow#plan > b', 'a > flow#join', 'b > flow#join']);
 });

@@ -34,7 +34,7 @@ it('finds the cause through descendants and dependencies, and ignores a failure 
   expect(context(nodes, 'write').ancestors.map(({ id }) => id)).toEqual(['top', 'middle']);
 });
 
-it('offers a restore only to a current step of an unfinished workflow, and names the steps that run again', () => {
+it('takes only a current, finished step of a workflow for a point of a restore or fork', () => {
   const step = (id: string, number: number, fields = {}) =>
     node(id, { parent: 'flow', task: 'flow', step: number, ...fields });
   const steps = [
@@ -44,15 +44,11 @@ it('offers a restore only to a current step of an unfinished workflow, and names
     step('dropped', 4, { undone: true }),
     step('release', 5, { state: 'suspended' }),
   ];
-  const restores = (state: ExecutionNode['state']) => {
-    const nodes = [node('flow', { kind: 'workflow', state }), ...steps];
-    return steps.flatMap(({ id }) => context(nodes, id).restore ?? []);
-  };
-  expect(restores('suspended')).toEqual([
-    { workflow: 'flow', step: 2, again: ['book', 'dropped', 'release'] },
-    { workflow: 'flow', step: 3, again: ['dropped', 'release'] },
+  const nodes = [node('flow', { kind: 'workflow' }), ...steps];
+  expect(steps.flatMap(({ id }) => context(nodes, id).point ?? [])).toEqual([
+    { workflow: 'flow', step: 2 },
+    { workflow: 'flow', step: 3 },
   ]);
-  expect(restores('completed')).toEqual([]);
 });
 
 it('does not count waits as running time', () => {

@@ -1,51 +1,9 @@
-// Dashboard logic: forms from schemas, and time formatting.
-import { ago, duration, markOf, pretty } from '../../../src/interfaces/dashboard/format.js';
+// Dashboard logic: equivalent commands, and time formatting.
+import { ago, duration, markOf } from '../../../src/interfaces/dashboard/format.js';
+import { programs, runPrograms } from '../../../src/interfaces/dashboard/programs.js';
 import { rootFieldsOf } from '../../../src/interfaces/dashboard/root-fields.js';
-import { fieldsOf, inputOf, programs, runPrograms } from '../../../src/interfaces/dashboard/schema-form.js';
 
-describe('a form from a schema', () => {
-  const fields = fieldsOf({
-    type: 'object',
-    required: ['repo', 'depth'],
-    properties: {
-      repo: { type: 'string', description: 'A URL' },
-      depth: { type: 'integer', default: 3 },
-      mode: { enum: ['fast', 'whole', 7] },
-      dry: { type: 'boolean' },
-      more: { type: 'object' },
-      question: { description: 'What to ask' },
-    },
-  })!;
-
-  it('has a field for each property', () => {
-    expect(fields.map(({ name, kind, isRequired, value }) => [name, kind, isRequired, value])).toEqual([
-      ['repo', 'long', true, ''],
-      ['depth', 'number', false, '3'],
-      ['mode', 'choice', false, ''],
-      ['dry', 'flag', false, ''],
-      ['more', 'json', false, ''],
-      ['question', 'any', false, ''],
-    ]);
-    expect(fieldsOf({ type: 'array' })).toBeUndefined();
-    expect(fieldsOf(undefined)).toBeUndefined();
-  });
-
-  it('parses entered values, and omits empty fields', () => {
-    const typed = { repo: '007', depth: '2', mode: '7', dry: 'false', more: '{"a":[1]}', question: 'Why?' };
-    expect(inputOf(fields, typed)).toEqual({
-      repo: '007',
-      depth: 2,
-      mode: 7,
-      dry: false,
-      more: { a: [1] },
-      question: 'Why?',
-    });
-    expect(inputOf(fields, {})).toEqual({ repo: '' });
-    const node = fieldsOf({ type: 'object', properties: { node: { enum: ['20', '22'] } } })!;
-    expect(inputOf(node, { node: '22' })).toEqual({ node: '22' });
-    expect(() => inputOf(fields, { more: '{' })).toThrow(/^more is not valid JSON/);
-  });
-
+describe('the equivalent request', () => {
   it('turns the typed budget and labels into request fields, flags and options', () => {
     const root = rootFieldsOf({ budget: 'usd=0.5, tokens = 100', asks: true, labels: "customer=O'Hara," });
     expect(root).toEqual({ budget: { usd: 0.5, tokens: 100 }, on_budget_spent: 'ask', labels: { customer: "O'Hara" } });
@@ -95,10 +53,6 @@ describe('formatting', () => {
       '2 h ago',
       '3 days ago',
     ]);
-  });
-
-  it('shows non-JSON text unchanged', () => {
-    expect([pretty('{"a":1}'), pretty('<b>')]).toEqual(['{\n  "a": 1\n}', '<b>']);
   });
 
   it('recognizes an approval', () => {

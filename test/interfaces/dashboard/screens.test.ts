@@ -5,12 +5,14 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
 import { keysFor } from '../../../src/app/catalog.js';
+import { exchangeName } from '../../../src/base/bus/names.js';
 import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
 import { openAccess } from '../../../src/core/queue/access/open.js';
 import { RedisKeyStore } from '../../../src/core/queue/access/redis-store.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';
+import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { type World, world } from '../../support/world.js';
 
@@ -70,7 +72,7 @@ describeInBrowser('the dashboard screens', () => {
     const tasks = await Promise.all([1, 2, 3].map((order) => fleet.client.submit('burn', { order })));
     for (const task of tasks) await fleet.until('letter.kept', { letter: `${task}:1` });
     const { page, faults } = await visit(browser, `${http.api.url}/ui/failures`);
-    await page.getByRole('heading', { name: '3 tasks failed with 1 distinct error.' }).waitFor();
+    await page.getByRole('heading', { name: '3 tasks failed, from 1 cause.' }).waitFor();
     await page.getByRole('button', { name: 'Replay 3 tasks' }).click();
     await page.getByText('Stopped after 1: 1 task failed again. 2 left unchanged.').waitFor();
     // The button replays the dead letters that the dashboard has loaded, which may not include the new one yet.
@@ -105,6 +107,29 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByText('No tasks have failed permanently.').waitFor();
   });
 
+  it('finds a refused message by its id, and saves its correction whole', async () => {
+    const text = '{"id":"invoice-77","capability":"greet","priorty":"P1","parameters":{"id":1234567890123456789}}';
+    const channel = await (await fleet.amqp()).createConfirmChannel();
+    channel.publish(exchangeName(fleet.prefix, 'task'), 'task.greet.p2', Buffer.from(text), { messageId: 'invoice-77' });
+    const { page } = await visit(browser, `${http.api.url}/ui/work`);
+    await fleet.until('letter.kept', ({ letter }) => !letter.includes(':'));
+    await page.getByLabel('Search').fill('invoice-77');
+    await page.keyboard.press('Enter');
+    await page.getByRole('link', { name: /^Dead letter/ }).click();
+    await page.getByRole('button', { name: 'Edit the message' }).click();
+    const editor = page.getByLabel('Message for the next replay');
+    expect(await editor.inputValue()).toBe(text);
+    await editor.fill(text.replace('priorty', 'priority').replace(/\d{19}/, '"$&"'));
+    await page.getByRole('button', { name: 'Save', exact: true }).click();
+    await page.getByText('Message, as edited').first().waitFor();
+    await page.getByRole('button', { name: 'Replay only this one' }).click();
+    await eventually(
+      () => fleet.client.tasks({ capability: 'greet' }),
+      (tasks) =>
+        tasks.some(({ parameters, priority }) => Object(parameters).id === '1234567890123456789' && priority === 'P1'),
+    );
+  });
+
   it('marks a superseded task, and replays it only with a reason', async () => {
     isMended = false;
     const pay = workflow('pay', (_, flow) =>
@@ -136,11 +161,11 @@ describeInBrowser('the dashboard screens', () => {
     const input = page.getByLabel('Input for the next replay');
     await input.fill('{"half": ');
     for (const code of ['FIRST', 'SECOND', 'SECOND', 'SECOND']) await fleet.client.submit('tear', { code });
-    await page.getByRole('heading', { name: '5 tasks failed with 2 distinct errors.' }).waitFor();
+    await page.getByRole('heading', { name: '5 tasks failed, from 2 causes.' }).waitFor();
     await page.getByRole('list', { name: 'Dead letters' }).getByRole('listitem').nth(1).waitFor();
     expect([await target.inputValue(), await input.inputValue()]).toEqual(['mend', '{"half": ']);
     await page.getByRole('button', { name: 'Replay only this one' }).click();
-    await page.getByText('Save the input first').waitFor();
+    await page.getByText('1 correction is not saved').waitFor();
   });
 
   it('navigates back through list filters, and with Esc from a run to the filtered list', async () => {
@@ -171,7 +196,8 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('treeitem', { name: /^seldom × 10/ }).click();
     await page.getByRole('treeitem', { name: /^t900\b/ }).click();
     await page.getByRole('complementary').getByRole('heading', { name: 't900 queued' }).waitFor();
-    await page.getByRole('button', { name: 'Cancel the run' }).dblclick();
+    await page.getByRole('button', { name: 'Cancel the run…' }).click();
+    await page.getByRole('button', { name: 'Cancel the run', exact: true }).click();
     await page.getByText('1,000 cancelled').waitFor();
     expect(faults).toEqual([]);
   });
@@ -213,6 +239,9 @@ describeInBrowser('the dashboard screens', () => {
     const guarded = await serving(fleet.client, { authenticator });
     const { id } = await aRun();
     const { page } = await visit(browser, `${guarded.api.url}/ui/runs/${id}`);
+    await page.getByLabel('API key or token').fill('secret…');
+    await page.getByRole('button', { name: 'Sign in' }).click();
+    await page.getByText('This is not a key or token').waitFor();
     await page.getByLabel('API key or token').fill('wrong');
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByLabel('API key or token').fill(key);

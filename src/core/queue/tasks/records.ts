@@ -319,14 +319,33 @@ export function searchedStrings(
     error,
     ...tool_errors,
     ...warnings,
-    ...Object.values(labels),
+    ...Object.entries(labels).map((label) => label.join('=')),
   ];
 }
 
-/** Whether any of the strings contains `text`, ignoring case. */
+/** What a text search sees of an error: its code and message, and those of its causes. */
+export function searchedError(error: unknown): string {
+  const { code, message, cause } = Object(error);
+  if (typeof message !== 'string') return '';
+  return `${code}: ${message}${cause === undefined ? '' : `\n${searchedError(cause)}`}`;
+}
+
+/** Screens differ in their quotes and separators, such as 'team: web' and 'team=web'. */
+const comparable = (text: string): string =>
+  text
+    .toLowerCase()
+    .replaceAll('"', '')
+    .replace(/[\s:=]+/g, ' ');
+
+/** Whether any of the strings contains `text`, ignoring case. '…' stands for the part that a list has left out. */
 export function hasText(places: readonly string[], text: string): boolean {
-  const wanted = text.toLowerCase();
-  return places.some((place) => place.toLowerCase().includes(wanted));
+  const pieces = comparable(text)
+    .split('…')
+    .map((piece) => piece.trim())
+    .filter((piece) => piece !== '');
+  // Repairs select by text too, so punctuation alone must not match everything.
+  if (pieces.length === 0) return places.some((place) => place.includes(text));
+  return places.map(comparable).some((place) => pieces.every((piece) => place.includes(piece)));
 }
 
 /** Whether the run matches the filter. */

@@ -114,7 +114,7 @@ async function isSubmitted({ ports, backup }: CoreInstance, { id, owner, isSaved
 }
 
 /** Rejects with WORKFLOW_NOT_FOUND, CANNOT_FORK or FORBIDDEN. */
-async function readOriginal(instance: CoreInstance, id: string, { scope }: Forker): Promise<Original> {
+export async function readOriginal(instance: CoreInstance, id: string, { scope }: Forker): Promise<Original> {
   const { tasks, workflows } = instance.ports;
   const history = await findWorkflow(workflows, id);
   if (history === undefined) throw WorkflowNotFound(id);
@@ -135,7 +135,7 @@ async function readOriginal(instance: CoreInstance, id: string, { scope }: Forke
 }
 
 /** The task of the fork. It has none of the fields that tie the original to a time, a tree or other submissions. */
-async function specOf(
+export async function specOf(
   instance: CoreInstance,
   original: Original,
   request: ForkRequest,

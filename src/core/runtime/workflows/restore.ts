@@ -5,6 +5,7 @@ import type { CoreInstance } from '../../instance.js';
 import type { StepNames } from '../../ports/modules.js';
 import { requireAccess } from '../../queue/permissions/permissions.js';
 import { handBack } from '../../queue/tasks/attempts/settle.js';
+import type { Task } from '../../queue/tasks/contract.js';
 import { runIdOfKey } from '../../queue/tasks/prepare.js';
 import { QUESTION, REQUESTED, RISK } from '../../queue/tasks/rules/approvals.js';
 import { APPROVAL, EVENT, REFUSAL } from '../../queue/tasks/rules/reserved-keys.js';
@@ -33,12 +34,7 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
     await instance.backup.recover(id);
   }
   const task = hasTask ? await ports.tasks.find(id) : undefined;
-  if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
-  if (hasTask && task === undefined && workflow.status === 'failed')
-    throw NotSupported(
-      `Workflow '${id}' cannot be restored, since its task has expired`,
-      `Run 'muster dlq replay ${id}' first, which recreates the task`,
-    );
+  requireRestorable(workflow, task);
   if (task?.status === 'dead') await requireAccess(ports, 'deadLetters', 'Restoring a dead workflow');
   const { to, state, current, progress } = await findStep(instance, workflow, step, 'The restore point');
   const dropped = progress.after(to).map(({ name }) => name);
@@ -84,6 +80,16 @@ export async function restore(instance: CoreInstance, { workflow, step, by, writ
   // These may have died in the meantime.
   await retire(abandoned);
   return restored;
+}
+
+/** Throws WORKFLOW_ENDED or NOT_SUPPORTED. */
+export function requireRestorable({ id, hasTask, status }: StoredWorkflow, task: Task | undefined): void {
+  if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
+  if (hasTask && task === undefined && status === 'failed')
+    throw NotSupported(
+      `Workflow '${id}' cannot be restored, since its task has expired`,
+      `Run 'muster dlq replay ${id}' first, which recreates the task`,
+    );
 }
 
 export interface RestorePoint {

@@ -9,7 +9,7 @@ import { currentTenant, listUrl } from '../scope/scope.js';
 const POLL_MS = 10_000;
 
 /** undefined if it is unknown. */
-const waiting = signal<number | undefined>(undefined);
+export const waiting = signal<number | undefined>(undefined);
 
 let requests = 0;
 

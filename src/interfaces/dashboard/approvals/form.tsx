@@ -1,9 +1,9 @@
 // The form that approves or refuses one request. The inbox and the task panel both use it.
-import { useId, useRef, useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { call, mayOperate } from '../api.js';
 import { Action, ErrorMessage, formatTime } from '../components.js';
-import { Fields } from '../fields.js';
-import { fieldsOf, inputOf, jsonOf } from '../schema-form.js';
+import { FormControls, useForm } from '../form/form.js';
+import type { Draft } from '../form/model.js';
 import { callOf, isOfGraph, KIND_LABELS, type Request, wordingOf } from './answer.js';
 import './approvals.css';
 import { recount } from './count.js';
@@ -32,23 +32,18 @@ export function ApprovalForm({ request, onDecided }: Props) {
   );
 }
 
+/** The last answer that was sent. If it is rejected, the form returns with it instead of the defaults. */
+let sent: { readonly to: string; readonly draft: Draft } | undefined;
+
 function Controls({ request, onDecided }: Props) {
-  const form = useId();
-  const { schema, needs_data: needsData = false, risk } = request.kind === 'action' ? {} : request;
-  const fields = fieldsOf(schema);
-  const [typed, setTyped] = useState<Readonly<Record<string, string>>>(() =>
-    Object.fromEntries((fields ?? []).map(({ name, value }) => [name, value])),
-  );
-  const [whole, setWhole] = useState('');
+  const { task, schema, needs_data: needsData = false, risk, rejected } = request.kind === 'action' ? {} : request;
+  const id = JSON.stringify([task, request.key]);
+  const form = useForm(schema, rejected !== undefined && sent?.to === id ? sent.draft : {}, !needsData);
   const [comment, setComment] = useState('');
   const commentField = useRef<HTMLTextAreaElement>(null);
-  const shown = JSON.stringify([request.question, risk]);
+  const shown = JSON.stringify([request.question, risk, schema]);
   const [seen, setSeen] = useState(shown);
 
-  const dataOf = (): unknown => {
-    if (fields === undefined) return whole.trim() === '' ? undefined : jsonOf('The answer', whole);
-    return needsData || Object.values(typed).some(Boolean) ? inputOf(fields, typed) : undefined;
-  };
   const decide = async (isApproved: boolean): Promise<void> => {
     if (!isApproved && comment.trim() === '') {
       commentField.current?.focus();
@@ -57,23 +52,20 @@ function Controls({ request, onDecided }: Props) {
     const { path, body } = callOf(request, {
       isApproved,
       comment: comment.trim(),
-      data: isApproved ? dataOf() : undefined,
+      data: isApproved && schema !== undefined ? form.take() : undefined,
     });
     const { approved, refused } = await call<{ approved?: boolean; refused?: boolean }>('POST', path, body);
     if (approved === false || refused === false)
       throw new Error('Nothing was decided: the question has changed, has expired or was already answered.');
+    sent = { to: id, draft: form.draft };
     recount();
     onDecided(isApproved);
   };
   return (
     <div class="schema">
       {request.kind === 'budget' && <p class="soft">To set other totals, enter them here.</p>}
-      {fields !== undefined && <Fields form={form} fields={fields} typed={typed} set={setTyped} />}
-      {fields === undefined && schema !== undefined && (
-        <label>
-          Answer, as JSON that matches {JSON.stringify(schema)}
-          <textarea class="mono" rows={3} value={whole} onInput={(event) => setWhole(event.currentTarget.value)} />
-        </label>
+      {schema !== undefined && (
+        <FormControls form={form} label={`Answer, as JSON that matches ${JSON.stringify(schema)}`} />
       )}
       <label>
         {isOfGraph(request) && schema === undefined ? 'Answer' : 'Comment'}
@@ -87,8 +79,7 @@ function Controls({ request, onDecided }: Props) {
         />
       </label>
       {seen === shown ? (
-        // After the first click of a double click, another request may have moved under the pointer.
-        <div key="decide" class="actions left" onClickCapture={(event) => event.detail > 1 && event.stopPropagation()}>
+        <div key="decide" class="actions left">
           <Action label="Approve" main shortcut="a" run={() => decide(true)} />
           <Action label="Refuse" shortcut="x" run={() => decide(false)} />
         </div>

@@ -1,6 +1,7 @@
 // The history of decisions, newest first.
 import type { PastDecision } from '../../../modules/views/approvals/contract.js';
-import { Ago, Command, Mark, WithData } from '../components.js';
+import { Ago, Command, Mark, PageCount, WithData } from '../components.js';
+import { OUTCOME_MARKS } from '../format.js';
 import { useLoad } from '../load.js';
 import { address, at } from '../router.js';
 import { listUrl } from '../scope/scope.js';
@@ -13,11 +14,11 @@ export function History({ children: tabs }: { readonly children: preact.Componen
   );
   return (
     <>
-      <h1>Past decisions</h1>
-      <p class="soft notice">
-        Made in the dashboard, over HTTP, with the CLI, or by a rule. Decisions that programs make through the SDK are
-        not listed.
-      </p>
+      <h1>
+        Past decisions
+        <PageCount of={page.data} />
+      </h1>
+      <p class="soft notice">Made by people, programs and rules, and requests that expired.</p>
       {tabs}
       <WithData of={page}>
         {({ items, next }) => (
@@ -53,12 +54,15 @@ function Decision(decision: PastDecision) {
     key,
     question = key,
     comment,
+    data,
+    rejected,
   } = decision;
   return (
     <li>
-      <Mark kind={outcome === 'approved' ? 'done' : 'dead'} />
+      <Mark kind={OUTCOME_MARKS[outcome]} />
       <span>
-        <span title={by}>{label}</span> {outcome}{' '}
+        {outcome !== 'expired' && <span title={by}>{label} </span>}
+        {{ approved: 'approved', refused: 'refused', rejected: 'answered', expired: 'The request expired in' }[outcome]}{' '}
         <a href={at(task === undefined ? ['sessions', session] : ['runs', task])} data-row>
           <b>{name}</b>
         </a>
@@ -68,6 +72,8 @@ function Decision(decision: PastDecision) {
       </span>
       {question !== undefined && <span class="soft gist">{question}</span>}
       {comment !== undefined && <q>{comment}</q>}
+      {data !== undefined && <code>{JSON.stringify(data)}</code>}
+      {rejected !== undefined && <span class="field-problem">Not accepted: {rejected}</span>}
     </li>
   );
 }

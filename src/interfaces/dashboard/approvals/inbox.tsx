@@ -4,17 +4,18 @@ import type { Inbox, InboxItem } from '../../../modules/views/approvals/contract
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { taskRequests } from '../../../modules/views/details/requests.js';
 import { caller, mayOperate } from '../api.js';
-import { Ago, Command, Mark, WithData } from '../components.js';
+import { Ago, Command, Count, Mark, WithData } from '../components.js';
 import { count } from '../format.js';
 import { useLoad } from '../load.js';
 import { Conversation } from '../panel/conversation.js';
 import { Value } from '../panel/value.js';
 import { address, at, setQuery } from '../router.js';
 import { listUrl } from '../scope/scope.js';
-import { commandOf, KIND_LABELS, requestsOf, wordingOf } from './answer.js';
-import { setWaiting } from './count.js';
+import { commandOf, KIND_LABELS, type Request, requestsOf, wordingOf } from './answer.js';
+import { setWaiting, waiting } from './count.js';
 import { ApprovalForm } from './form.js';
 import { History } from './history.js';
+import { type Decided, Outcome } from './outcome.js';
 
 export function Approvals() {
   const isHistory = address.value.query.has('history');
@@ -22,6 +23,7 @@ export function Approvals() {
     <p class="tabs">
       <a href={at(['approvals'])} aria-current={isHistory ? undefined : 'page'}>
         Waiting
+        <Count of={waiting.value} />
       </a>
       <a href={at(['approvals'], { history: '' })} aria-current={isHistory ? 'page' : undefined}>
         Decided
@@ -38,7 +40,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
   const items = inbox.data?.items ?? [];
   const id = query.get('item') ?? items[0]?.id;
   const selected = items.find((item) => item.id === id);
-  const [notice, setNotice] = useState('');
+  const [decided, setDecided] = useState<Decided | undefined>(undefined);
   const list = useRef<HTMLUListElement>(null);
   const detail = useRef<HTMLDivElement>(null);
   useEffect(() => {
@@ -46,8 +48,8 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
     // The selection is kept in the URL, so that another request never replaces the one that the user is reading.
     if (selected !== undefined && !query.has('item')) setQuery({ item: selected.id });
   }, [inbox.data, query]);
-  const onDecided = (item: InboxItem, isApproved: boolean): void => {
-    setNotice(`${isApproved ? 'Approved' : 'Refused'}: ${item.name}`);
+  const onDecided = (item: InboxItem, request: Request, isApproved: boolean): void => {
+    setDecided({ name: item.name, request, isApproved });
     inbox.reload();
     if (requestsOf(item).length > 1) return;
     const place = items.indexOf(item);
@@ -65,7 +67,8 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
               : `${count(total, 'request is', 'requests are')} waiting for approval.`}
           </h1>
           <p class="soft notice" role="status">
-            {notice || (caller.value !== undefined && !mayOperate() ? 'Deciding requires the operator role.' : '')}
+            {decided !== undefined && <Outcome key={decided} {...decided} />}
+            {caller.value !== undefined && !mayOperate() && 'Deciding requires the operator role.'}
           </p>
           {tabs}
           <div class="inbox">
@@ -91,7 +94,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
             </div>
             <div ref={detail}>
               {selected !== undefined ? (
-                <Detail key={id} item={selected} onDecided={(isApproved) => onDecided(selected, isApproved)} />
+                <Detail key={id} item={selected} onDecided={(...how) => onDecided(selected, ...how)} />
               ) : (
                 items.length > 0 && (
                   <p class="soft">
@@ -125,7 +128,13 @@ function Row({ item }: { readonly item: InboxItem }) {
   );
 }
 
-function Detail({ item, onDecided }: { readonly item: InboxItem; readonly onDecided: (isApproved: boolean) => void }) {
+function Detail({
+  item,
+  onDecided,
+}: {
+  readonly item: InboxItem;
+  readonly onDecided: (request: Request, isApproved: boolean) => void;
+}) {
   const requests = requestsOf(item);
   const isTask = item.type === 'task';
   const details = useLoad<TaskDetails>(isTask ? taskRequests(item.id).details.path : undefined);
@@ -145,7 +154,7 @@ function Detail({ item, onDecided }: { readonly item: InboxItem; readonly onDeci
           </span>
         ))}
       {requests.map((request) => (
-        <ApprovalForm key={request.key} request={request} onDecided={onDecided} />
+        <ApprovalForm key={request.key} request={request} onDecided={(isApproved) => onDecided(request, isApproved)} />
       ))}
       {!isTask && <Value label="Parameters" value={item.action.parameters} />}
       <WithData of={details}>

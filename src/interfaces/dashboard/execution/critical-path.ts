@@ -1,5 +1,5 @@
 // The critical path: the tasks and steps that determined how long an execution took. Pure functions.
-import { hasBegun, type Item, isMark, type Tree } from './tree.js';
+import { hasBegun, type Item, isMark, precedes, type Tree } from './tree.js';
 
 /** Within each node of the path, this is the child that ended last, and the chain of siblings that it waited for. */
 export function criticalPath({ roots, byId }: Tree): ReadonlySet<Item> {
@@ -28,6 +28,6 @@ const lastDependency = ({ node, parent }: Item, byId: Tree['byId']): Item | unde
 /** Steps declare no dependencies, so a step is taken to follow the last sibling that ended before it began. */
 function popPredecessor(item: Item, byEnd: Item[]): Item | undefined {
   let last = byEnd.pop();
-  while (last !== undefined && (last.to > item.from || last.index >= item.index)) last = byEnd.pop();
+  while (last !== undefined && !precedes(last, item)) last = byEnd.pop();
   return last;
 }

@@ -1,7 +1,7 @@
 // The dependency graph of sibling tasks and steps, with fan-outs folded. Pure functions.
 // Invariant: the graph has no cycle, and each sibling is in one box, or is counted in `hidden`.
 import { folded, isFold, nameOfFold } from './folds.js';
-import { type Item, isFailure, type Tree } from './tree.js';
+import { type Item, isFailure, precedes, type Tree } from './tree.js';
 
 export interface Box {
   readonly id: string;
@@ -108,14 +108,15 @@ function declaredEdges(boxes: readonly Box[]): Graph['edges'] {
 function inferredEdges(groups: readonly (readonly Box[])[]): Graph['edges'] {
   const spans = groups.map((boxes, index) => {
     const members = boxes.flatMap((box) => box.members);
-    const from = members.reduce((min, item) => Math.min(min, item.from), Number.POSITIVE_INFINITY);
-    return { boxes, index, from, to: members.reduce((max, item) => Math.max(max, item.to), 0) };
+    const endOf = ({ node: { history }, to }: Item): number => (history ? (history.ended ?? Number.MAX_VALUE) : to);
+    const last = members.reduce((latest, item) => (endOf(item) > endOf(latest) ? item : latest));
+    return { boxes, index, first: members.reduce((min, item) => (item.index < min.index ? item : min)), last };
   });
   type Span = (typeof spans)[number];
-  const precedes = (one: Span, other: Span): boolean => one.index < other.index && one.to <= other.from;
+  const isBefore = (one: Span, other: Span): boolean => one.index < other.index && precedes(one.last, other.first);
   return spans.flatMap((span) => {
-    const earlier = spans.filter((each) => precedes(each, span));
-    const direct = earlier.filter((each) => !earlier.some((between) => precedes(each, between)));
+    const earlier = spans.filter((each) => isBefore(each, span));
+    const direct = earlier.filter((each) => !earlier.some((between) => isBefore(each, between)));
     return direct.flatMap(({ boxes }) => boxes.flatMap((from) => span.boxes.map((to) => [from.id, to.id] as const)));
   });
 }

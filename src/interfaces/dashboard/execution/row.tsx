@@ -163,7 +163,7 @@ function describe(item: Item, tree: Tree): Description {
 /** What the bars cannot show: the error, or what the node waits for. */
 function noteOf(item: Item, { byId }: Tree, state: string): string | undefined {
   const { node, children } = item;
-  if (node.undone) return state;
+  if (node.undone || (node.outcome ?? 'approved') !== 'approved') return state;
   if (node.error?.origin) return node.error.message;
   if (node.state === 'completed' || node.state === 'running') return undefined;
   if (hasEnded(node)) return hasBegun(item) && node.state === 'dead' ? undefined : state;
@@ -176,7 +176,7 @@ function noteOf(item: Item, { byId }: Tree, state: string): string | undefined {
   return pending.length === 0 ? state : `after ${names.join(', ')}${more}`;
 }
 
-const MARKS_BY_URGENCY: readonly MarkKind[] = ['dead', 'ask', 'run', 'hold', 'wait', 'done', 'off'];
+const MARKS_BY_URGENCY: readonly MarkKind[] = ['dead', 'ask', 'run', 'hold', 'wait', 'no', 'late', 'done', 'off'];
 
 function describeFold(fold: Fold): Description {
   const { members } = fold;

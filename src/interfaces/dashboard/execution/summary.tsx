@@ -71,7 +71,11 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         <div class="actions">
           {labels.conversation !== undefined && <ConversationLink id={labels.conversation} />}
           {live && !tree.byId.has(root) && (
-            <Action label="Cancel the run" confirm run={() => post(`${path}/cancel`).then(reload)} />
+            <Action
+              label="Cancel the run…"
+              confirm="Cancel all unfinished tasks of this run?"
+              run={() => post(`${path}/cancel`).then(reload)}
+            />
           )}
           {saved === undefined && (
             <Action label="Save as a file" forAll run={() => save(`${path}/export`, `${root}.html`)} />

@@ -68,5 +68,12 @@ export const isFailure = ({ node }: Item): boolean =>
 
 export const isMark = ({ kind }: ExecutionNode): boolean => kind === 'checkpoint' || kind === 'restore';
 
+/** Whether one sibling had ended when the other began. Times decide only without a history, since clocks differ. */
+export function precedes(one: Item, other: Item): boolean {
+  const [first, second] = [one.node.history, other.node.history];
+  if (first === undefined || second === undefined) return one.index < other.index && one.to <= other.from;
+  return first.ended !== undefined && first.ended <= second.began;
+}
+
 /** False for a task that never got past its dependencies. */
 export const hasBegun = ({ node }: Item): boolean => node.segments.some(({ reason }) => reason !== 'dependencies');

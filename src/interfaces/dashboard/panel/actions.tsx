@@ -1,18 +1,31 @@
 // The buttons and the commands of a task's or step's actions. Only roles that may use them see them.
+import type { previewWorkflowRewind } from '../../operations/workflows.js';
 import { call, mayOperate } from '../api.js';
 import { commandOf, type Request } from '../approvals/answer.js';
 import { Action, ask, Code } from '../components.js';
-import { requireReplayed } from '../replayed.js';
+import { mayReplay, replayOne } from '../letter-actions.js';
+import { useLoad } from '../load.js';
 import { at, go } from '../router.js';
-import type { Offer } from './offers.js';
+import type { ResponseOf } from '../types.js';
+import type { Context } from './context.js';
+import { type Offer, rewindOffers } from './offers.js';
+
+/** The restore and the fork that the server would accept at the selected step. */
+export function useRewindOffers(context: Context | undefined): Offer[] {
+  const point = mayOperate() ? context?.point : undefined;
+  const { data } = useLoad<ResponseOf<typeof previewWorkflowRewind>>(
+    point && `/api/v1/workflows/${encodeURIComponent(point.workflow)}/steps/${point.step}/rewind`,
+  );
+  return data === undefined ? [] : rewindOffers(context!, data);
+}
 
 export function Actions({ offers, reload }: { readonly offers: readonly Offer[]; readonly reload: () => void }) {
   if (!mayOperate() || offers.length === 0) return null;
   const perform = async ({ path, body, prompt, letter, startsWorkflow }: Offer): Promise<void> => {
     const answer = prompt === undefined ? '' : await ask(prompt.text, prompt);
     if (answer === undefined) return;
+    if (letter !== undefined) return (await mayReplay(letter)) ? replayOne(body!(answer)).then(reload) : undefined;
     const response = await call<never>('POST', path, body?.(answer) ?? {});
-    if (letter !== undefined) requireReplayed(response);
     if (startsWorkflow) go(at(['runs', (response as { workflow_id: string }).workflow_id]));
     else reload();
   };

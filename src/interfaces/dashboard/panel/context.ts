@@ -1,6 +1,5 @@
 // What the execution tells about the selected task or step. Pure functions.
 import type { Execution, ExecutionNode, Segment } from '../../../modules/views/executions/contract.js';
-import { isMark } from '../execution/tree.js';
 
 export interface Context {
   readonly node: ExecutionNode;
@@ -9,16 +8,8 @@ export interface Context {
   readonly descendants: readonly ExecutionNode[];
   /** The task or step at which its failure began, if that is another one. */
   readonly cause: ExecutionNode | undefined;
-  /** Where the workflow can be restored to, and the names of the steps that then run again. */
-  readonly restore: Point | undefined;
-  /** The same for a fork, which is also possible after the workflow has ended. */
-  readonly fork: Point | undefined;
-}
-
-export interface Point {
-  readonly workflow: string;
-  readonly step: number;
-  readonly again: readonly string[];
+  /** The finished step or checkpoint of a workflow that it is. The server decides whether a restore or fork can use it. */
+  readonly point: { readonly workflow: string; readonly step: number } | undefined;
 }
 
 export function contextOf({ nodes }: Pick<Execution, 'nodes'>, node: ExecutionNode): Context {
@@ -35,17 +26,11 @@ export function contextOf({ nodes }: Pick<Execution, 'nodes'>, node: ExecutionNo
   // A handler may have caught other failures before the one that it passed on.
   const cause = origins.findLast(({ error }) => error!.message === node.error!.message) ?? origins.at(-1);
   const workflow = ancestors.findLast(({ task }) => task === undefined);
-  const ownSteps = (each: ExecutionNode) => (each === workflow || each.task ? below(each) : []);
-  const point = workflow && pointOf(node, workflow, reachable(workflow, ownSteps));
-  const isOver = workflow?.state === 'completed' || workflow?.state === 'cancelled';
-  return {
-    node,
-    ancestors,
-    descendants: reachable(node, below),
-    cause,
-    restore: isOver || (point?.again.length === 0 && node.kind !== 'checkpoint') ? undefined : point,
-    fork: point,
-  };
+  const step = node.step ?? node.parent_step;
+  const isPoint =
+    workflow?.kind === 'workflow' && node.kind !== 'restore' && node.state === 'completed' && !node.undone;
+  const point = isPoint && step !== undefined ? { workflow: workflow.id, step } : undefined;
+  return { node, ancestors, descendants: reachable(node, below), cause, point };
 }
 
 /** Breadth first, without `from`. */
@@ -53,19 +38,6 @@ function reachable(from: ExecutionNode, next: (node: ExecutionNode) => readonly 
   const found = new Set([from]);
   for (const node of found) for (const each of next(node)) found.add(each);
   return [...found].slice(1);
-}
-
-const numberOf = ({ step, parent_step }: ExecutionNode): number | undefined => step ?? parent_step;
-
-function pointOf(node: ExecutionNode, workflow: ExecutionNode, steps: readonly ExecutionNode[]): Point | undefined {
-  const step = numberOf(node);
-  const isStep = workflow.kind === 'workflow' && node.kind !== 'restore';
-  if (!isStep || step === undefined || node.state !== 'completed' || node.undone) return undefined;
-  const later = steps.filter(
-    (each) => each.kind !== 'undo' && !isMark(each) && (each.state !== 'completed' || (numberOf(each) ?? 0) > step),
-  );
-  const again = [...new Set(later.map(({ name }) => name))].filter((name) => name !== node.name);
-  return { workflow: workflow.id, step, again };
 }
 
 /** The time in segments of these kinds. */

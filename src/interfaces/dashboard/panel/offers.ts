@@ -1,11 +1,13 @@
 // The actions that apply to a task or step in its present state, each with its API call and its command. Pure functions.
 import type { Scope } from '../../../core/queue/access/contract.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { Preview } from '../../../core/runtime/workflows/preview-rewind.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import type { WhyAction } from '../../../modules/views/tasks/contract.js';
+import { jsonIn } from '../form/values.js';
 import { count } from '../format.js';
+import { quoted } from '../programs.js';
 import { budgetOf } from '../root-fields.js';
-import { quoted } from '../schema-form.js';
 import type { Context } from './context.js';
 
 export interface Offer {
@@ -14,7 +16,12 @@ export interface Offer {
   readonly path: string;
   /** `answer`: what the user has typed at the prompt. Throws an Error if it is invalid. */
   readonly body?: (answer: string) => object;
-  readonly prompt?: { readonly text: string; readonly kind: 'line' | 'json' | 'sure'; readonly ok: string };
+  readonly prompt?: {
+    readonly text: string;
+    readonly kind: 'line' | 'json' | 'sure';
+    readonly ok: string;
+    readonly check?: (text: string) => string | undefined;
+  };
   readonly isMain?: boolean;
   /** It starts a workflow, whose page opens next. */
   readonly startsWorkflow?: boolean;
@@ -45,15 +52,13 @@ export function taskOffers(details: TaskDetails, context: Context | undefined, s
     ...(why.action === undefined || isStarved ? [] : suggested(why.action, task, scope)),
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
-    ...restore(context),
-    ...fork(context),
     ...cancel(details, context),
   ];
 }
 
 export function stepOffers({ task }: TaskDetails, context: Context, name: string): Offer[] {
   const isAwaited = context.node.state === 'suspended' && awaitedEvents(task).includes(name);
-  return [...(isAwaited ? [send(task.id, name)] : []), ...restore(context), ...fork(context)];
+  return isAwaited ? [send(task.id, name)] : [];
 }
 
 /** Excludes internal events, which start with '#'. */
@@ -65,7 +70,12 @@ const send = (id: string, event: string): Offer => ({
   command: `muster workflow send ${id} ${quoted(event)}`,
   path: pathOf('workflows', id, 'events'),
   body: (text) => ({ event, ...(text !== '' && { data: JSON.parse(text) }) }),
-  prompt: { text: `Data for the event '${event}', as JSON (optional)`, kind: 'json', ok: 'Send' },
+  prompt: {
+    text: `Data for the event '${event}', as JSON (optional)`,
+    kind: 'json',
+    ok: 'Send',
+    check: (text) => Object(jsonIn(text)).problem,
+  },
   isMain: true,
 });
 
@@ -94,10 +104,17 @@ function listed(names: readonly string[]): string {
   return shown.join(', ') + (names.length > MAX_NAMES ? ` and ${count(names.length - MAX_NAMES, 'more step')}` : '');
 }
 
-function restore(context: Context | undefined): Offer[] {
-  if (context?.restore === undefined) return [];
-  const { workflow, step, again } = context.restore;
+export function rewindOffers(context: Context, previews: Readonly<Record<'restore' | 'fork', Preview>>): Offer[] {
+  return [
+    ...('again' in previews.restore ? restore(context, previews.restore.again) : []),
+    ...('again' in previews.fork ? fork(context, previews.fork.again) : []),
+  ];
+}
+
+function restore(context: Context, again: readonly string[]): Offer[] {
+  const { workflow, step } = context.point!;
   const isCheckpoint = context.node.kind === 'checkpoint';
+  if (again.length === 0 && !isCheckpoint) return [];
   const then = again.length === 0 ? '' : ` Then ${listed(again)} ${again.length === 1 ? 'runs' : 'run'} again.`;
   const text = `Restore the workflow to its state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'?${then} Earlier effects are not undone.`;
   return [
@@ -111,9 +128,8 @@ function restore(context: Context | undefined): Offer[] {
   ];
 }
 
-function fork(context: Context | undefined): Offer[] {
-  if (context?.fork === undefined) return [];
-  const { workflow, step, again } = context.fork;
+function fork(context: Context, again: readonly string[]): Offer[] {
+  const { workflow, step } = context.point!;
   const isCheckpoint = context.node.kind === 'checkpoint';
   const which = again.length === 0 ? '' : `: ${listed(again)}`;
   const text = `Start a new workflow on the current code, from the state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'? All later steps run again for real, and repeat their effects${which}. This workflow is not changed.`;

@@ -12,7 +12,7 @@ import { statusOf } from '../execution/status.js';
 import { isMark } from '../execution/tree.js';
 import type { Mark } from '../format.js';
 import { useLoad } from '../load.js';
-import { Actions, Commands } from './actions.js';
+import { Actions, Commands, useRewindOffers } from './actions.js';
 import type { Context } from './context.js';
 import { Conversation, ModelFacts } from './conversation.js';
 import { Fact, Trace } from './facts.js';
@@ -42,12 +42,12 @@ export function StepView({ details, context, reload }: Props) {
   // The key of a graph's question is not its name.
   const own = asked.filter(({ key }) => key === name);
   const requests = (own.length > 0 ? own : asked).map((question) => ({ task: task.id, ...question }));
-  const offers = stepOffers(details, context, name);
+  const offers = [...stepOffers(details, context, name), ...useRewindOffers(context)];
   const turn = conversation.find((each) => each.step === node.step);
   const until = isWaiting ? workflow?.doing.find((each) => each.name === name)?.until : undefined;
   return (
     <>
-      <Heading name={node.name} state={stateOf(node, step)} context={context} />
+      <Heading name={node.name} state={stateOf(node)} context={context} />
       <Figures context={context} attempts={node.attempts?.toString()} />
       <Failure error={step?.error ?? node.error} cause={context.cause} />
       {node.undone && (
@@ -77,14 +77,8 @@ export function StepView({ details, context, reload }: Props) {
   );
 }
 
-function stateOf(node: ExecutionNode, step: StepDetails['step']): readonly [Mark, string] {
-  if (node.state !== 'completed' || node.undone) return statusOf(node);
-  if (isMark(node)) return ['done', node.kind === 'checkpoint' ? node.kind : ''];
-  if (step?.decision !== undefined)
-    return [step.decision.outcome === 'approved' ? 'done' : 'off', step.decision.outcome];
-  if (step?.kind === 'event' && (step.output ?? step.output_blob) === undefined && step.output !== null)
-    return ['off', 'timed out'];
-  return statusOf(node);
+function stateOf(node: ExecutionNode): readonly [Mark, string] {
+  return isMark(node) && !node.undone ? ['done', node.kind === 'checkpoint' ? node.kind : ''] : statusOf(node);
 }
 
 function Outcome({ name, step, conversation }: StepDetails & { readonly name: string }) {

@@ -11,7 +11,7 @@ import { Ago } from '../components.js';
 import { markOf, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
 import { SupersededNote } from '../superseded.js';
-import { Actions, Commands } from './actions.js';
+import { Actions, Commands, useRewindOffers } from './actions.js';
 import { Artifacts } from './artifacts.js';
 import type { Context } from './context.js';
 import { Conversation } from './conversation.js';
@@ -33,7 +33,7 @@ export function TaskView({ details, context, reload }: Props) {
   const { id, error, attempts, progress } = task;
   const pattern = patternOf(task);
   const requests = questions.map((question) => ({ task: id, ...question }));
-  const offers = taskOffers(details, context, caller.value?.scope);
+  const offers = [...taskOffers(details, context, caller.value?.scope), ...useRewindOffers(context)];
   const hasOwnName = context !== undefined && undoneBy(task.parameters) === undefined;
   const isPassedOn = context?.cause !== undefined && task.failed_attempts <= 1;
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;

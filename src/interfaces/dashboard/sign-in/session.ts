@@ -130,6 +130,12 @@ function forget(): void {
 
 /** Signs in with an API key or a pasted token, instead of the provider. */
 export function signInWithKey(key: string): void {
+  // The browser would refuse any other character in a header or a WebSocket protocol, and print the key.
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(key)) {
+    failure.value =
+      'This is not a key or token: it contains a space, a line break or a special character. Copy it again.';
+    return;
+  }
   sessionStorage.removeItem(SESSION);
   failure.value = undefined;
   signIn(key);

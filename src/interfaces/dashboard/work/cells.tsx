@@ -1,6 +1,6 @@
 // Table cells that several lists share.
 import { withoutStepIds } from '../../../core/queue/tasks/rules/error-line.js';
-import { Mark } from '../components.js';
+import { Status } from '../components.js';
 import type { Mark as MarkKind } from '../format.js';
 import { at } from '../router.js';
 import { shortId } from './rows.js';
@@ -40,10 +40,8 @@ export const NameCell = ({ id, name, sourceId, summary, error, warning }: NamePr
   </th>
 );
 
-export const StateCell = ({ state: [mark, word] }: { readonly state: readonly [MarkKind, string] }) => (
+export const StateCell = ({ state }: { readonly state: readonly [MarkKind, string] }) => (
   <td class="status">
-    <span>
-      <Mark kind={mark} /> {word}
-    </span>
+    <Status state={state} />
   </td>
 );

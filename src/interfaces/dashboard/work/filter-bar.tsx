@@ -1,4 +1,5 @@
 // The form that edits a list's filters, and the chips that remove them.
+import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { type Filter, valuesOf } from './filters.js';
 
@@ -16,9 +17,11 @@ interface FilterBarProps {
   readonly fields: readonly Field[];
   readonly filters: readonly Filter[];
   readonly onChange: (filters: readonly Filter[]) => void;
+  /** Actions on the list. `apply` applies what has been typed, and returns all filters. */
+  readonly children?: (apply: () => readonly Filter[]) => ComponentChildren;
 }
 
-export function FilterBar({ fields, filters, onChange }: FilterBarProps) {
+export function FilterBar({ fields, filters, onChange, children }: FilterBarProps) {
   const form = useRef<HTMLFormElement>(null);
   const inputOf = (name: string) => form.current!.elements.namedItem(name) as HTMLInputElement;
   const shownIn = ({ name, adds }: Field): string => (adds ? '' : valuesOf(filters, name).join(', '));
@@ -26,9 +29,8 @@ export function FilterBar({ fields, filters, onChange }: FilterBarProps) {
   useLayoutEffect(() => {
     for (const field of fields) inputOf(field.name).value = shownIn(field);
   }, [JSON.stringify(filters)]);
-  const apply = (event: Event): void => {
-    event.preventDefault();
-    let changed = filters;
+  const apply = (removed?: Filter): readonly Filter[] => {
+    let changed = filters.filter((filter) => filter !== removed);
     for (const field of fields) {
       const typed = inputOf(field.name).value.trim();
       if (typed === shownIn(field)) continue;
@@ -36,17 +38,22 @@ export function FilterBar({ fields, filters, onChange }: FilterBarProps) {
       if (typed !== '') changed = [...changed, [field.name, typed]];
     }
     onChange(changed);
+    return changed;
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    apply();
   };
   return (
     <>
-      <form class="filters" onSubmit={apply} ref={form}>
+      <form class="filters" onSubmit={submit} ref={form}>
         {fields.map((field) => (
           <div key={field.name} class={`field-${field.name}`}>
             <label for={`filter-${field.name}`}>{field.label}</label>
             {field.options === undefined ? (
               <input id={`filter-${field.name}`} name={field.name} placeholder={field.hint} autocomplete="off" />
             ) : (
-              <select id={`filter-${field.name}`} name={field.name} onChange={apply}>
+              <select id={`filter-${field.name}`} name={field.name} onChange={submit}>
                 {optionsOf(field, shownIn(field)).map(([value, title]) => (
                   <option key={value} value={value}>
                     {title}
@@ -66,13 +73,14 @@ export function FilterBar({ fields, filters, onChange }: FilterBarProps) {
               type="button"
               class="chip"
               title="Remove this filter"
-              onClick={() => onChange(filters.filter((other) => other !== filter))}
+              onClick={() => apply(filter)}
             >
               {filter.join(': ')} ×
             </button>
           ))}
         </p>
       )}
+      {children?.(apply)}
     </>
   );
 }

@@ -50,9 +50,17 @@ export function inList(list: List, { filters }: View): View {
 
 /** The view for what was typed in the top bar: executions, unless a filter applies only to tasks. */
 export function viewOfSearch(typed: string): View {
-  const filters: readonly Filter[] = parseSearch(typed);
+  // A task is shown with the names of its ancestors, which are not its own text. A shortened id may be that of a subtask.
+  const isOfSubtask = typed.includes(' / ') || /^key-[0-9a-f]{8}…/.test(typed);
+  const filters: readonly Filter[] = parseSearch(typed).map(([name, value]) => [
+    name,
+    name === 'text' ? value.split(' / ').at(-1)! : value,
+  ]);
   const isTaskState = (state: string) => TASK_STATES.includes(state) && !EXECUTION_STATES.some((one) => one === state);
-  if (!filters.some(([name, value]) => OF_TASKS_ONLY.includes(name) || (name === 'state' && isTaskState(value))))
+  if (
+    !isOfSubtask &&
+    !filters.some(([name, value]) => OF_TASKS_ONLY.includes(name) || (name === 'state' && isTaskState(value)))
+  )
     return { list: 'executions', filters };
   const renamed = filters.map(
     ([name, value]): Filter => [name, name === 'state' && value === 'failed' ? 'dead' : value],

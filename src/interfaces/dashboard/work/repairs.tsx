@@ -3,7 +3,8 @@ import { useRef, useState } from 'preact/hooks';
 import type { RepairReport } from '../../../modules/backlog/contract.js';
 import { reportLines } from '../../../modules/backlog/text.js';
 import { call, mayOperate } from '../api.js';
-import { Action, ask } from '../components.js';
+import { Action, ask, confirmed } from '../components.js';
+import { maySendTo } from '../known-capability.js';
 import { currentTenant } from '../scope/scope.js';
 import { apiQuery, type Filter, valuesOf } from './filters.js';
 
@@ -32,19 +33,31 @@ function joinReports(earlier: RepairReport, latest: RepairReport): RepairReport 
   return { ...latest, selected: earlier.selected, changed: earlier.changed + latest.changed, states };
 }
 
-export function Repairs({ filters }: { readonly filters: readonly Filter[] }) {
-  const [outcome, setOutcome] = useState('');
+interface Props {
+  readonly filters: readonly Filter[];
+  /** Applies the filters that are only typed, and returns all. */
+  readonly apply: () => readonly Filter[];
+}
+
+export function Repairs({ filters, apply }: Props) {
+  const [outcome, setOutcome] = useState<{ readonly of: string; readonly text: string }>();
   const [progress, setProgress] = useState<{ readonly value?: number; readonly max?: number }>();
   const isStopped = useRef(false);
   if (!mayOperate() || valuesOf(filters, 'state').some((state) => FINAL_STATES.includes(state))) return null;
 
-  const confirmAndRun = async (path: string, ok: string, done: string, to?: string): Promise<string> => {
+  const confirmAndRun = async (
+    shown: readonly Filter[],
+    path: string,
+    ok: string,
+    done: string,
+    to?: string,
+  ): Promise<string> => {
     const send = (body: object) => call<RepairReport>('POST', `/api/v1/backlog/${path}`, { ...body, to });
-    const select = selectionOf(filters);
+    const select = selectionOf(shown);
     const preview = await send({ select, dry_run: true });
     const forecast = reportLines(preview, done).join('\n');
     if (preview.changed === 0) return forecast;
-    if ((await ask(forecast, { kind: 'sure', ok, dismiss: 'Back' })) === undefined) return '';
+    if (!(await confirmed(forecast, ok))) return '';
     // A retry that fails again would match the next request too, and lose another attempt.
     const limit = path === 'run-now' ? undefined : Math.max(MIN_PER_REQUEST, Math.ceil(preview.changed / REQUESTS));
     const next = () => send({ select: { ...select, until: preview.until }, limit });
@@ -55,15 +68,18 @@ export function Repairs({ filters }: { readonly filters: readonly Filter[] }) {
     }
     return reportLines(report, done).join('\n');
   };
-  const repair = async (...how: Parameters<typeof confirmAndRun>): Promise<void> => {
+  const repair = async (path: string, ok: string, done: string, to?: string): Promise<void> => {
+    const shown = apply();
+    if (shown.length === 0) return;
     isStopped.current = false;
-    setOutcome('');
+    setOutcome(undefined);
     setProgress({});
-    setOutcome(await confirmAndRun(...how).finally(() => setProgress(undefined)));
+    const text = await confirmAndRun(shown, path, ok, done, to).finally(() => setProgress(undefined));
+    setOutcome({ of: JSON.stringify(shown), text });
   };
   const move = async (): Promise<void> => {
     const to = await ask('Move the tasks to this capability', { ok: 'Preview' });
-    if (to !== undefined) await repair('move', 'Move the tasks', `moved to '${to}'`, to);
+    if (to !== undefined && (await maySendTo(to))) await repair('move', 'Move the tasks', `moved to '${to}'`, to);
   };
   const stop = async (): Promise<void> => {
     isStopped.current = true;
@@ -78,7 +94,7 @@ export function Repairs({ filters }: { readonly filters: readonly Filter[] }) {
         {progress !== undefined && <progress aria-label="Progress of the repair" {...progress} />}
         {progress?.max !== undefined && <Action label="Stop" run={stop} />}
       </div>
-      {outcome !== '' && <p role="status">{outcome}</p>}
+      {outcome?.of === JSON.stringify(filters) && outcome.text !== '' && <p role="status">{outcome.text}</p>}
     </section>
   );
 }

@@ -1,16 +1,23 @@
 // One page of a filtered list, with the links to other pages. It reports "no match" only after a complete search.
+import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { get } from '../api.js';
 import { WithData } from '../components.js';
+import { count } from '../format.js';
 import { useLoad } from '../load.js';
 import { address } from '../router.js';
 import { currentTenant } from '../scope/scope.js';
 import type { Page } from '../types.js';
 import { apiQuery, type Filter } from './filters.js';
+import { MatchingLetters } from './matching-letters.js';
 
 const PAGE_SIZE = 50;
 /** The API searches a limited range per request. After this many, the user is asked to continue. */
 const MAX_REQUESTS = 10;
+
+/** The first page of the list on the screen, which its tab counts. */
+export const firstPage = signal<Page<unknown> | undefined>(undefined);
 
 async function readPage<T>(url: string): Promise<Page<T>> {
   const [path = '', search] = url.split('?');
@@ -41,6 +48,12 @@ export function Results<T>({ path, filters, urlOf, none, children }: ResultsProp
   const tenant = currentTenant();
   if (tenant !== undefined) query.set('tenant', tenant);
   const page = useLoad<Page<T>>(`${path}?${query}`, readPage);
+  useEffect(() => {
+    firstPage.value = cursor === null ? page.data : undefined;
+    return () => {
+      firstPage.value = undefined;
+    };
+  }, [page.data]);
   if (page.data === undefined && page.problem === undefined) return <p class="empty soft">Searching…</p>;
   return (
     <WithData of={page}>
@@ -48,7 +61,10 @@ export function Results<T>({ path, filters, urlOf, none, children }: ResultsProp
         <>
           {items.length > 0 && children(items)}
           {items.length === 0 && next === undefined && (
-            <div class="empty">{cursor === null ? none : <p>Nothing older matches.</p>}</div>
+            <div class="empty">
+              {cursor === null ? none : <p>Nothing older matches.</p>}
+              <MatchingLetters filters={filters} />
+            </div>
           )}
           {items.length < PAGE_SIZE && next !== undefined && (
             <p class={items.length === 0 ? 'empty' : 'soft'}>
@@ -56,6 +72,7 @@ export function Results<T>({ path, filters, urlOf, none, children }: ResultsProp
             </p>
           )}
           <p class="actions left">
+            {items.length > 0 && <span class="soft">{count(items.length, 'row')} on this page</span>}
             {cursor !== null && (
               <a class="button" href={urlOf()}>
                 Newest

@@ -1,6 +1,8 @@
 // The links between the lists of the Work screen.
+import { PageCount } from '../components.js';
 import { at } from '../router.js';
 import { inList, type List, type View } from './filters.js';
+import { firstPage } from './results.js';
 import { urlOf } from './view.js';
 
 export const TITLES: Readonly<Record<List, string>> = {
@@ -19,10 +21,12 @@ export const WorkTabs = ({ view }: { readonly view?: View }) => (
         aria-current={list === view?.list ? 'page' : undefined}
       >
         {TITLES[list]}
+        {list === view?.list && <PageCount of={firstPage.value} />}
       </a>
     ))}
     <a href={at(['conversations'])} aria-current={view === undefined ? 'page' : undefined}>
       Conversations
+      {view === undefined && <PageCount of={firstPage.value} />}
     </a>
     <a class="button" href={at(['submit'])}>
       New task…

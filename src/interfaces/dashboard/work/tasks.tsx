@@ -27,8 +27,9 @@ const FIELDS: readonly Field[] = [
 export function Tasks({ view }: { readonly view: View }) {
   return (
     <>
-      <FilterBar fields={FIELDS} filters={view.filters} onChange={(filters) => show({ ...view, filters })} />
-      {view.filters.length > 0 && <Repairs key={urlOf(view)} filters={view.filters} />}
+      <FilterBar fields={FIELDS} filters={view.filters} onChange={(filters) => show({ ...view, filters })}>
+        {(apply) => view.filters.length > 0 && <Repairs filters={view.filters} apply={apply} />}
+      </FilterBar>
       <Results<Task>
         path="/api/v1/tasks"
         filters={view.filters}

@@ -14,7 +14,7 @@ import { type Note, noteText } from './note.js';
 import type { ReleaseHost } from './ports.js';
 import { readSnapshot } from './read.js';
 
-type Deps = Pick<ReleaseHost, 'ports'>;
+type Deps = Pick<ReleaseHost, 'ports' | 'emitter'>;
 
 export async function promoteRelease(
   deps: Deps,
@@ -87,7 +87,7 @@ interface NewShare extends PromotionScope {
 }
 
 async function setShare(
-  { ports }: Deps,
+  { ports, emitter }: Deps,
   act: JournalAction,
   { percent, note, mayBeNew, ...scope }: NewShare,
 ): Promise<Release> {
@@ -104,6 +104,7 @@ async function setShare(
       );
     }
     await ports.releases.promote(name, percent, noteText(note), scope);
+    emitter.emit('release.changed', { release: name, percent, by: act.actor });
     return before?.percent;
   };
   await recorded(ports, act, set, (before) => ({

@@ -311,7 +311,7 @@ export class ArchiveTables {
     from: RunCursor | undefined,
     limit: number,
   ): Promise<{ found: FoundRun[]; next?: RunCursor }> {
-    const { allOf, anyOf, text = '', since = 0, until = Number.MAX_SAFE_INTEGER } = query;
+    const { allOf, anyOf, words = [], since = 0, until = Number.MAX_SAFE_INTEGER } = query;
     const [at, run] = from === undefined ? [Math.floor(until) + 1, ''] : [Number(from.at), from.run];
     const range = [this.#part, Math.ceil(since), at, run];
     const inRange = 'part = $1 AND at >= $2 AND (at, run) <= ($3, $4)';
@@ -330,10 +330,17 @@ export class ArchiveTables {
           ORDER BY at DESC, run DESC LIMIT ${MAX_SCANNED}
         ) AS ordered
       ) AS scanned, LATERAL (
-        SELECT root, listed, facts @> $6 AND ($7::text[] IS NULL OR facts && $7) AND strpos(text, $8) > 0 AS matches
+        SELECT root, listed, facts @> $6 AND ($7::text[] IS NULL OR facts && $7) AND text LIKE ALL($8::text[]) AS matches
         FROM ${this.#schema}.archived_runs WHERE part = $1 AND run = scanned.run LIMIT 1
       ) AS stored WHERE matches OR number = ${MAX_SCANNED} LIMIT $9`,
-      [...range, await this.#rarest(query.terms, inRange, range), allOf, anyOf ?? null, text, limit],
+      [
+        ...range,
+        await this.#rarest(query.terms, inRange, range),
+        allOf,
+        anyOf ?? null,
+        words.map((word) => `%${word}%`),
+        limit,
+      ],
     );
     const found = rows.filter((row) => row.matches).map((row) => ({ ...row, listed: JSON.parse(row.listed) }));
     const last = rows.at(-1);

@@ -28,7 +28,8 @@ export interface RunQuery {
   readonly allOf: readonly string[];
   readonly isOfTenant: boolean;
   readonly anyOf?: readonly string[] | undefined;
-  readonly text?: string | undefined;
+  /** Each occurs in the `text` of a row that may match. */
+  readonly words?: readonly string[] | undefined;
   readonly since?: number | undefined;
   readonly until?: number | undefined;
 }
@@ -116,7 +117,7 @@ export function queryOfTasks(filter: PageFilter): RunQuery | undefined {
       ...(roots === true ? ['has root'] : []),
     ],
     anyOf: final?.map((state) => `state:${state}`),
-    text: text === undefined ? undefined : storable(text.toLowerCase()),
+    words: text?.toLowerCase().match(/[\p{L}\p{N}-]+/gu) ?? undefined,
     isOfTenant: tenant !== undefined,
     since,
     until,

@@ -9,6 +9,7 @@ import {
   isWantedTask,
   rootOfTask,
   runOfOne,
+  searchedError,
   sharedTenant,
   toDependency,
   toRun,
@@ -142,10 +143,10 @@ export function outlineOf(line: TaskLine): Task {
   return task;
 }
 
-/** The error message that a text search sees. */
+/** The error that a text search sees. */
 export function errorOf({ fields: { state, error }, outcome }: TaskLine): string {
-  if (state !== 'completed' && outcome !== undefined) return (JSON.parse(outcome) as TaskOutcome).error?.message ?? '';
-  return error === undefined ? '' : (JSON.parse(error).message ?? '');
+  if (state !== 'completed' && outcome !== undefined) return searchedError((JSON.parse(outcome) as TaskOutcome).error);
+  return error === undefined ? '' : searchedError(JSON.parse(error));
 }
 
 export function treeTaskOf(line: TaskLine, withDetails = false): TreeTask {

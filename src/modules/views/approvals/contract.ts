@@ -1,5 +1,6 @@
 // Schemas of the approvals inbox: everything that waits for a person, and the decisions that were made.
 import { z } from 'zod';
+import { json } from '../../../base/json/value.js';
 import { taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { approvalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
@@ -43,7 +44,9 @@ export const pastDecision = gives(
   z.strictObject({
     id: z.string().meta({ description: 'The id of the journal entry.' }),
     at: z.string(),
-    outcome: z.enum(['approved', 'refused']),
+    outcome: z.enum(['approved', 'refused', 'expired', 'rejected']).meta({
+      description: 'rejected: it was approved with data that the handler did not accept, and was requested again.',
+    }),
     by: z.string().meta({ description: 'The actor, as the journal records it.' }),
     by_label: z.string().optional().meta({ description: 'The label of the API key that was used.' }),
     name: z.string().meta({ description: 'The name of the task or session, or its id once it has expired.' }),
@@ -53,6 +56,8 @@ export const pastDecision = gives(
     key: z.string().optional().meta({ description: 'The key of the approval, or the number of the action.' }),
     question: z.string().optional(),
     comment: z.string().optional(),
+    data: json.optional().meta({ description: 'The data that the approver gave, without secrets.' }),
+    rejected: z.string().optional().meta({ description: 'Why the handler rejected that data.' }),
   }),
 );
 export type PastDecision = z.infer<typeof pastDecision>;

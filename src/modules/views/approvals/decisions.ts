@@ -33,10 +33,14 @@ export async function readDecisions(
   const found: JournalEntry[] = [];
   let next = before;
   const filter = { of: 'decisions', tenant } as const;
+  const rejections = new Rejections();
+  // The rejection of an approval may be on the previous page.
+  const newer = before === undefined ? [] : await stores.journal.read({ limit: PAGE, after: before, filter });
+  for (const entry of newer.toReversed()) if (matches(entry, filter)) rejections.read(entry);
   // A tenant's search does not stop early, since its cursor would be the id of another tenant's entry.
   for (let read = 0; (read < MAX_READ || tenant !== undefined) && found.length <= limit; read += PAGE) {
     const page = await stores.journal.read({ limit: PAGE, before: next, filter });
-    found.push(...page.filter((entry) => matches(entry, filter)).reverse());
+    found.push(...page.toReversed().filter((entry) => matches(entry, filter) && rejections.read(entry)));
     next = page.length < PAGE ? undefined : page[0]!.id;
     if (next === undefined) break;
   }
@@ -48,21 +52,42 @@ export async function readDecisions(
   const own = tasks.filter((task) => tenant === undefined || task.tenant === tenant);
   const names = new Map(own.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
   const items = entries.map(async (entry): Promise<PastDecision> => {
-    const { id, at, actor: by, action, reason, details: { actor_label: label } = {} } = entry;
+    const { id, at, actor: by, action, reason, details: { actor_label: label, data, lapse } = {} } = entry;
+    const rejected = rejections.reasons.get(id);
     const subject = action.startsWith('session.') ? await ofAction(stores, entry) : ofTask(entry, names);
     const owner = ownerOf(entry).tenant;
     return {
       id,
       at,
-      outcome: OUTCOMES[action]!,
+      outcome: lapse === 'expired' ? lapse : rejected === undefined ? OUTCOMES[action]! : 'rejected',
       by,
       ...(typeof label === 'string' && { by_label: label }),
       ...subject,
       ...(owner !== undefined && { tenant: owner }),
       ...(reason !== undefined && { comment: reason }),
+      ...(data !== undefined && { data: data as PastDecision['data'] }),
+      ...(rejected !== undefined && { rejected }),
     };
   });
   return { items: await Promise.all(items), ...(next && { next }) };
+}
+
+/** Pairs each rejection of data with the approval before it. */
+class Rejections {
+  /** By the id of the approval's entry. */
+  readonly reasons = new Map<string, string>();
+  readonly #unpaired = new Map<string, string>();
+
+  /** Call it for the newest entry first. Returns whether the entry is a decision of its own. */
+  read({ id, action, object, reason = '', details: { key, lapse } = {} }: JournalEntry): boolean {
+    const approval = JSON.stringify([object, key]);
+    if (lapse === 'rejected') this.#unpaired.set(approval, reason);
+    else if (action === 'task.approve' && this.#unpaired.has(approval)) {
+      this.reasons.set(id, this.#unpaired.get(approval)!);
+      this.#unpaired.delete(approval);
+    }
+    return lapse !== 'rejected';
+  }
 }
 
 function ofTask(

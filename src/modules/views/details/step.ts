@@ -3,6 +3,8 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../../core/queue/values/rules.js';
+import { encodeValue } from '../../../core/runtime/agent/durable/values.js';
+import { hasOpaque, rebuilt } from '../../../core/runtime/agent/readings/difference.js';
 import { isInternal, type StepEntry, type WaitEntry } from '../../../core/runtime/workflows/history.js';
 import { viewStep } from '../../../core/runtime/workflows/view.js';
 import type { CoreReader } from '../../../core/stores.js';
@@ -37,12 +39,20 @@ export async function readStepDetails(stores: Stores, id: string, number: number
   const ai = parseAiStep((entry.kind === 'wait' ? entry.step : entry.name) ?? '');
   // Timelines omit the steps of a plain handler, whose names have an internal prefix.
   const name = entry.kind !== 'wait' && isInternal(entry.name ?? '') ? stepName(entry) : undefined;
-  const step = viewStep(name === undefined ? stored : { ...stored, text: JSON.stringify({ ...entry, name }) });
+  const shown = { ...entry, ...(name !== undefined && { name }), ...(entry.kind === 'approval' && asReceived(entry)) };
+  const step = viewStep({ ...stored, text: JSON.stringify(shown) });
   const conversation = ai === undefined ? [] : await readConversation(stores, id, number, ai);
   return {
     ...(step && { step: await stores.values.load(step, MAX_SHOWN_BYTES) }),
     ...(conversation.length > 0 && { conversation }),
   };
+}
+
+/** The decision with the data that the code received, after the defaults and transforms of its schema. */
+function asReceived({ decision, reading }: StepEntry): object {
+  if (decision === undefined || reading?.difference === undefined) return {};
+  const data = rebuilt(reading.difference, decision.data);
+  return hasOpaque(data) ? {} : { decision: { ...decision, data: encodeValue(data, 'The data').output } };
 }
 
 /** The conversation that led to a tool call whose approval, with this key, is open. */

@@ -128,7 +128,18 @@ function attach(node: ExecutionNode, task: TreeTask | undefined, parent: string,
   node.parent = (start === undefined ? steps?.byCode.get(task?.step ?? '') : steps!.around(start.step))?.id ?? parent;
   if (start === undefined) return;
   node.parent_step = start.number;
+  const { began = 0, taskBegan, since } = start.step;
+  const hasEnded = since === undefined || !start.isLatest;
+  node.history = { began: taskBegan?.[node.id] ?? began, ...(hasEnded && { ended: start.number }) };
   if (start.step.isUndone || !start.isLatest) node.undone = true;
+}
+
+/** The times of tasks and of steps come from different clocks. Siblings that no history lists keep their places. */
+function inOrderOfHistory(siblings: readonly ExecutionNode[]): ExecutionNode[] {
+  const isListed = ({ history, kind }: ExecutionNode): boolean => history !== undefined && kind !== 'undo';
+  const listed = siblings.filter(isListed).sort((a, b) => a.history!.began - b.history!.began);
+  let next = 0;
+  return siblings.map((node) => (isListed(node) ? listed[next++]! : node));
 }
 
 /** Iterative, because a chain may be deeper than the call stack. */
@@ -139,7 +150,7 @@ function depthFirst(nodes: readonly ExecutionNode[]): ExecutionNode[] {
   const startOf = ({ kind, segments }: ExecutionNode): number =>
     kind === 'undo' ? Number.MAX_SAFE_INTEGER : (segments[0]?.from ?? 0);
   const below = (id: string | undefined): ExecutionNode[] =>
-    (children.get(id) ?? []).sort((a, b) => startOf(a) - startOf(b)).reverse();
+    inOrderOfHistory((children.get(id) ?? []).sort((a, b) => startOf(a) - startOf(b))).reverse();
   const ordered: ExecutionNode[] = [];
   const stack = below(undefined);
   for (let node = stack.pop(); node !== undefined; node = stack.pop()) {

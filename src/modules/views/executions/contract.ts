@@ -43,6 +43,13 @@ const node = z.strictObject({
   parent_step: z.int().optional().meta({
     description: 'For a task that a step started: the number of that step in the history of its parent task.',
   }),
+  history: z
+    .strictObject({ began: z.int(), ended: z.int().optional() })
+    .optional()
+    .meta({ description: 'Positions in the history: it follows each sibling whose `ended` is at most its `began`.' }),
+  outcome: z.enum(['approved', 'refused', 'expired']).optional().meta({
+    description: 'How an approval ended. `expired` is also set for a wait for an event.',
+  }),
   capability: z.string().optional(),
   model: z.string().optional(),
   attempts: z.int().optional().meta({ description: 'Set if there are several. Resuming after a wait is not counted.' }),
@@ -88,7 +95,8 @@ export const execution = gives(
       estimated,
     }),
     nodes: z.array(node).meta({
-      description: 'Depth first: each node is followed by its descendants. Siblings are in the order of their starts.',
+      description:
+        'Depth first: each node is followed by its descendants. Siblings are in the order of the history, or else of their starts.',
     }),
     omitted: z
       .strictObject({ nodes: z.int(), cost })

@@ -123,7 +123,13 @@ function* withProgress(task: TreeTask, { workflow, steps }: History): Generator<
     const isRunning = step.pause?.isInterrupted === false && task.status === 'running';
     yield [isRunning ? { ...step, pause: undefined } : step, step.since ?? (isAgain ? began : undefined)];
   }
-  for (const [name, since] of doing) if (!steps.has(name)) yield [newStep(name, 'step'), since];
+  for (const [name, since] of doing) {
+    if (steps.has(name)) continue;
+    let began = 0;
+    for (const { number = 0, since: open, runs } of steps.values())
+      if (open === undefined && (runs.at(-1)?.to ?? 0) <= since) began = Math.max(began, number);
+    yield [{ ...newStep(name, 'step'), began }, since];
+  }
 }
 
 function stepNode(
@@ -150,6 +156,12 @@ function stepNode(
   };
   const attempts = segments.findLast(({ attempt }) => attempt !== undefined)?.attempt;
   if (step.number !== undefined) node.step = step.number;
+  if (step.began !== undefined)
+    node.history = {
+      began: step.began,
+      ...(since === undefined && step.number !== undefined && { ended: step.number }),
+    };
+  if (step.outcome !== undefined && since === undefined) node.outcome = step.outcome;
   if (attempts !== undefined) node.attempts = attempts;
   if (step.isUndone && since === undefined) node.undone = true;
   if (state === 'dead') node.error = { ...step.error!, origin: true };

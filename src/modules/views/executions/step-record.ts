@@ -1,6 +1,6 @@
 // The times and the end of one step, as a history gives them.
 
-import type { StepKind, StepRole } from '../../../core/runtime/workflows/contract.js';
+import type { RecordedDecision, StepKind, StepRole } from '../../../core/runtime/workflows/contract.js';
 import type { Cause } from './causes.js';
 
 /** A stretch in which a step ran or waited. Times are Unix ms. */
@@ -19,6 +19,12 @@ export interface StepRecord {
   kind: StepKind | 'node' | 'checkpoint' | 'restore';
   /** The position of its end in the history, or else of its wait. */
   number?: number | undefined;
+  /** The position of the last entry that certainly preceded its start. Unset for a node. */
+  began?: number | undefined;
+  /** The same for each of its tasks. */
+  taskBegan?: Record<string, number>;
+  /** How an approval ended, or that the wait for an event expired. */
+  outcome?: RecordedDecision['outcome'] | undefined;
   /** The last MAX_RUNS. */
   readonly runs: StepRun[];
   attempts: number;

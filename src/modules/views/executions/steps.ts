@@ -11,6 +11,8 @@ export class StepLog {
   readonly steps = new Map<string, StepRecord>();
   /** How many entries were read. */
   length = 0;
+  /** The position and time of each end of a step. */
+  readonly #ends: [number: number, at: number][] = [];
   readonly #labels = new Labels();
   readonly #nodes = new GraphNodes(this.steps);
 
@@ -65,6 +67,7 @@ export class StepLog {
 
   #mark(kind: 'checkpoint' | 'restore', name: string, at: number): void {
     const step = this.#named(`#${kind} ${this.length}:${name}`, kind);
+    step.began = this.length - 1;
     step.number = this.length;
     addRun(step, { from: at, to: at, isFailed: false });
   }
@@ -80,16 +83,22 @@ export class StepLog {
       step.since = at;
     }
     step.since ??= at;
+    step.began ??= this.length - 1;
+    step.outcome = undefined;
     step.number = this.length;
     step.error = undefined;
     step.within ??= this.#nodes.askerOf(name);
     this.#nodes.onWait(at);
-    if (kind === 'task' && target !== undefined) step.tasks.set(target, this.length);
+    if (kind === 'task' && target !== undefined) {
+      step.taskBegan = { [target]: this.length - 1, ...step.taskBegan };
+      step.tasks.set(target, this.length);
+    }
   }
 
   #retry({ step: name, at, until }: RetryEntry, storedAt: number): void {
     const step = this.#named(name, 'step');
     addRun(step, { from: step.since ?? at, to: storedAt, isFailed: true, retryAt: until });
+    step.began ??= this.#lastEndBefore(at);
     step.since = until;
     step.number = undefined;
   }
@@ -101,12 +110,20 @@ export class StepLog {
     step.label = this.#labels.of(name);
     step.role = role;
     const to = at ?? storedAt;
+    step.began ??= this.#lastEndBefore(to - ms);
+    this.#ends.push([this.length, to]);
+    step.outcome = outcomeOf(entry);
     addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });
     step.since = undefined;
     step.number = this.length;
     step.within = within ?? this.#nodes.askerOf(name);
     step.error = error && causeOf(error);
     if (task !== undefined) step.tasks.set(task, this.length);
+  }
+
+  /** Code begins without an entry. The engine keeps the times within one history consistent. */
+  #lastEndBefore(startedAt: number): number {
+    return this.#ends.findLast(([, at]) => at <= startedAt)?.[0] ?? 0;
   }
 
   #named(name: string, kind: StepRecord['kind']): StepRecord {
@@ -116,6 +133,13 @@ export class StepLog {
     this.steps.set(name, step);
     return step;
   }
+}
+
+function outcomeOf({ kind, decision, output, output_blob, error }: StepEntry): StepRecord['outcome'] {
+  if (error !== undefined) return undefined;
+  // Format 1 stores only whether it was approved.
+  if (kind === 'approval') return decision?.outcome ?? (output === true ? 'approved' : 'refused');
+  return kind === 'event' && output === undefined && output_blob === undefined ? 'expired' : undefined;
 }
 
 /** A step that has failed keeps its error until it runs again. */

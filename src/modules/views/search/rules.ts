@@ -14,8 +14,10 @@ const WORD = /(?:[^\s"]|"[^"]*"?)+/g;
 export function parseSearch(typed: string): [SearchField, string][] {
   const filters: [SearchField, string][] = [];
   const text: string[] = [];
-  for (const word of typed.match(WORD) ?? []) {
-    const field = FIELDS.find((name) => word.startsWith(`${name}:`));
+  // A filter as its chip shows it, such as 'tenant: acme'.
+  const joined = typed.replace(/^(capability|agent|tenant|label): +/, '$1:');
+  for (const word of joined.match(WORD) ?? []) {
+    const field = FIELDS.find((name) => word.startsWith(`${name}:`) && (word !== `${name}:` || text.length === 0));
     const value = word.slice(field === undefined ? 0 : field.length + 1).replaceAll('"', '');
     if (value === '') continue;
     if (field === undefined) text.push(value);

@@ -19,6 +19,7 @@ import {
   isWantedTask,
   latestDeath,
   runOfOne,
+  searchedError,
   searchedStrings,
   sharedTenant,
   toDependency,
@@ -649,6 +650,6 @@ function* pages<T>(all: readonly T[], size = PAGE): Generator<readonly T[]> {
 /** Extracts the error message from a stored error or outcome. */
 function messageIn(json: string | null | undefined, what: 'error' | 'outcome'): string {
   if (typeof json !== 'string') return '';
-  const { error, message } = JSON.parse(json) as { error?: { message: string }; message?: string };
-  return (what === 'outcome' ? error?.message : message) ?? '';
+  const stored = JSON.parse(json);
+  return searchedError(what === 'outcome' ? stored.error : stored);
 }

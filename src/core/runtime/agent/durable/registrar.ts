@@ -22,6 +22,7 @@ import { isSameRequest, MAX_CHANGES, type OpenWait, rejectionOf } from './comple
 import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
+import { recordLapse } from './lapses.js';
 import { renewKey } from './outdated.js';
 import type { ApprovalStep, LockStep, TaskStep, VoteStep, WaitStep } from './step.js';
 import type { TaskView } from './task-view.js';
@@ -243,7 +244,7 @@ export class Registrar {
         const isCounted = !beganAtLevel02(host) && !isSameRequest(open?.asked, asked);
         const dropsAnswer = isCounted && (await view.observe(answers)).values.some(Boolean);
         const changes = (open?.changes ?? 0) + Number(dropsAnswer);
-        if (open !== undefined && step.schema !== undefined) await this.#noteRejection(step);
+        if (open !== undefined && step.schema !== undefined) await this.#noteRejection(step, open);
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
         if (replaces || history.progress.messages.requested.has(step.key)) {
           await view.observe([], { withdrawn: [step.key] });
@@ -258,11 +259,13 @@ export class Registrar {
   }
 
   /** Call before the answer is forgotten. */
-  async #noteRejection(step: ApprovalStep<unknown>): Promise<void> {
-    const { history, view } = this.#deps;
+  async #noteRejection(step: ApprovalStep<unknown>, open: WaitEntry): Promise<void> {
+    const { host, history, view } = this.#deps;
     const [answer] = (await view.observe([`${APPROVAL}:${step.key}`])).values;
     const why = answer && rejectionOf(step, (JSON.parse(answer) as StoredAnswer).data);
-    if (why) await history.append([encodeNote('rejected', { step: step.name, why })]);
+    if (!why) return;
+    await history.append([encodeNote('rejected', { step: step.name, why })]);
+    recordLapse(host, open, 'rejected', why);
   }
 
   async #targetOf(step: Creating): Promise<string> {

@@ -21,6 +21,7 @@ import type { FollowedTasks } from './followed-tasks.js';
 import { HandOver } from './hand-over.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
+import { recordLapse } from './lapses.js';
 import type { LibraryRules } from './library-rules.js';
 import { LogicalTime } from './logical-time.js';
 import { NestedSteps } from './nested-steps.js';
@@ -426,7 +427,12 @@ export class StepRunner {
     const read = entries.map((entry) => this.#withReading(entry));
     await this.#history.append(this.#nested.marked(read, this.#host.client.instance.id));
     traceWaits(this.#host, entries);
-    for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
+    for (const [i, wait] of waits.entries()) {
+      if (wait === undefined) continue;
+      this.#registrar.release(wait);
+      if (entries[i]!.decision?.outcome === 'expired')
+        recordLapse(this.#host, wait, 'expired', 'Nobody decided in time.');
+    }
     this.#suspender.update();
   }
 
