@@ -74,6 +74,17 @@ describe('while the route fails', () => {
     expect(page.lines()).toEqual([]);
   });
 
+  it('the text of an edit stays as an unsent message', async () => {
+    const { handler, tab } = await open();
+    let post = handler;
+    const page = tab((request) => post(request));
+    await page.say('first');
+    post = refusing;
+    await page.chat.sendMessage({ text: 'better', messageId: page.chat.messages[0]!.id });
+    await page.shows('first', 'You said: first', 'better');
+    expect(deliveries(page).at(-1)).toBe('unsent');
+  });
+
   it("a tool's output that was on its way is sent after a reload", async () => {
     const { handler, tab } = await open();
     let post = handler;

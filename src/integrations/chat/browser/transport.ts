@@ -152,8 +152,15 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     const stream = this.#begin(abortSignal);
     if (asked.kind === 'results') return this.#deliver(stream, this.#sendResults(command, headers), true);
     const sent = this.#command(command, headers);
-    if (message === undefined || (asked.kind !== 'new' && earlier === undefined))
-      return this.#deliver(stream, sent, false);
+    if (message === undefined || (asked.kind !== 'new' && earlier === undefined)) {
+      const keepEdit = (error: unknown): never => {
+        // The stored message returns to the page, so the edited text becomes a message of its own.
+        const edited = { ...message!, id: randomId() };
+        outbox.put({ message: edited, request, body, after: message!.id, state: 'unsent' });
+        throw error;
+      };
+      return this.#deliver(stream, asked.kind === 'edit' ? sent.catch(keepEdit) : sent, false);
+    }
     const after = messages.findLast(({ id, role }) => role === 'user' && id !== message.id)?.id;
     outbox.put({ message, request, body, after, state: 'sending' });
     this.#page?.refresh();

@@ -16,8 +16,11 @@ export function parseSearch(typed: string): [SearchField, string][] {
   const text: string[] = [];
   // A filter as its chip shows it, such as 'tenant: acme'.
   const joined = typed.replace(/^(capability|agent|tenant|label): +/, '$1:');
-  for (const word of joined.match(WORD) ?? []) {
-    const field = FIELDS.find((name) => word.startsWith(`${name}:`) && (word !== `${name}:` || text.length === 0));
+  const words = joined.match(WORD) ?? [];
+  for (const [i, word] of words.entries()) {
+    // As in the error 'invalid state: open'.
+    const isInText = word.endsWith(':') && text.length > 0 && i < words.length - 1;
+    const field = isInText ? undefined : FIELDS.find((name) => word.startsWith(`${name}:`));
     const value = word.slice(field === undefined ? 0 : field.length + 1).replaceAll('"', '');
     if (value === '') continue;
     if (field === undefined) text.push(value);

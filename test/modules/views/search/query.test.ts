@@ -28,6 +28,8 @@ it.each([
       ['text', 'state:x'],
     ],
   ],
+  ['invalid state: open', [['text', 'invalid state: open']]],
+  ['tenant: acme', [['tenant', 'acme']]],
   ['Error: https://a.example state:', [['text', 'Error: https://a.example']]],
 ])('parses the search %j', (typed, filters) => expect(parseSearch(typed)).toEqual(filters));
 
