@@ -47,7 +47,9 @@ const WHOLE = new Set([
   ...commands(
     'status, cost, charts, audit, audit verify, audit export, dlq export, workflow export, tenant export, search',
   ),
-  ...commands('schedule list, trigger list, agent list, queue list, queue caps, limit list, tenant list, approvals'),
+  ...commands(
+    'schedule list, trigger list, agent list, queue list, queue caps, limit list, tenant list, subscription list, approvals',
+  ),
 ]);
 
 /** The value of a parameter, by its name in a path or a command's usage. */

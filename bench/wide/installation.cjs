@@ -106,7 +106,7 @@ async function addRecords(http, size) {
     (n) => `/triggers/t-${n}`,
     (n) => ({ name: `t-${n}`, when: { topic: `orders.${n}` }, task }),
   );
-  await times(size / 50, (n) => http('POST', '/register', cardOf(`a-${n}`)));
+  await addAgents(http, 'a', 2);
   const votes = await each(
     some,
     'POST',
@@ -122,6 +122,8 @@ async function addRecords(http, size) {
   return { vote: votes[0].id, thread: threads[0].id };
 }
 
+const addAgents = (http, name, count) => times(count, (n) => http('POST', '/register', cardOf(`${name}-${n}`)));
+
 const VOTE = { question: 'Deploy?', voters: ['a-0', 'a-1'], timeout_ms: HOUR_MS };
 const THREAD = { subject: 'The outage', with: ['a-0'] };
 const cardOf = (id) => ({
@@ -130,4 +132,4 @@ const cardOf = (id) => ({
   capabilities: [{ name: 'remote', description: 'Remote work', parameters: {} }],
 });
 
-module.exports = { addRecords, addWork, cardOf, THREAD, VOTE };
+module.exports = { addAgents, addRecords, addWork, cardOf, THREAD, VOTE };

@@ -7,7 +7,7 @@ const { createClient } = require('../../dist/interfaces/client/index.js');
 const { findPython } = require('../../scripts/install/python-tools.cjs');
 const { environment } = require('../stage.cjs');
 const { cliCalls, clientCalls, httpCalls, isOperation } = require('./calls.cjs');
-const { addRecords, addWork } = require('./installation.cjs');
+const { addAgents, addRecords, addWork } = require('./installation.cjs');
 const { Meter } = require('./meter.cjs');
 
 const ROOT = join(__dirname, '../..');
@@ -111,6 +111,9 @@ async function measureInstallation(world, settings, size) {
     });
 
     await overHttp(routes.filter(({ isChange }) => isChange));
+    // Last, because every process polls the whole fleet, which would be counted for other calls.
+    await addAgents(http, 'b', size / 50);
+    await overHttp(reads.filter(({ id }) => id === 'listAgents'));
     return measured;
   } finally {
     await client.close();

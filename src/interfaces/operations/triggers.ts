@@ -13,7 +13,7 @@ import {
 } from '../../modules/automation/triggers/contract.js';
 import { TriggerNotFound } from '../../modules/automation/triggers/errors.js';
 import { isWatched } from '../../modules/automation/triggers/rules.js';
-import { allTriggers, findTrigger, tryTrigger } from '../../modules/automation/triggers/views.js';
+import { findTrigger, tryTrigger, viewsOf } from '../../modules/automation/triggers/views.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
@@ -63,7 +63,10 @@ export const listTriggers = storeQuery({
   output: page('TriggerPage', stored),
   answer: 'A page of triggers.',
   errors: [],
-  run: async (stores, at) => pageByKey('triggers', await allTriggers(stores), ({ name }) => name, at),
+  async run(stores, at) {
+    const stored = pageByKey('triggers', await stores.triggers.list(), ({ spec }) => spec.name, at);
+    return { ...stored, items: await viewsOf(stores, stored.items) };
+  },
 });
 
 export const showTrigger = storeQuery({

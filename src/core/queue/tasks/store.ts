@@ -270,6 +270,8 @@ export interface TaskWaitStore {
   watch(id: string, watcher: string): Promise<TaskOutcome | RunOutcome | 'pending' | 'unknown'>;
   /** The readers for which taskTimes() retains a run or a standalone task. */
   readers(run: string): Promise<readonly string[]>;
+  /** True if it is known that no task of the run starts after one of its dependencies has failed. */
+  neverContinues(run: string): Promise<boolean>;
   /** Calls the listener with each notice for the instance. Notices may be lost, so callers must also poll. */
   onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel>;
 }

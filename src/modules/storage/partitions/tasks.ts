@@ -57,6 +57,7 @@ const BY_ID = [
   'progress',
   'question',
   'readers',
+  'neverContinues',
   'rejectInput',
   'requireVersion',
   'retire',

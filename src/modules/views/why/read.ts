@@ -37,6 +37,7 @@ const MAX_RELATIVES = 100;
 
 interface Shared {
   readonly ancestry: Ancestry;
+  fleet?: Promise<Fleet>;
   /** By task that has ended with a dependency: the task that failed first. */
   readonly origins: Map<string, Task>;
 }
@@ -123,8 +124,10 @@ async function readFleet({ agents, config, now }: CoreReader): Promise<Fleet> {
 
 async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<WhySnapshot> {
   const waiting = task.status === 'ready' || task.status === 'dispatched';
+  const known = sharedBy(stores);
+  known.fleet ??= readFleet(stores);
   const [fleet, paused, broker, dependencies, origin, limited, locks, rule, question] = await Promise.all([
-    readFleet(stores),
+    known.fleet,
     stores.agents.pauses(),
     waiting ? stores.broker().then((own) => withAlarm(own, stores.alarms)) : ('ready' as const),
     dependenciesOf(stores, task),

@@ -20,15 +20,22 @@ export function readApprovals(
   from = '',
   tenant?: string,
 ): ReturnType<TaskStore['approvals']> {
-  const pages = tenant === undefined ? allEntries(connection, from) : tenantEntries(connection, from, tenant);
+  const pages =
+    tenant === undefined
+      ? allEntries(connection, from, Math.min(limit, PAGE))
+      : tenantEntries(connection, from, tenant);
   return withStoreErrors(() => readEntries(connection, pages, limit), 'approvals');
 }
 
-async function* allEntries({ redis, keys }: TaskConnection, from: string): AsyncGenerator<readonly string[]> {
-  for (let last = from; ; ) {
-    const entries = await redis.zrange(keys.approvals, last === '' ? '-' : `(${last}`, '+', 'BYLEX', 'LIMIT', 0, PAGE);
+async function* allEntries(
+  { redis, keys }: TaskConnection,
+  from: string,
+  firstSize = PAGE,
+): AsyncGenerator<readonly string[]> {
+  for (let last = from, size = firstSize; ; size = PAGE) {
+    const entries = await redis.zrange(keys.approvals, last === '' ? '-' : `(${last}`, '+', 'BYLEX', 'LIMIT', 0, size);
     if (entries.length > 0) yield entries;
-    if (entries.length < PAGE) return;
+    if (entries.length < size) return;
     last = entries.at(-1)!;
   }
 }

@@ -300,6 +300,8 @@ export function taskQueries(connection: TaskConnection) {
     find,
     runTasks,
     readers: (run: string): Promise<readonly string[]> => query('readers', () => redis.zrange(keys.kept(run), 0, '-1')),
+    neverContinues: (run: string): Promise<boolean> =>
+      query('neverContinues', async () => (await redis.hexists(keys.run(run), RUN.never_continues.stored)) === 1),
     findWithBody: (id: string, body: string) => query('findWithBody', () => reader.loadWithBody(id, body)),
 
     runningAttempt: batchedOn(redis, PAGE, (ids: readonly string[]) =>
@@ -456,7 +458,8 @@ export function taskQueries(connection: TaskConnection) {
           const placeOf = new Map(places.map((place) => [place.id, place]));
           const found = await prefilter(
             [...placeOf.keys()].filter((id) => among?.has(id) ?? true),
-            filter,
+            // The index has checked the state, and isWantedTask() checks it again.
+            among === undefined ? filter : { ...filter, states: undefined },
           );
           for (const some of pages(found, Math.min(MAX_PAGE, Math.max(MIN_PAGE, filter.limit)))) {
             const outlines = await reader.outline(some);

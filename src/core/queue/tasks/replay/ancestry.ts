@@ -87,6 +87,12 @@ export class Ancestry {
     return editedIn === replayed && history?.editedIn !== replayed;
   }
 
+  /** Whether the dependents of a task at the top of its tree are irrelevant, so that its run need not be read. */
+  async isIndependent(id: string): Promise<boolean> {
+    const { run } = splitTaskId(id);
+    return run !== id && (await this.stores.tasks.neverContinues(run)) && (await this.adopters(id)).length === 0;
+  }
+
   async dependents(id: string): Promise<Dependents> {
     const edges = await this.#edgesOf(splitTaskId(id).run);
     const [ended, continuing] = [new Set([id]), new Set<string>()];

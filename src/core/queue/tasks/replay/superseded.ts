@@ -63,9 +63,9 @@ class Judgment {
     let child = first;
     for (const by of [...ancestors.toReversed(), undefined]) {
       if (hasUndoKey(child.id)) return undefined;
-      const { fallen, continuing } = isFailure(child.status)
-        ? await this.#ancestry.dependents(child.id)
-        : NO_DEPENDENTS;
+      const isIndependent = by === undefined && (await this.#ancestry.isIndependent(child.id));
+      const { fallen, continuing } =
+        isFailure(child.status) && !isIndependent ? await this.#ancestry.dependents(child.id) : NO_DEPENDENTS;
       const targets = [...new Set([child.id, ...fallen.slice(-MAX_FALLEN), splitTaskId(child.id).run])];
       const byRun = await this.#byRun(continuing);
       if (byRun !== undefined) return byRun;
