@@ -118,6 +118,14 @@ describeWithPostgres('roles in PostgreSQL', () => {
     expect(tables.map(({ tablename }) => tablename).sort()).toEqual([...DECLARED, 'versions'].sort());
   });
 
+  it('sets up several installations in one database concurrently', async () => {
+    await db.login(db.admin).query(`REVOKE CONNECT ON DATABASE ${db.name} FROM PUBLIC`);
+    const prefixes = ['a', 'b', 'c', 'd'].map((name) => `${db.prefix}${name}`);
+    const plans = await Promise.all(prefixes.map((prefix) => db.plan({ prefix })));
+    await Promise.all(plans.map(({ make }) => make()));
+    for (const prefix of prefixes) expect((await db.plan({ prefix })).changes).toEqual([]);
+  });
+
   it('reports other passwords, and changes them only with rotate', async () => {
     await db.apply();
     const kept = await db.apply({ password: 'new' });

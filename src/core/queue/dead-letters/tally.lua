@@ -7,7 +7,7 @@
 -- Reply, per cause: {count, id of the newest | '', first time of death in ms | '', {field, count ...},
 --   {message, count ...}, {per time: the number that have died since}}
 
-local times = cjson.decode(ARGV[5])
+local max_messages, times = tonumber(ARGV[4]), cjson.decode(ARGV[5])
 local answers = {}
 for i = 6, #ARGV do
   local cause = ARGV[i]
@@ -21,7 +21,7 @@ for i = 6, #ARGV do
     redis.call('ZRANGE', index, -1, -1)[1] or '',
     redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2] or '',
     redis.call('HGETALL', KEY.causeCounts(cause)),
-    redis.call('ZREVRANGE', KEY.causeMessages(cause), 0, ARGV[4] - 1, 'WITHSCORES'),
+    redis.call('ZREVRANGE', KEY.causeMessages(cause), 0, max_messages - 1, 'WITHSCORES'),
     recent,
   }
 end
