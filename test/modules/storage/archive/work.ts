@@ -255,7 +255,7 @@ export async function keysOf({ redis, keyPrefix }: World, ids: readonly string[]
     zset: (key) => redis.zrange(key, 0, '-1', 'WITHSCORES'),
   };
   // Dead letters and their indexes are not archived.
-  const shared = /:(runs|indexed|label:(?!#letters).*)$/;
+  const shared = /:(runs|indexed|label:(?!#letter).*)$/;
   // Marks of charges expire within minutes, and record that a person has cancelled something.
   const own = (key: string) =>
     shared.test(key) || (ids.some((id) => key.includes(id)) && !/:(budget:charge|helped):/.test(key));
