@@ -1067,8 +1067,10 @@ describe('every error', () => {
     for (const known of naming('INVALID_INPUT')) {
       const { id, operation } = known;
       const inPath = operation.parameters.find((parameter) => parameter.in === 'path');
+      // A source id may have any printable character.
+      const invalid = id === 'taskResult' ? 'a\u0001' : '../x';
       if (inPath !== undefined)
-        await meets(main.api.url, id, 'INVALID_INPUT', { path: { ...PATH, [inPath.name]: '..' + '/x' } });
+        await meets(main.api.url, id, 'INVALID_INPUT', { path: { ...PATH, [inPath.name]: invalid } });
       // These routes ignore unknown parameters, which load balancers and existing clients may add.
       const lenient: Record<string, string> = { isReady: 'needs', showTask: 'max_bytes', showDeadLetter: 'max_bytes' };
       const query = { [lenient[id] ?? 'no_such_parameter']: -1 };
@@ -1700,6 +1702,11 @@ it('a decision that could mean several questions', async () => {
   const { id } = await fleet.client.submit(asks, {});
   await fleet.until('task.suspended', { task: id });
   expect((await call('approveTask', { path: { task_id: id }, body: {} })).body.code).toBe('APPROVAL_AMBIGUOUS');
+});
+
+it('a source id that two tasks have', async () => {
+  for (const tenant of ['north', 'south']) await fleet.client.submit('mill', {}, { tenant, idempotencyKey: 'twice' });
+  expect((await call('taskResult', { path: { task_id: 'twice' } })).body.code).toBe('ID_AMBIGUOUS');
 });
 
 it('a checkpoint after PostgreSQL has lost the previous one', async () => {

@@ -191,6 +191,7 @@ it('the table covers every field that a publisher may set', () => {
     ...['parameters_blob', 'schedule', 'workflow_type', 'submitted_by', 'event_source', 'results_of', 'traceparent'],
     ...['parent', 'root', 'hops', 'ancestors', 'detached_ancestor', 'budgeted', 'untrusted', 'fork_of', 'defaults'],
     'edited_in',
+    'source_id',
     'trace_extras',
   ];
   expect([...new Set([...sent, ...always, ...setByMuster])].sort()).toEqual(Object.keys(publishedTask.shape).sort());
