@@ -187,6 +187,7 @@ describe("another tenant's work", () => {
       label: ['note'],
       // A caller reads back the names that it has chosen, so they must not be foreign ids.
       step: ['note'],
+      to: ['nobody'],
       order_key: ['x'],
       requires: ['gpu'],
       never_retry: ['DECLINED'],
