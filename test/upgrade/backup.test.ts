@@ -48,7 +48,13 @@ function testBackup(release: string): void {
     cleanups.push(() => rmSync(folder, { recursive: true, force: true }), service.stop);
     const blobs = pathToFileURL(join(folder, 'blobs')).href;
     const w = await world({
-      settings: { ...SETTINGS, WORKSPACE_DIR: directory, MUSTER_BLOBS: blobs, MUSTER_POSTGRES_URL: url },
+      settings: {
+        ...SETTINGS,
+        MUSTER_ISOLATION: 'none',
+        WORKSPACE_DIR: directory,
+        MUSTER_BLOBS: blobs,
+        MUSTER_POSTGRES_URL: url,
+      },
     });
     cleanups.push(() => w.close());
     const replace = { [fixture.service]: service.url, ...(fixture.directory && { [fixture.directory]: directory }) };

@@ -151,6 +151,7 @@ async function main(suite: Suite): Promise<void> {
     ...SETTINGS,
     MUSTER_BLOBS: pathToFileURL('blobs').href,
     MUSTER_BLOB_THRESHOLD: BLOB_THRESHOLD,
+    MUSTER_ISOLATION: 'none',
     WORKSPACE_DIR: absolute(mkdtempSync('workspaces-')),
     // Release 0.2.0 lacks this setting.
     ...(levelOf(suite) !== '0.2' && { MUSTER_DEFAULTS: levelOf(suite) }),

@@ -96,6 +96,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     directory = mkdtempSync(join(tmpdir(), 'muster-workspaces-'));
     const settings = {
       ...SETTINGS,
+      MUSTER_ISOLATION: 'none',
       WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),
       ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),

@@ -46,6 +46,7 @@ export const settingsFor = (folder: string) => ({
   MUSTER_API_RATE: '0',
   MUSTER_BREAKER_OPEN_MS: '100',
   MUSTER_BREAKER_MAX_OPEN_MS: '100',
+  MUSTER_ISOLATION: 'none',
   WORKSPACE_DIR: `${folder}/workspace`,
 });
 

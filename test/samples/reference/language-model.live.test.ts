@@ -53,6 +53,7 @@ const worldWith = async (path: string): Promise<World> =>
       MUSTER_LLM_KEY: 'key-1',
       MUSTER_LLM_MODEL: 'small-1',
       MUSTER_LLM_PRICE: price,
+      MUSTER_ISOLATION: 'none',
       WORKSPACE_DIR: await aDirectory(),
     },
   });
