@@ -72,6 +72,11 @@ function connectModules(ports: Ports, instance: () => Instance): Modules {
         require('../modules/collaboration/handoffs/client.js') as typeof import('../modules/collaboration/handoffs/client.js');
       return new Handoffs(instance(), instance().id).closeExpired(task);
     },
+    openApproval(data, from) {
+      const { openApproval } =
+        require('../core/queue/tasks/approvals/by-event.js') as typeof import('../core/queue/tasks/approvals/by-event.js');
+      return openApproval(instance(), data, from);
+    },
     async replayDeadTask(id, by) {
       const { DeadLetters } =
         require('../modules/dead-letters/dead-letters.js') as typeof import('../modules/dead-letters/dead-letters.js');

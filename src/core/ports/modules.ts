@@ -1,4 +1,5 @@
 // What the core asks of the modules and integrations, which it may not import.
+
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskMessage } from '../queue/tasks/contract.js';
 import type { ReadOutbox } from './outbox.js';
@@ -16,7 +17,15 @@ export interface Modules {
   closeHandoffs(task: string): Promise<void>;
   /** Replays the dead letter of a task, in the name of `by`. */
   replayDeadTask(id: string, by: string): Promise<{ redriven: number; refused: readonly { why: string }[] }>;
+  /** Stores the approval that an event asks for. */
+  openApproval(data: unknown, from: ApprovalAsker): Promise<void>;
   isTenantLimited(tenant: string): Promise<boolean>;
+}
+
+export interface ApprovalAsker extends Pick<TaskMessage, 'root' | 'tenant' | 'untrusted' | 'traceparent'> {
+  /** Of an event that may be published again. */
+  readonly id?: string | undefined;
+  readonly traceExtras?: TaskMessage['trace_extras'];
 }
 
 /** Interprets the steps that libraries record. The names of other steps are returned unchanged. */

@@ -88,5 +88,5 @@ export function placeOf(seen: string, { first, last, there }: FeedSeen): FeedPla
   return seen.includes('-') && seen !== there ? rewound : { after: there };
 }
 
-/** Publishing this topic asks a person. See approval-events.ts. */
+/** Publishing this topic asks a person. See tasks/approvals/by-event.ts. */
 export const APPROVAL_REQUIRED = 'hitl_approval_required';

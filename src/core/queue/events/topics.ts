@@ -117,10 +117,8 @@ export class TopicPublisher {
     const body = encodeBody(event, 'The event');
     if (body.length > config.MUSTER_MAX_PAYLOAD)
       throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
-    if (topic === APPROVAL_REQUIRED && config.MUSTER_EVENT_ALIASES === 'on') {
-      const { openApproval } = require('./approval-events.js') as typeof import('./approval-events.js');
-      await openApproval(this.#instance, data, { ...about, traceparent: parent, traceExtras });
-    }
+    if (topic === APPROVAL_REQUIRED && config.MUSTER_EVENT_ALIASES === 'on')
+      await modules.openApproval(data, { ...about, traceparent: parent, traceExtras });
     const exchange = exchangeName(config.MUSTER_PREFIX, 'event');
     const number = ++this.#number;
     const messageId = about.id ?? `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;

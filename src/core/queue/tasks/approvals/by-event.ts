@@ -3,31 +3,31 @@
 // Invariant: the approval is stored, as a task of APPROVAL_CAPABILITY, before the event is published. Muster's own
 // announcements have that name only as an alias and never pass through here, so they open none.
 
-import type { Service } from '../../../base/async/service.js';
-import { clip } from '../../../base/clip.js';
-import { digestOf } from '../../../base/json/digest.js';
-import { newTraceparent } from '../../../base/telemetry/tracing.js';
-import type { CoreInstance } from '../../instance.js';
-import { APPROVAL_CAPABILITY } from '../../ports/reserved-names.js';
-import type { ClaimedTask } from '../tasks/attempts/claim.js';
-import { ManagerWorker } from '../tasks/attempts/manager-worker.js';
-import type { SettleDeps } from '../tasks/attempts/settle.js';
-import { submitTask } from '../tasks/client.js';
-import { needQueues } from '../tasks/dispatch/agent-queues.js';
-import { LeaseLost } from '../tasks/errors.js';
-import { withInputLoaded } from '../tasks/large-input.js';
-import type { StoredAnswer } from '../tasks/rules/approvals.js';
-import { APPROVAL, REFUSAL } from '../tasks/rules/reserved-keys.js';
-import type { AttemptEnd } from '../tasks/rules/verdict.js';
-import { markOfResult } from '../tasks/untrusted/contract.js';
-import { APPROVAL_REQUIRED } from './rules.js';
-import type { EventOrigin } from './topics.js';
+import type { Service } from '../../../../base/async/service.js';
+import { clip } from '../../../../base/clip.js';
+import { digestOf } from '../../../../base/json/digest.js';
+import { newTraceparent } from '../../../../base/telemetry/tracing.js';
+import type { CoreInstance } from '../../../instance.js';
+import type { ApprovalAsker } from '../../../ports/modules.js';
+import { APPROVAL_CAPABILITY } from '../../../ports/reserved-names.js';
+import { APPROVAL_REQUIRED } from '../../events/rules.js';
+import type { ClaimedTask } from '../attempts/claim.js';
+import { ManagerWorker } from '../attempts/manager-worker.js';
+import type { SettleDeps } from '../attempts/settle.js';
+import { submitTask } from '../client.js';
+import { needQueues } from '../dispatch/agent-queues.js';
+import { LeaseLost } from '../errors.js';
+import { withInputLoaded } from '../large-input.js';
+import type { StoredAnswer } from '../rules/approvals.js';
+import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
+import type { AttemptEnd } from '../rules/verdict.js';
+import { markOfResult } from '../untrusted/contract.js';
 
 const APPROVAL_DECIDED = 'hitl_approval_decided';
 const KEY = 'approval';
 const MAX_QUESTION = 4000;
 
-export async function openApproval(instance: CoreInstance, data: unknown, from: EventOrigin): Promise<void> {
+export async function openApproval(instance: CoreInstance, data: unknown, from: ApprovalAsker): Promise<void> {
   const { ports, config } = instance;
   const { id, tenant, untrusted, traceExtras, traceparent = newTraceparent(ports.random, true) } = from;
   await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [APPROVAL_CAPABILITY]);
