@@ -107,7 +107,7 @@ export const settings = z.object({
   }),
   MUSTER_STARTUP: z.enum(['fail', 'wait']).default('fail').meta({
     description:
-      'wait: `connect()`, agents, managers, API servers, `muster access apply` and `muster topology apply` wait for missing servers, logins and queues instead of failing. Meanwhile the process is alive and not ready.',
+      'wait: `connect()`, agents, managers, API servers, `muster access apply` and `muster topology apply` wait for missing servers, logins and queues instead of failing. Meanwhile the process is alive and not ready. From the CLI, managers, API servers and agents always wait for a server that is unreachable.',
   }),
   MUSTER_POSTGRES_URL: postgresUrl.optional().meta({
     description:
