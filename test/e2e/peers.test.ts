@@ -31,7 +31,8 @@ const adder = await agent('adder', total.handle(({ count }) => {
 })).start(client);
 const sum: number = await client.result(await client.submit(total, { count: 1 }));
 // @ts-expect-error: a count is a number.
-const refusal = await client.submit(total, { count: 'one' }).catch((error) => error.code);
+const invalid = await client.submit(total, { count: 'one' });
+const { reason: refusal } = await client.outcome(invalid.id);
 console.log(sum, refusal, JSON.stringify(await client.agents()).includes('How many'));
 await adder.stop();
 await client.close();
@@ -90,7 +91,7 @@ it.each(['lowest', 'newest'])('compiles, validates and traces with the %s versio
     MUSTER_TRACES: 'otlp',
   };
   const { stdout } = await run(process.execPath, ['main.mjs'], settings).finally(() => collector.close());
-  expect(stdout).toBe('2 INVALID_INPUT true\n');
+  expect(stdout).toBe('2 invalid_input true\n');
   expect(spans).toContain('process total');
   expect(spans).toContain('span of the application');
 });
