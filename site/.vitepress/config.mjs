@@ -51,14 +51,21 @@ export default defineConfig({
         detailedView: true,
         miniSearch: {
           options: {
-            // A result must contain every word of the query, except for the filler words of a question.
+            // A result must contain every word of the query, except for the filler words of a question. A plural
+            // counts as its singular.
             processTerm: (term) =>
-              /^(an?|the|to|of|in|on|for|is|are|do|does|can|i|my|how|what)$/i.test(term) ? null : term.toLowerCase(),
+              /^(an?|the|to|of|in|on|for|is|are|do|does|can|i|my|how|what)$/i.test(term)
+                ? null
+                : term.toLowerCase().replace(/(?<=\w{2}[^s])s$/, ''),
           },
           searchOptions: {
             combineWith: 'AND',
-            // The reference has many short sections, which would outrank the guides.
-            boostDocument: (id) => (/^\/(reference|internals|repository|errors)\b/.test(id) ? 0.3 : 1),
+            // A page about a budget need not contain the verb of "create a budget".
+            tokenize: (query) =>
+              query.replace(/\b(set( up)?|create|add|make|use|define) (an?|the) /gi, '').split(/[\s\p{P}]+/u),
+            // Short sections, of which the reference has many, would outrank the opening of a guide.
+            boostDocument: (id) =>
+              /^\/(reference|internals|repository|errors)\b/.test(id) ? 0.3 : id.includes('#') ? 1 : 2,
           },
         },
       },

@@ -113,6 +113,12 @@ describeInBrowser('the site', () => {
     expect(await link.getAttribute('href')).toBe('/sample/guide.html#2-what-clientrun-cant-do');
   });
 
+  it('finds a section that lacks the verb of the query', async () => {
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByRole('searchbox').fill('create a zeppelin');
+    await page.locator('.results a[href*="guide.html#2"]').waitFor();
+  });
+
   it.each(['gone.html', 'sample/gone'])('says that %s is missing', async (path) => {
     expect((await page.goto(url + path))?.status()).toBe(404);
     await page.getByRole('heading', { name: 'Page not found' }).waitFor();

@@ -231,9 +231,7 @@ function Input({ schema, send, programs: programsOf }: InputProps) {
           <Action label="Submit" main forAll run={submit} />
         </p>
       </form>
-      {form.value !== undefined && (
-        <EquivalentRequest read={() => [form.value, rootFieldsOf(root)]} programs={programsOf} />
-      )}
+      {form.isComplete && <EquivalentRequest read={() => [form.value, rootFieldsOf(root)]} programs={programsOf} />}
     </div>
   );
 }

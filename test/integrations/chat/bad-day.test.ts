@@ -92,10 +92,10 @@ describe('while the route fails', () => {
     await page.say('locate 7');
     await new Promise<void>((resolve) => {
       post = (request) =>
- new Promise((respond) => {
- closers.push(() => respond(refusing(request)));
- resolve();
- });
+        new Promise((respond) => {
+          closers.push(() => respond(refusing(request)));
+          resolve();
+        });
       const { toolCallId } = Object(page.chat.messages.at(-1)!.parts.at(-1));
       void page.chat.addToolOutput({ tool: 'locate', toolCallId, output: 'Leeds' });
     });

@@ -110,7 +110,9 @@ describeInBrowser('the dashboard screens', () => {
   it('finds a refused message by its id, and saves its correction whole', async () => {
     const text = '{"id":"invoice-77","capability":"greet","priorty":"P1","parameters":{"id":1234567890123456789}}';
     const channel = await (await fleet.amqp()).createConfirmChannel();
-    channel.publish(exchangeName(fleet.prefix, 'task'), 'task.greet.p2', Buffer.from(text), { messageId: 'invoice-77' });
+    channel.publish(exchangeName(fleet.prefix, 'task'), 'task.greet.p2', Buffer.from(text), {
+      messageId: 'invoice-77',
+    });
     const { page } = await visit(browser, `${http.api.url}/ui/work`);
     await fleet.until('letter.kept', ({ letter }) => !letter.includes(':'));
     await page.getByLabel('Search').fill('invoice-77');

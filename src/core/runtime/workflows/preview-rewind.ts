@@ -44,7 +44,10 @@ export async function previewRewind(instance: CoreInstance, id: string, step: nu
 /** In the order of the history: the steps after the point, and earlier ones that were undone or depend on such a step. */
 function stepsAgain({ doing }: StoredWorkflow, { to, progress, undone }: RestorePoint, isBeingUndone: boolean) {
   const { steps, waits, retries, compensation, repeats } = progress;
-  const outdated = new Set([...compensation.outdated, ...(compensation.renewsKeys && compensation.awaitsReplay ? compensation.later : [])]);
+  const outdated = new Set([
+    ...compensation.outdated,
+    ...(compensation.renewsKeys && compensation.awaitsReplay ? compensation.later : []),
+  ]);
   const ended = [
     ...undone.filter(({ name }) => !steps.has(name)),
     ...[...steps.values()].filter(({ name, undo }) => outdated.has(name) || (isBeingUndone && undo)),
