@@ -32,7 +32,7 @@ describeWithPostgres('the outbox', () => {
     app = await application();
     const { w } = app;
     await Promise.all([1, 2].map(() => w.manager({ MUSTER_LEASE_MS: 1500 })));
-    const note = capability('note').handle((input) => {
+    const note = capability('note', { untrusted: 'allow' }).handle((input) => {
       ran.push(input);
       return input;
     });
