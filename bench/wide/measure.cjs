@@ -11,6 +11,7 @@ const { addAgents, addRecords, addWork } = require('./installation.cjs');
 const { Meter } = require('./meter.cjs');
 
 const ROOT = join(__dirname, '../..');
+const REPEATED_BELOW_MS = 100;
 const CALL_LIMIT_MS = 120_000;
 
 /** A process that responds to each line of JSON with one, on the descriptor `output`. */
@@ -52,8 +53,12 @@ async function measureInstallation(world, settings, size) {
   const stage = world.stage();
   const client = await connect({ settings });
   const measured = new Map();
-  const measure = async (face, { name, isWhole = false }, pid, call) =>
-    measured.set(`${face} ${name}`, { isWhole, ...(await meter.measure(pid, call)) });
+  const measure = async (face, { name, isWhole = false, isChange = false }, pid, call) => {
+    const first = await meter.measure(pid, call);
+    // The API reads all caps periodically, which may fall into one measurement.
+    const second = !isChange && first.cpuMs < REPEATED_BELOW_MS ? await meter.measure(pid, call) : first;
+    measured.set(`${face} ${name}`, { ...first, isWhole, commands: Math.min(first.commands, second.commands) });
+  };
   /** One process at a time, since an idle one also sends commands. */
   const using = async (responder, work) => work(responder).finally(responder.stop);
   try {
