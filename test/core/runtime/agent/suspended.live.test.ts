@@ -73,9 +73,9 @@ it('an approval in the middle of a handler expires if unanswered, and can be gra
   await w.until('task.suspended', { task: task.id, waiting_for: '#approval:ship' });
   const waiting = (await w.client.approvals()).find((one) => one.task === task.id);
   expect(waiting?.questions).toEqual({ ship: 'Ship 3 files with password=[redacted]' });
-  expect(await w.client.approve(task)).toBe(true);
+  expect(await w.client.approve(task, { key: 'ship' })).toBe(true);
   expect(await w.client.result(task)).toEqual([false, true]);
-  expect(await w.client.approve(task)).toBe(false);
+  expect(await w.client.approve(task, { key: 'ship' })).toBe(false);
 });
 
 it('concurrent approvals of a handler are granted individually by key', async () => {
