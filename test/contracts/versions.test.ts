@@ -55,7 +55,7 @@ const retry = {
   max_rate_limited: 9,
   pause_limit: 'model',
 };
-const untrusted = { source: 'webhook:pr', via: ['triage'], omitted: 1 };
+const untrusted = { source: 'webhook:pr', read_by: 'browse', via: ['triage'], omitted: 1 };
 const task = {
   id: 'pr-17',
   capability: 'code-review',
@@ -125,9 +125,11 @@ const capability = {
   breaker,
   expose: { protocols: ['mcp'], budget: { usd: 1 }, reveal: ['tools'] },
   untrusted: 'ask',
+  accepts_untrusted: false,
   limits: ['openai=1200'],
 };
 const card = {
+  pools: ['review'],
   agent_id: 'ann',
   agent_name: 'Ann',
   version: '1.0.0',
