@@ -97,6 +97,8 @@ async function withExposed({ method, role }: Route, { client }: AnyCall, scope: 
 
 /** Throws FORBIDDEN if the route is not for credentials with this scope. */
 export function scopingOf({ id, tag, scope: declared }: Route, scope: Scope): Scoping<never> {
+  if (declared?.isLeaving && !scope.may_leave)
+    throw Forbidden(`'${id}'`, 'it needs credentials without a scope, or a key that was created with --may-leave');
   if (declared !== undefined) return declared;
   if (scope.isImplied && SHARED_BY_AGENTS.has(tag)) return NO_WORK;
   const needed = scope.isImplied ? "a key with --only '*'" : 'credentials without a scope';

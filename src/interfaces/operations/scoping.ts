@@ -36,7 +36,7 @@ export interface Scoping<In> {
   };
   /** The capabilities that it calls or redirects tasks to. Submitted tasks are checked when they are stored. */
   readonly calls?: (given: In) => readonly (string | undefined)[];
-  /** The scope's `may_leave` takes the place of the role. */
+  /** Only for a scope with `may_leave`, which takes the place of the role. */
   readonly isLeaving?: true;
   /** Why this input is not for this scope, or undefined if it is. */
   readonly refuses?: (given: In, scope: Scope) => string | undefined;
@@ -85,13 +85,7 @@ export const OF_TENANT: Scoping<{ readonly tenant: string }> = {
 };
 
 /** For the export and erasure of one tenant. */
-export const OF_LEAVING: Scoping<{ readonly tenant: string }> = {
-  isLeaving: true,
-  refuses: (given, scope) =>
-    scope.may_leave
-      ? OF_TENANT.refuses!(given, scope)
-      : 'it needs credentials without a scope, or a key that was created with --may-leave',
-};
+export const OF_LEAVING: Scoping<{ readonly tenant: string }> = { ...OF_TENANT, isLeaving: true };
 
 /** For a list with the filter `tenant`. */
 export const listOf = (item: string): Scoping<unknown> => ({ filters: { item } });

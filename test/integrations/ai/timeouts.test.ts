@@ -165,7 +165,8 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const look = jest.fn(({ n }) => reach(`tool ${n}`).then(() => n));
       const stream = (ai: Durable) => {
         const tools = ai.tools({ look: toolOf(look) });
-        return streamText({ model: ai.model(model), tools, stopWhen, prompt: 'a', abortSignal: timeout(500) });
+        const keyed = ai.model(model, { key: 'loop' });
+        return streamText({ model: keyed, tools, stopWhen, prompt: 'a', abortSignal: timeout(500) });
       };
       return { look, stream };
     }
