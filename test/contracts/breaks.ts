@@ -26,6 +26,9 @@ export const BREAKS: Readonly<Record<string, RegExp>> = {
   'Tampering.store': /Tampering\.store is gone/,
   'Tampering.breakers': /Tampering\.breakers is gone/,
   'Entry.queued': /Entry\.queued can no longer be/,
+  // The union of Flow and Context reaches findings, and Flow is then compared with Context.
+  confidence: /findings.*confidence (may be missing|can now be absent)|durable\(argument 1\)\.\w+ is gone/,
+  'GET /api/v1/tasks/ID/result': /tasks\/\{task_id\}\/result: \/path task_id has the pattern/,
   // They expire within an hour.
   unplaced: /muster:unplaced:\S+ is gone/,
 };

@@ -5,8 +5,8 @@ import type { PriorityInput } from '../../../base/priority.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
-import { strictest, type Untrusted } from './untrusted/contract.js';
 import type { ReplyRequest } from './replies/request.js';
+import { strictest, type Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {

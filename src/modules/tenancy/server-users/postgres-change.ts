@@ -28,7 +28,7 @@ export function change(user: string, what: string, ...steps: readonly Step[]): P
       for (const step of steps)
         await postgres.transaction(async (query) => {
           // Installations in one database share its privileges, and PostgreSQL fails concurrent changes of those.
-          await query("SELECT pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended('muster privileges', 0))");
+          await query("SELECT pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended('muster:privileges', 0))");
           await lockSchema(query, postgres.schema);
           await (typeof step === 'string' ? query(step) : step(query));
         });
