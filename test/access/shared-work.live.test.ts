@@ -90,6 +90,9 @@ describe('through the API', () => {
     expect(created.body.participating_agents).toEqual(['ann', 'bob']);
     expect((await bob('PATCH /workflows/shared', { state: { tested: true } })).status).toBe(200);
     expect((await eve('PATCH /workflows/shared', { agents: ['eve'] })).status).toBe(403);
+    expect((await bob('PATCH /workflows/shared', { agents: [] })).body.agents).toEqual(['ann', 'bob']);
+    await client.onBehalfOf({ traceparent: '', tenant: 'initech' }).workflows.createWorkflow('pay', { id: 'private' });
+    expect((await eve('GET /workflows/private')).status).toBe(404);
     const { agents, state } = await client.workflows.updateState('shared', { seen: true });
     expect([agents, state]).toEqual([['ann', 'bob', client.identity], { tested: true, seen: true }]);
   });
@@ -109,9 +112,11 @@ describe('through the API', () => {
     await session.post({ category: 'observation', content: 'sure', confidence: 0.8 });
     await session.post({ category: 'observation', content: 'no confidence' });
     expect((await session.read()).confidence).toBeCloseTo(0.8);
+    await voters[0]!.client.sessions.join('slow');
+    await voters[0]!.stop();
     const ofSession = await ann('POST /collaboration/votes', { question: 'Restart?', session_id: 'slow' });
     expect(ofSession.body.voters).toEqual(['v2']);
-    for (const voter of voters) await voter.stop();
+    await voters[1]!.stop();
   });
 
   it.each([

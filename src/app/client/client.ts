@@ -404,7 +404,7 @@ export class Client {
         caller: this.#origin?.caller,
         calls: this.#calls,
         callerContext: this.callerContext,
-        participantsOf: async (id) => (await this.sessions.at(id).read()).participants.map(({ name }) => name),
+        participantsOf: async (id) => (await this.sessions.at(id).read()).participants,
         wait: (id, options, wait, stateOf) =>
           waitWith(this.#instance, this.#calls, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
@@ -949,6 +949,8 @@ export class Client {
   ) {
     this.#checkOpen();
     checkOptions('gather', options, REQUEST_OPTIONS);
+    if (targets !== 'all' && !Array.isArray(targets))
+      throw InvalidInput('The targets', "they must be a list, or 'all'");
     if (this.callerContext.mark) await this.#checkGuard(action, this.callerContext.mark);
     const registry = await this.#instance.agents();
     const { candidates, named } = gatheredFor(registry, targets, action);

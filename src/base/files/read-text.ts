@@ -8,8 +8,11 @@ export type ReadText = { readonly text: string } | { readonly problem: string };
 export function readText(bytes: Uint8Array, charset?: string): ReadText {
   let decoder: typeof UTF_8 | undefined;
   try {
-    decoder = charset === undefined ? UTF_8 : new TextDecoder(charset, { fatal: true });
-    return { text: decoder.decode(bytes) };
+    // The label 'utf-16' leaves the order to the byte-order mark, which TextDecoder does not read.
+    const label = charset?.toLowerCase() === 'utf-16' && bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : charset;
+    decoder = label === undefined ? UTF_8 : new TextDecoder(label, { fatal: true });
+    // Without `stream`, some versions of Node read windows-1252 as Latin-1, which has no euro sign.
+    return { text: decoder.decode(bytes, { stream: decoder.encoding === 'windows-1252' }) };
   } catch {
     // Dead-letter fingerprints hash these problems, so do not reword them.
     if (decoder === undefined)

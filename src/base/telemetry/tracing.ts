@@ -344,6 +344,10 @@ function withWorkflow(context: Context, value: string | undefined): Context {
   return api.propagation.setBaggage(context, baggage.setEntry(WORKFLOW_TYPE, { value }));
 }
 
+/** For a caller that knows that it submits a workflow, even before an agent offers it. */
+export const inWorkflow = <T>(type: string, run: () => T): T =>
+  isTracing() ? api.context.with(withWorkflow(api.context.active(), type), run) : run();
+
 function withWorkflowType(attributes: Attributes, parent: Context): Attributes {
   const type = attributes.workflow_type ?? workflowIn(parent);
   return type === undefined ? attributes : Object.assign({}, attributes, { workflow_type: type });

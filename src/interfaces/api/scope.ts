@@ -105,11 +105,12 @@ export function scopingOf({ id, tag, scope: declared }: Route, scope: Scope): Sc
   throw Forbidden(`'${id}'`, `it concerns the whole installation, so it needs ${needed}`);
 }
 
-/** An implied scope also has the workflows without a task, and those that its agent has started or takes part in. */
+/** An implied scope also has the workflows without a task or tenant, and those that its agent has started or takes part in. */
 async function isSharedWorkflow({ client, principal }: AnyCall, { id, kind, reach = 'self' }: Work): Promise<boolean> {
   if (!principal.scope?.isImplied || kind !== 'workflow' || reach !== 'self') return false;
   const { ports } = client.instance;
-  if ((await ports.workflows.find(id))?.hasTask === false) return true;
+  const stored = await ports.workflows.find(id);
+  if (stored?.hasTask === false && stored.tenant === undefined) return true;
   const owners = await ownersOfWorkflow(ports, { workflow_id: id });
   return owners !== undefined && missingOwnership(principal, owners) === undefined;
 }

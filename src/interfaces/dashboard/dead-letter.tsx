@@ -1,8 +1,10 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
+
 import type { Task } from '../../core/queue/tasks/contract.js';
 import { MAX_SHOWN_BYTES } from '../../core/queue/values/rules.js';
 import { Action, ask, Command, post, WithData } from './components.js';
-import { mayReplay, replayOne, unsaved } from './letter-actions.js';
+import { maySendTo } from './known-capability.js';
+import { mayReplay, replayOne, targets, unsaved } from './letter-actions.js';
 import { LetterInput, type OpenLetter } from './letter-input.js';
 import { useLoad } from './load.js';
 import { Attempts, ErrorBox } from './panel/failure.js';
@@ -13,10 +15,12 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
   const letter = useLoad<OpenLetter>(`/api/v1/dead-letters/${encodeURIComponent(id)}?max_bytes=${MAX_SHOWN_BYTES}`);
   const selectionOf = (found: OpenLetter) => ({ ids: [found.id], tenant: found.tenant, capability: found.capability });
   const replay = async (found: OpenLetter): Promise<void> => {
+    const to = targets.get(found.fingerprint);
+    if (to !== undefined && 'capability' in to && !(await maySendTo(to.capability))) return;
     if (!(await mayReplay(found.id))) return;
     const force = found.superseded && (await ask('Reason for replaying a superseded task'));
     if (found.superseded && force === undefined) return;
-    await replayOne({ select: selectionOf(found), force });
+    await replayOne({ select: selectionOf(found), force, to });
     reload();
   };
   const discard = async (found: OpenLetter): Promise<void> => {

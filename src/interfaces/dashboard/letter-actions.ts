@@ -16,6 +16,9 @@ export interface Correction extends Pick<DeadLetter, 'id' | 'task' | 'fingerprin
 /** By dead letter. They outlast a visit to another dead letter or screen. */
 export const unsaved = new Map<string, Correction>();
 
+/** By cause: where its form sends a replay, if that is not the original place. */
+export const targets = new Map<string, { readonly capability: string } | { readonly current_release: true }>();
+
 addEventListener('beforeunload', (event) => unsaved.size > 0 && event.preventDefault());
 
 /** Asks whether to replay without the unsaved corrections of a dead letter, task or cause, and then drops them. */

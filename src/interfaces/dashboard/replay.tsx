@@ -7,7 +7,7 @@ import { call } from './api.js';
 import { Action, ask, post, WithData } from './components.js';
 import { count } from './format.js';
 import { maySendTo } from './known-capability.js';
-import { mayReplay, unsaved } from './letter-actions.js';
+import { mayReplay, targets, unsaved } from './letter-actions.js';
 import { useLoad } from './load.js';
 import { address, setQuery } from './router.js';
 import { isScoped, letterFilters } from './scope/scope.js';
@@ -42,8 +42,14 @@ export function Replay({
     select,
     rate,
     ...(all > first && { canary: first }),
-    ...(to.trim() !== '' ? { to: { capability: to.trim() } } : isOnCurrent && { to: { current_release: true } }),
+    ...(to.trim() !== ''
+      ? { to: { capability: to.trim() } }
+      : isOnCurrent && { to: { current_release: true as const } }),
   };
+  useEffect(() => {
+    if (options.to) targets.set(fingerprint, options.to);
+    return () => void targets.delete(fingerprint);
+  }, [fingerprint, to, isOnCurrent]);
   // A plan describes only the options with which it was made.
   useEffect(() => setPlan(undefined), [first, rate, to, isOnCurrent]);
   const replay = async (): Promise<void> => {

@@ -8,6 +8,7 @@ import { json } from '../../base/json/value.js';
 import { identity, MAX_PARTICIPANTS, name, releaseName, runId, taskId } from '../../base/names.js';
 import { chronologicalCursor, fromCursor, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { priorityInput } from '../../base/priority.js';
+import { inWorkflow } from '../../base/telemetry/tracing.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { tenantWithin } from '../../core/queue/access/rules.js';
 import { budgetFields } from '../../core/queue/budgets/contract.js';
@@ -87,7 +88,8 @@ export const startWorkflow = operation({
       ...(idempotencyKey && { idempotencyKey }),
     };
     const from = origin === undefined ? client : client.onBehalfOf(origin);
-    return { workflow_id: String(await from.submit(type, input, options)) };
+    const task = await inWorkflow(root.labels?.workflow_type ?? type, () => from.submit(type, input, options));
+    return { workflow_id: String(task) };
   },
 });
 
@@ -408,7 +410,7 @@ export const forkWorkflow = operation({
 });
 
 const agents = z.array(identity).max(MAX_PARTICIPANTS).optional().meta({
-  description: 'The participants, who may update the workflow. The caller is always one.',
+  description: 'The participants, who may update the workflow. The creator and the caller always are.',
 });
 
 const preview = z.union([
@@ -471,7 +473,14 @@ const updateWorkflow = operation({
   errors: changed,
   owners,
   changes: unlessAgent(({ workflow_id: object }) => ({ action: 'workflow.update', object })),
-  run: ({ client }, { workflow_id: id, state, ...rest }) => client.workflows.updateState(id, state, rest),
+  async run({ client: { workflows } }, { workflow_id: id, state, agents: named, ...rest }) {
+    // A participant must not lock out the creator, who is the first.
+    const creator = named && (await workflows.getState(id))?.agents.slice(0, 1);
+    return workflows.updateState(id, state, {
+      ...rest,
+      ...(creator && { agents: [...new Set([...creator, ...named])] }),
+    });
+  },
 });
 
 const checkpointWorkflow = operation({

@@ -53,6 +53,13 @@ it('names the defaults that the receiver adds inside JSON', () => {
   expect(filled(schema, { shipping: '{}' }).defaults).toEqual(['shipping.fee = 5']);
 });
 
+it('objects if a removed part of a JSON field would return as a default', () => {
+  const ship = z.object({ city: z.string(), fee: z.number().default(5) }).default({ city: 'Ulm', fee: 5 });
+  const problemWith = (text: string) => filled(z.object({ ship }), { ship: text }).problems.get('ship');
+  expect(problemWith('{"city":"Ulm"}')).toMatch(/^ship\.fee was removed.*the default 5/);
+  expect(problemWith('{"city":"Ulm","fee":0}')).toBeUndefined();
+});
+
 it('sends no value for an optional answer only if no default would replace it', () => {
   const answer = z.object({ cc: z.string().optional() });
   const emptied = (schema: z.ZodType) => read(publishedSchema(schema, 'input'), { typed: new Map([['cc', '']]) }, true);

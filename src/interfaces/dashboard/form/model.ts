@@ -122,6 +122,13 @@ export function readField({ kind, choices, empty }: Field, text: string): ReadJs
   return kind === 'string' ? { value: text } : { number: numberIn, json: jsonIn, any: anyIn }[kind](text);
 }
 
+const valueAt = (value: unknown, path: readonly string[]): unknown =>
+  path.reduce((at, name) => Object(at)[name], value);
+
+/** What the fields showed before the user changed to JSON. */
+const shownDefaults = (root: Schema): Schema =>
+  Object.fromEntries(defaultsIn(root, root, {}).map(({ path, fallback }) => [path[0], fallback]));
+
 /** `isOptional`: a form that is left empty has the value undefined. */
 export function read(published: unknown, draft: Draft, isOptional = false): Reading {
   const root: Schema = Object(published);
@@ -159,6 +166,15 @@ export function read(published: unknown, draft: Draft, isOptional = false): Read
     if (!problems.has(name) && (isComplete || name !== undefined))
       problems.set(name, place === '' ? message : `${place}: ${message}`);
   }
-  const defaults = isComplete ? defaultsIn(root, root, value) : [];
+  const added = isComplete ? defaultsIn(root, root, value) : [];
+  const shownAtFirst = Object.fromEntries(
+    fields?.map((field) => [field.name, Object(readField(field, field.initial)).value]) ?? [],
+  );
+  for (const { path, fallback } of added) {
+    if (valueAt(fields === undefined ? (start ?? shownDefaults(root)) : shownAtFirst, path) === undefined) continue;
+    const name = fields?.find((field) => field.name === path[0])?.name;
+    if (!problems.has(name)) problems.set(name, `${path.join('.')} was removed. ${emptyText(fallback)}`);
+  }
+  const defaults = added.map(({ path, fallback }) => `${path.join('.')} = ${JSON.stringify(fallback)}`);
   return { fields, json, value, isComplete, problems, defaults, isChecked: violations !== undefined };
 }

@@ -44,15 +44,20 @@ function unionOf(own: Schema, options: readonly Shape[]): Shape {
   };
 }
 
-/** The defaults that would be added to the value, such as 'shipping.fee = 5'. */
-export function defaultsIn(root: Schema, schema: unknown, value: unknown, path: readonly string[] = []): string[] {
+export interface Default {
+  readonly path: readonly string[];
+  readonly fallback: unknown;
+}
+
+/** The defaults that would be added to the value. */
+export function defaultsIn(root: Schema, schema: unknown, value: unknown, path: readonly string[] = []): Default[] {
   const { properties, items } = shapeOf(root, schema).own;
   if (Array.isArray(value)) return value.flatMap((item, i) => defaultsIn(root, items, item, [...path, `${i}`]));
   if (!isObject(value) || !isObject(properties)) return [];
   return Object.entries(properties).flatMap(([name, property]) => {
     if (Object.hasOwn(value, name)) return defaultsIn(root, property, value[name], [...path, name]);
     const { default: added } = shapeOf(root, property).own;
-    return added == null || added === '' ? [] : `${[...path, name].join('.')} = ${JSON.stringify(added)}`;
+    return added == null || added === '' ? [] : { path: [...path, name], fallback: added };
   });
 }
 

@@ -1,8 +1,10 @@
 // Validates the definition of a trigger, so that mistakes show when it is set and not when it fires.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkJson } from '../../../base/json/encode.js';
 import { urlProblem } from '../../../base/net/addresses.js';
+import { mediaTypeOf } from '../../../base/net/media-type.js';
 import type { Config } from '../../../base/process/config.js';
 import { secretNameProblem } from '../../../base/process/secrets.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -102,6 +104,8 @@ function checkReply({ when, send }: Given, { to, body, content_type }: NonNullab
     throw invalid('reply.to is missing; only a message in a queue has reply_to');
   if (content_type !== undefined && body === undefined)
     throw invalid("reply.content_type needs reply.body, such as '${outcome.output}'");
+  if (!/^utf-?8$/i.test(mediaTypeOf(content_type ?? '')?.params.get('charset') ?? 'utf-8'))
+    throw invalid('reply.content_type: replies are sent as UTF-8; write charset=utf-8');
 }
 
 function checkSend({ task, pattern }: Given, send: NonNullable<Given['send']>): void {

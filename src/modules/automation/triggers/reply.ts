@@ -83,7 +83,11 @@ function scopeFrom(values: Scope): Scope {
   return scope;
 }
 
-const escapeXml = (text: string): string => text.replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
+/** XML 1.0 cannot hold these, not even as references. */
+const NOT_XML = /[^\t\n\r\P{Cc}]|[\ufffe\uffff]/gu;
+
+const escapeXml = (text: string): string =>
+  text.replace(NOT_XML, '\ufffd').replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
 
 export const renderReply: RenderReply = ({ body, contentType = 'application/json', values }, outcome) => {
   const scope = { ...scopeFrom(values), outcome };

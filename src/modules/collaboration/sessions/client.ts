@@ -10,7 +10,7 @@ import { limitKey } from '../../../base/names.js';
 import type { Participant } from '../../../base/participant.js';
 import { lastOfFull, readList } from '../../../base/read-list.js';
 import { isoTime, sleep } from '../../../base/time/clock.js';
-import { checkOptions } from '../../../base/validation/options.js';
+import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { type Decider, type Decision, recordable } from '../../../core/queue/journal/decisions.js';
@@ -170,6 +170,7 @@ export class Sessions {
   /** Lists all sessions, or up to `limit`, most recently changed first. */
   async list(options: { readonly limit?: number } = {}): Promise<readonly contract.SessionSummary[]> {
     checkOptions('sessions.list', options, { limit: true });
+    checkFilter('sessions.list', options);
     const found = await readList(options.limit, async (size, before?: { at: number; id: string }) => {
       const page = await this.#instance.ports.sessions.list(size, before);
       const last = lastOfFull(page, size);
@@ -676,8 +677,9 @@ export function toSession(stored: StoredSession): SessionRecord {
     version: stored.version,
     ...(stored.policy !== undefined && { require_approval: [...stored.policy] }),
     confidence: confidenceOf(weights, expertise),
-    participants: participants.map(({ name, joinedAt, focus }) => ({
+    participants: participants.map(({ name, joinedAt, focus, isAgent }) => ({
       name,
+      ...(isAgent && { is_agent: isAgent }),
       joined_at: isoTime(joinedAt),
       ...(focus === undefined ? {} : { focus }),
     })),

@@ -52,7 +52,8 @@ local function add_participant(focus)
   if known and focus == '' then return 0 end
   local joined_at = known and string.match(known, '"joined_at":(%d+)') or digits(now)
   local rest = focus == '' and '}' or ',"focus":' .. focus .. '}'
-  redis.call('HSET', MEMBERS, 'm:' .. who, '{"joined_at":' .. joined_at .. rest)
+  local kind = redis.call('HEXISTS', KEY.agents, who) == 1 and ',"is_agent":true' or ''
+  redis.call('HSET', MEMBERS, 'm:' .. who, '{"joined_at":' .. joined_at .. kind .. rest)
   if not known then redis.call('HINCRBY', SESSION_KEY, SESSION.members, 1) end
   return known and 0 or 1
 end

@@ -218,6 +218,7 @@ export type SessionSummary = z.infer<typeof sessionSummary>;
 export const participant = z.strictObject({
   name: z.string().meta({ description: 'The id of an agent, or the name of a client.' }),
   joined_at: z.string(),
+  is_agent: z.literal(true).optional().meta({ description: 'Set if it was a registered agent when it joined.' }),
   focus: z.string().optional().meta({ description: 'The aspect that the participant is investigating.' }),
 });
 

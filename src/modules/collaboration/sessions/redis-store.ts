@@ -383,8 +383,8 @@ function readMembers(hash: Hash): { participants: Participant[]; weights: Weight
   for (const [field, value] of Object.entries(hash)) {
     const of = field.slice(2);
     if (field.startsWith('m:')) {
-      const { joined_at: joinedAt, focus } = JSON.parse(value);
-      participants.push({ name: of, joinedAt, ...(focus === undefined ? {} : { focus }) });
+      const { joined_at: joinedAt, focus, is_agent: isAgent } = JSON.parse(value);
+      participants.push({ name: of, joinedAt, ...(isAgent && { isAgent }), ...(focus === undefined ? {} : { focus }) });
     }
     if (!field.startsWith('w:')) continue;
     const category = CATEGORIES.find((one) => of.startsWith(`${one}:`))!;

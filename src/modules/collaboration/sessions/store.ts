@@ -79,6 +79,8 @@ export interface ActionStep {
 export interface Participant {
   readonly name: string;
   readonly joinedAt: number;
+  /** It was in the registry when it joined. */
+  readonly isAgent?: true;
   readonly focus?: string;
 }
 

@@ -12,7 +12,7 @@ import { MAX_PARTICIPANTS } from '../../../base/names.js';
 import type { Participant } from '../../../base/participant.js';
 import { lastOfFull, readList } from '../../../base/read-list.js';
 import { isoTime } from '../../../base/time/clock.js';
-import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
@@ -58,7 +58,7 @@ interface VotesDeps extends Participant {
   readonly calls: Calls;
   readonly callerContext: CallerContext;
   readonly wait: LimitedAwait;
-  readonly participantsOf: (session: string) => Promise<readonly string[]>;
+  readonly participantsOf: (session: string) => Promise<readonly { readonly name: string; readonly is_agent?: true }[]>;
 }
 
 /** Decisions by several agents or people, as `client.votes`. See docs/guides/collaboration.md. */
@@ -121,8 +121,10 @@ export class Votes {
     const namesOf = (records: readonly AgentRecord[]) =>
       new Set(records.map((one) => (isReplica(one) ? agentOf(one.instance) : one.agent_id)));
     const [known, live] = [namesOf(agents), namesOf(agents.filter(({ status }) => status !== 'offline'))];
-    const asked = session === undefined ? [...live].sort() : await this.#deps.participantsOf(session);
-    const voters = asked.filter((name) => live.has(name) || !known.has(name));
+    const participants = session === undefined ? undefined : await this.#deps.participantsOf(session);
+    // An agent that has stopped leaves the registry.
+    const present = participants?.filter(({ name, is_agent }) => live.has(name) || !(is_agent || known.has(name)));
+    const voters = present?.map(({ name }) => name) ?? [...live].sort();
     if (voters.length > 0 && voters.length <= MAX_PARTICIPANTS) return voters;
     throw InvalidInput(
       'The vote',
@@ -222,6 +224,7 @@ export class Votes {
    */
   async list(options: { readonly open?: boolean; readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.list', options, { open: true, limit: true });
+    checkFilter('votes.list', options);
     return this.#list({ isOpen: options.open === true }, options.limit);
   }
 

@@ -105,6 +105,7 @@ describe('the cause of a failure', () => {
 
   it.each([
     ['HTTP 401 for order 7', 'HTTP 503 for order 7'],
+    ['ORA-00001: failed', 'ORA-12541: failed'],
     ['Request failed with status code 404', 'Request failed with status code 500'],
     ['GET https://a.example/x answered 403', 'GET https://a.example/x answered 502'],
     ['Error code: 429 - {}', 'Error code: 400 - {}'],

@@ -63,7 +63,8 @@ it("finds a trigger's work by the id of its message", async () => {
   expect(await document('task', 'why', '2027/001 A')).toMatchObject({ id });
   await w.admin.until('letter.kept', { letter: `${id}:1` });
   expect(await document('dlq', 'show', '2027/001 A')).toMatchObject({ task: id });
-  expect((await document('search', '2027/001 A')).items).toMatchObject([{ id, source_id: '2027/001 A' }]);
+  for (const text of ['2027/001 A', '27/001'])
+    expect((await document('search', text)).items).toMatchObject([{ id, source_id: '2027/001 A' }]);
   expect((await run('task', 'list')).out).toContain('2027/001 A');
   expect((await run('task', 'show', '2027/none')).err).toContain("No task or run '2027/none'");
 });
@@ -153,5 +154,5 @@ it('decides the questions that it has shown, and no later one', async () => {
     refused: 1,
   });
   expect(await operator.result(acme!)).toEqual([true, false]);
-  expect((await operator.task(bolt!))!.waiting_for).toEqual(['#approval:first']);
+  expect(await operator.approvals({ tenant: 'bolt' })).toMatchObject([{ task: bolt!.id, approvals: ['first'] }]);
 });

@@ -156,6 +156,8 @@ describe('with its queue', () => {
 
   it.each([
     ['application/xml', Buffer.from('<a>é</a>'), { text: '<a>é</a>' }],
+    ['text/csv; charset=windows-1252', Buffer.from([0x80, 0x35]), { text: '€5' }],
+    ['text/xml; charset=UTF-16', Buffer.from('\ufeff<a/>', 'utf16le').swap16(), { text: '<a/>' }],
     ['text/csv; charset=iso-8859-1', Buffer.from('é,1', 'latin1'), { text: 'é,1' }],
     ['text/xml', Buffer.from('é', 'latin1'), { base64: '6Q==' }],
     ['text/plain', Buffer.from('7'), { text: '7' }],

@@ -79,6 +79,8 @@ const DISTINCTIONS: readonly RegExp[] = [
   /\b([A-Z]+\d{0,2}[A-Z]*(?:_[A-Z]+\d{0,2}[A-Z]*)+)\b/g,
   new RegExp(`\\b${KIND_OF_NAME}:? ${QUOTE}${NAME}${QUOTE}`, 'gi'),
   new RegExp(`${QUOTE}${NAME}${QUOTE} (?:is not (?:set|defined|configured)|is required|must be set)`, 'g'),
+  // The numbered errors of Oracle, MongoDB and TypeScript.
+  /\b((?:ORA|TNS|PLS)-\d{5}|E11\d{3}|TS\d{4,5})\b/g,
   /\b(?:code|type|reason)["']?: ?["']([A-Za-z_.]{1,64})["']/g,
 ];
 

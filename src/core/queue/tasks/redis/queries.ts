@@ -199,9 +199,15 @@ export function taskQueries(connection: TaskConnection) {
 
   /** Keeps the tasks with a searched string that contains `text`. */
   async function withText(ids: readonly string[], text: string): Promise<readonly string[]> {
-    const fields = [TASK.capability, TASK.state, TASK.error, TASK.step, TASK.labels, TASK.tool_errors].map(
-      (field) => field.stored,
-    );
+    const fields = [
+      TASK.capability,
+      TASK.state,
+      TASK.error,
+      TASK.step,
+      TASK.labels,
+      TASK.tool_errors,
+      TASK.source_id,
+    ].map((field) => field.stored);
     const pipeline = redis.pipeline();
     for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
     const stored = (await replies(pipeline)) as (string | null)[][];
@@ -213,11 +219,16 @@ export function taskQueries(connection: TaskConnection) {
     const bodies = patterns.length === 0 ? [] : await redis.mget(patterns.map((id) => keys.body(id)));
     const inputOf = new Map(patterns.map((id, i) => [id, JSON.parse(bodies[i] ?? '{}').parameters]));
     return ids.filter((id, i) => {
-      const [capability, , error, step, labels, toolErrors] = stored[i]!;
+      const [capability, , error, step, labels, toolErrors, sourceId] = stored[i]!;
       const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
       return hasText(
         searchedStrings(
-          { ...task, parameters: inputOf.get(id), ...splitLines(toolErrors ?? undefined) },
+          {
+            ...task,
+            source_id: sourceId ?? undefined,
+            parameters: inputOf.get(id),
+            ...splitLines(toolErrors ?? undefined),
+          },
           errorOf.get(id) ?? messageIn(error, 'error'),
         ),
         text,

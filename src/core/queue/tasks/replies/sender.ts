@@ -8,7 +8,7 @@ import { exponentialMs } from '../../../../base/async/backoff.js';
 import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
 import { isDirectReply } from '../../../../base/bus/names.js';
 import type { Bus } from '../../../../base/bus/port.js';
-import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
+import { errorMessage, propertyOf, withoutStack } from '../../../../base/errors/record.js';
 import type { Emitter } from '../../../emitter.js';
 import type { CoreInstance } from '../../../instance.js';
 import { brokerUserOf, isAgentUser } from '../../access/identity.js';
@@ -141,8 +141,11 @@ async function publish(
   const reply = JSON.parse(json);
   // A template would take the missing output for null.
   if (format !== undefined && reply.output_blob !== undefined) return refuseAsTooLarge(reply.id);
+  // The callers of a trigger or the outbox are outside the fleet.
+  const hasStack = granted === true && reply.error !== undefined;
+  const shown = hasStack ? { ...reply, error: withoutStack(reply.error) } : reply;
   try {
-    await sendAs(reply, json);
+    await sendAs(shown, hasStack ? JSON.stringify(shown) : json);
   } catch (error) {
     const code = propertyOf(error, 'code');
     if (id === undefined || (code !== 'PAYLOAD_TOO_LARGE' && code !== 'MESSAGE_REFUSED')) throw error;

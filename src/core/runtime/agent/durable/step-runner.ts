@@ -426,7 +426,8 @@ export class StepRunner {
     if (slot !== undefined) await slot;
     const read = entries.map((entry) => this.#withReading(entry));
     await this.#history.append(this.#nested.marked(read, this.#host.client.instance.id));
-    traceWaits(this.#host, entries);
+    const { type, isHidden } = this.#history.workflow;
+    traceWaits(this.#host, entries, isHidden === true ? undefined : type);
     for (const [i, wait] of waits.entries()) {
       if (wait === undefined) continue;
       this.#registrar.release(wait);

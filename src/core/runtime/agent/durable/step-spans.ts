@@ -3,7 +3,7 @@
 
 import type { Attributes } from '@opentelemetry/api';
 import { redactText } from '../../../../base/telemetry/redact.js';
-import { addPastSpan, currentExtras, isTracing, withSpan } from '../../../../base/telemetry/tracing.js';
+import { addPastSpan, isTracing, withSpan } from '../../../../base/telemetry/tracing.js';
 import type { StepKind } from '../../workflows/contract.js';
 import { isInternal, type StepEntry } from '../../workflows/history.js';
 import type { Host } from './host.js';
@@ -26,7 +26,7 @@ export function traceCode<T>(host: Host, name: string, attempt: number, run: () 
 /**
  * Adds spans for waits whose ends were just stored. A wait can outlast the attempt and the process in which it began.
  */
-export function traceWaits(host: Host, entries: readonly StepEntry[]): void {
+export function traceWaits(host: Host, entries: readonly StepEntry[], workflow: string | undefined): void {
   if (!isTracing()) return;
   for (const { kind, name, at, ms = 0, error, task, agent, decision } of entries) {
     if (kind === 'step' || at === undefined) continue;
@@ -42,7 +42,7 @@ export function traceWaits(host: Host, entries: readonly StepEntry[]): void {
       'muster.approval.by': decision?.by,
     };
     const title = label === undefined ? kind : `${kind} ${redactText(label)}`;
-    const how = { from: at - ms, to: at, error, extras: currentExtras(host.message.trace_extras) };
+    const how = { from: at - ms, to: at, error, extras: host.message.trace_extras, workflow };
     addPastSpan(title, host.submitTraceparent, attributes, how);
   }
 }
