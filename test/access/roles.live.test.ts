@@ -99,6 +99,7 @@ describe('roles', () => {
       'exportTenant',
       'listDecisions',
       'listJournal',
+      'previewWorkflowRewind',
       'showErasure',
     ]);
   });

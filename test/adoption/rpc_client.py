@@ -1,6 +1,7 @@
 """An RPC client that knows nothing of Muster. Usage: rpc_client.py QUEUE COUNT
 
-It sends COUNT invoices as XML, waits for a line of input, sends an urgent one, and prints the replies by correlation id.
+It sends COUNT invoices as XML, waits for a line of input, and sends an urgent one.
+Then it prints the replies by correlation id.
 """
 
 import json

@@ -26,7 +26,10 @@ OMITTED_FOR_TASKS = {
     "status": "it has no effect",
     "result": "it has no effect",
 }
-OMITTED_FOR_CAPABILITIES = {"cost_estimate": "free text that only the registry shows; the description can hold it"}
+OMITTED_FOR_CAPABILITIES = {
+    "cost_estimate": "free text that only the registry shows; the description can hold it",
+    "accepts_untrusted": "sent in the place of `untrusted`, for the value 'allow'",
+}
 
 
 def declared(schema: Any, document: Any, prefix: str = "") -> set[str]:

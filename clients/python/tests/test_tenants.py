@@ -51,7 +51,8 @@ async def hop(path: list[str], context: Context) -> Any:
     client = outer if path[0].startswith("outer") else context.client
     if path[0].endswith("request"):
         return await client.request("hop", "hop", {"path": path[1:]})
-    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path)))
+    named: dict[str, Any] = {"tenant": context.tenant} if "named" in path[0] else {}
+    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path), **named))
 
 
 @agent.capability
@@ -91,9 +92,15 @@ def client(muster_world: World) -> Iterator[Client]:
         yield opened
 
 
+@pytest.mark.parametrize("hop", ["outer task", "outer request"])
+def test_an_outer_client_must_name_the_tenant(client: Client, hop: str) -> None:
+    with pytest.raises(MusterError, match="use context.client"):
+        client.result(client.submit("hop", {"path": [hop]}, tenant="acme"))
+
+
 def test_the_tenant_follows_every_client(client: Client) -> None:
     for tenant in ("acme", "bits"):
-        path = ["outer task", "own request", "outer request", "own task", "own task"]
+        path = ["outer named task", "own request", "outer named task", "own task", "own task"]
         assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
         assert client.result(client.submit("plan", tenant=tenant)) == tenant
 

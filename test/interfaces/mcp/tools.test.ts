@@ -359,7 +359,7 @@ describe('untrusted work', () => {
       const ann = await model('ann', '2026', { operations: ['listFindings', 'listLogs', 'listChunks'] });
       const { task_id } = await ann.call('swarm.claim_task', { capabilities: ['review'] });
       await ann.call(reader, /findings/i.test(reader) ? { session_id: 's' } : { task_id: page.id });
-      expect((await client.task(task_id))?.untrusted).toEqual({ source: 'web', via: [page.id] });
+      expect((await client.task(task_id))?.untrusted).toEqual({ source: 'web', read_by: 'review', via: [page.id] });
     },
   );
 

@@ -95,8 +95,8 @@ def _require_own_client(path: str, stated: Mapping[str, Any]) -> None:
         return
     if (_STARTS_WORK.fullmatch(path) or path.startswith("/api/v1/topics")) and not stated.get("parent"):
         raise MusterError(
-            "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the task's "
-            "client. Next: use context.client, or submit a task with tenant=context.tenant.",
+            "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the "
+            "task's client. Next: use context.client, or submit a task with tenant=context.tenant.",
             code="NOT_SUPPORTED",
         )
 
