@@ -94,7 +94,7 @@ def client(muster_world: World) -> Iterator[Client]:
 
 @pytest.mark.parametrize("hop", ["outer task", "outer request"])
 def test_an_outer_client_must_name_the_tenant(client: Client, hop: str) -> None:
-    with pytest.raises(MusterError, match="use context.client"):
+    with pytest.raises(MusterError, match=r"use context\.client"):
         client.result(client.submit("hop", {"path": [hop]}, tenant="acme"))
 
 

@@ -1,5 +1,6 @@
 // Deletion of blobs, in memory with a manual clock. Invariant: a blob exists while a task, a history or a dead letter
 // refers to it, and is deleted after all of them are gone.
+
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
@@ -14,6 +15,7 @@ import { keyOf } from '../../../../src/core/queue/dead-letters/store.js';
 import { agent, capability, NonRetryableError, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
+import { aLetter } from '../../../support/letter-of.js';
 import { caseCount } from '../../../support/seeds.js';
 
 const HOUR_MS = 3_600_000;
@@ -144,7 +146,7 @@ describe('a sweep', () => {
       if (++rounds === 1) {
         kept.push((await blobs.put('dead', 'a')).blob);
         const letter = { id: 'dead:1', task: 'dead', run: 'dead', death: 1, died_at: new Date(0).toISOString() };
-        await ports.letters.keep([letter as DeadLetter]);
+        await ports.letters.keep([aLetter(letter.id, letter)]);
       }
       if (rounds < 5) {
         await blobs.put(`next-${rounds}`, 'a');
