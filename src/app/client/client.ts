@@ -949,7 +949,7 @@ export class Client {
   ) {
     this.#checkOpen();
     checkOptions('gather', options, REQUEST_OPTIONS);
-    if (targets !== 'all' && !Array.isArray(targets))
+    if (targets !== 'all' && !Array.isArray(targets as unknown))
       throw InvalidInput('The targets', "they must be a list, or 'all'");
     if (this.callerContext.mark) await this.#checkGuard(action, this.callerContext.mark);
     const registry = await this.#instance.agents();
