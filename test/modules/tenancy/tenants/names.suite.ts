@@ -94,6 +94,9 @@ const USES: Record<NameKind, readonly Use[]> = {
 /** These names are the same for the whole installation, so they are refused. */
 const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
 
+/** These start work, which an outer client does only for a named tenant (context.test.ts). */
+const STARTING: readonly NameKind[] = ['idempotency key', 'unique key', 'order key', 'conversation', 'id', 'workflow'];
+
 const calls = fc.array(fc.record({ tenant: fc.constantFrom('acme', 'bits'), isOuter: fc.boolean() }), {
   minLength: 3,
   maxLength: 5,
@@ -117,7 +120,8 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
 
   async function check(kind: NameKind, use: Use, plan: typeof ALTERNATING, isConcurrent = false) {
     const name = `name-${++count}`;
-    code = (context, isOuter) => use(isOuter ? client : context.client, name, context.tenant!);
+    code = (context, isOuter) =>
+      use(isOuter && !STARTING.includes(kind) ? client : context.client, name, context.tenant!);
     const found = new Map<string, string>();
     const call = async ({ tenant, isOuter }: (typeof plan)[number]): Promise<void> => {
       const result = String(await client.result(await client.submit('use', isOuter, { tenant })));
