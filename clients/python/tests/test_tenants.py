@@ -115,15 +115,18 @@ def test_work_that_would_escape_the_budget_is_refused(client: Client, way: str) 
 def test_a_wait_through_any_client_lends_the_tenants_slot(client: Client, way: str) -> None:
     waiter = Agent("waiter")
 
+    def call() -> Any:
+        return client.call("whose", tenant="acme")
+
     @waiter.capability
     async def wait() -> Any:
         if way == "async":
-            return await outer.call("whose")
+            return await outer.call("whose", tenant="acme")
         if way == "blocking":
-            return client.call("whose")
+            return call()
         if way == "thread":
-            return await asyncio.to_thread(client.call, "whose")
-        return await asyncio.get_running_loop().run_in_executor(pool, client.call, "whose")
+            return await asyncio.to_thread(call)
+        return await asyncio.get_running_loop().run_in_executor(pool, call)
 
     client.limits.set("tenant:acme", concurrency=1)
     with waiter:
