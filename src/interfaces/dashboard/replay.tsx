@@ -38,16 +38,11 @@ export function Replay({
   const [plan, setPlan] = useState<Plan | undefined>(undefined);
   // Select only the dead letters counted here. More may arrive in the meantime.
   const select = { ...letterFilters(), fingerprint, until };
-  const options = {
-    select,
-    rate,
-    ...(all > first && { canary: first }),
-    ...(to.trim() !== ''
-      ? { to: { capability: to.trim() } }
-      : isOnCurrent && { to: { current_release: true as const } }),
-  };
+  const onCurrent = isOnCurrent ? { current_release: true as const } : undefined;
+  const target = to.trim() === '' ? onCurrent : { capability: to.trim() };
+  const options = { select, rate, ...(all > first && { canary: first }), ...(target && { to: target }) };
   useEffect(() => {
-    if (options.to) targets.set(fingerprint, options.to);
+    if (target) targets.set(fingerprint, target);
     return () => void targets.delete(fingerprint);
   }, [fingerprint, to, isOnCurrent]);
   // A plan describes only the options with which it was made.
