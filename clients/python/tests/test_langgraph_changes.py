@@ -50,8 +50,8 @@ def sequence(**nodes: Any) -> Any:
     return StateGraph(Log).add_sequence(list(nodes.items())).add_edge(START, next(iter(nodes)))
 
 
-def asks(*questions: str) -> Any:
-    return lambda state: {"log": [[question, interrupt(question, response_schema=bool)] for question in questions]}
+def asks(*questions: str, schema: type = bool) -> Any:
+    return lambda state: {"log": [[question, interrupt(question, response_schema=schema)] for question in questions]}
 
 
 def pay(state: Any) -> None:
@@ -75,8 +75,9 @@ def waiting(world: World, graph: Any, input: Any = None) -> str:
 
 
 def approve(world: World, task: str, question: str, **answer: Any) -> None:
-    assert world.approval(task).question == question
-    world.client.approve(task, **answer)
+    approval = world.approval(task)
+    assert approval.question == question
+    world.client.approve(task, key=approval.key, **answer)
 
 
 def fails(world: World, task: str, code: str = "GRAPH_CHANGED") -> None:
@@ -87,8 +88,8 @@ def fails(world: World, task: str, code: str = "GRAPH_CHANGED") -> None:
 
 @SHAPES
 def test_a_changed_question_is_asked_again(muster_world: World, shape: Shape) -> None:
-    task = waiting(muster_world, shape(sequence(check=asks("Pay 10?"))))
-    with deployed(shape(sequence(check=asks("Pay 5000?")))):
+    task = waiting(muster_world, shape(sequence(check=asks("Pay 10?", schema=str))))
+    with deployed(shape(sequence(check=asks("Pay 5000?", schema=str)))):
         approve(muster_world, task, "Pay 10?", data="old")
         approve(muster_world, task, "Pay 5000?", data="new")
         assert muster_world.result(task) == {"log": [["Pay 5000?", "new"]]}
@@ -96,15 +97,15 @@ def test_a_changed_question_is_asked_again(muster_world: World, shape: Shape) ->
 
 @SHAPES
 def test_an_inserted_question_gets_no_stored_answer(muster_world: World, shape: Shape) -> None:
-    with deployed(shape(sequence(check=asks("A?", "B?")))):
+    with deployed(shape(sequence(check=asks("A?", "B?", schema=str)))):
         task = muster_world.client.submit("graph", {"log": []})
         approve(muster_world, task, "A?", data="old")
         muster_world.approval(task)
-    with deployed(shape(sequence(check=asks("New?", "A?")))):
+    with deployed(shape(sequence(check=asks("New?", "A?", schema=str)))):
         approve(muster_world, task, "B?", data="old")
-        approve(muster_world, task, "New?", data=1)
-        approve(muster_world, task, "A?", data=2)
-        assert muster_world.result(task) == {"log": [["New?", 1], ["A?", 2]]}
+        approve(muster_world, task, "New?", data="first")
+        approve(muster_world, task, "A?", data="second")
+        assert muster_world.result(task) == {"log": [["New?", "first"], ["A?", "second"]]}
 
 
 def test_a_question_that_always_varies_fails(muster_world: World) -> None:

@@ -252,7 +252,7 @@ def test_a_node_that_has_skipped_its_refusal_is_not_replayed(muster_world: World
     def check(state: Any) -> None:
         did.append("check")
         if max(limits) < 80:
-            interrupt("Pay?")
+            interrupt("Pay?", response_schema=bool)
 
     with deployed(parallel(check=check)):
         task = refused_below_new_limit(muster_world, limits, answers_no=True)
@@ -269,8 +269,7 @@ def test_a_retry_within_a_node_may_leave_an_answer_unread(muster_world: World) -
     with deployed(parallel(retries=retries)):
         task = muster_world.client.submit("graph", {"log": []})
         for _ in range(2):
-            muster_world.approval(task)
-            muster_world.client.approve(task, note="a")
+            muster_world.client.approve(task, key=muster_world.approval(task).key, note="a")
         assert muster_world.result(task) == {"log": []}
 
 
@@ -432,8 +431,7 @@ def test_the_next_turn_learns_what_a_sub_agent_was_refused_and_has_lost(muster_w
     with deployed(create_agent(Provider(), [refund]), thread=lambda _: "ann"):
         muster_world.approval(task := client.submit("graph", {"messages": [["user", "Refund"]]}))
         client.refuse(task, "Too dear")
-        muster_world.approval(task)
-        client.approve(task)
+        client.approve(task, key=muster_world.approval(task).key)
         error_of(muster_world, task)
         messages = muster_world.result(client.submit("graph", {"messages": [["user", "Refund"]]}))["messages"]
     refused, lost = next(it["content"] for it in messages if it["type"] == "tool").splitlines()[-2:]
