@@ -1,4 +1,4 @@
-// Cancels a workflow together with the tasks that it submitted. See docs/guides/tasks.md.
+// Cancels a workflow together with the tasks that it submitted. See docs/guides/cancellation.md.
 import { agent, capability, connect, workflow } from 'muster';
 
 const client = await connect();

@@ -12,7 +12,7 @@ const { resolves } = require('../../scripts/lint/manual.cjs') as {
 };
 
 const PAGE =
-  /\b(?:(?:start|guides|integrations|operations|reference|internals(?:\/adr)?)\/[a-z\d-]+|(?<=docs\/)(?:errors|runbooks))\.md(?:#[\w-]+)?/g;
+  /\b(?:(?:start|guides|integrations|operations|reference|samples|internals(?:\/adr)?)\/[a-z\d-]+|(?<=docs\/)(?:errors|runbooks))\.md(?:#[\w-]+)?/g;
 /** Installed files, recordings of earlier versions, and the list below. */
 const IGNORED = /node_modules|__pycache__|\/\.\w+\/|fixtures\/[0-9a-f]{8}\/|doc-links\.test/;
 

@@ -1,4 +1,4 @@
-// docs/operations/guarantees.md shows what the promise suite enforces, and the invariants and rules of the audit.
+// docs/operations/guarantees.md shows what the promise suite enforces, and docs/internals/audit.md the audit's rules.
 import { INVARIANTS, RULES } from '../../src/modules/views/audit/rules/invariants.js';
 import { promisedTable } from '../promises/report.js';
 import { generated, table } from '../support/generated.js';
@@ -9,7 +9,7 @@ it('promises exactly what the promise suite enforces', () => {
 
 it('lists the invariant of every state', () => {
   const rows = Object.entries(INVARIANTS).map(([state, { requires }]) => [state, requires]);
-  generated('docs/operations/guarantees.md', 'law', table(['State', 'Invariant'], rows));
+  generated('docs/internals/audit.md', 'law', table(['State', 'Invariant'], rows));
 });
 
 it('lists every audit rule', () => {
@@ -19,5 +19,5 @@ it('lists every audit rule', () => {
     rule.harm,
     'repair' in rule ? rule.repair : 'none; needs an operator',
   ]);
-  generated('docs/operations/guarantees.md', 'rules', table(['Rule', 'Invariant', 'Harm', '`--repair`'], rows));
+  generated('docs/internals/audit.md', 'rules', table(['Rule', 'Invariant', 'Harm', '`--repair`'], rows));
 });

@@ -1,4 +1,6 @@
 // The short examples of the guides do what the text around them says. Whole programs run in test/e2e/guide-examples.test.ts.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { agent, capability, NonRetryableError, RetryAfterError, workflow } from 'muster';
 import { final, offer, outcome, result, start, useManualWorld, world } from '../core/runtime/agent/manual-workflows.js';
 import { examplesOf } from '../support/examples.js';
@@ -45,30 +47,28 @@ it("a workflow's fallback", async () => {
   expect(await run('pay')).toBe('debited');
 });
 
-it('the handlers of the guide to retries', async () => {
+it('the handlers of the guides to retries and handlers', async () => {
   const mails: string[] = [];
   let [isLocked, isDown] = [true, true];
-  const handlers = await evaluate(
-    'retries',
-    ['Non-retryable errors and custom backoff', 'Inside a handler', 'Postponing a task without failing it'],
-    'sync, newsletter, remind',
-    {
-      isLocked() {
-        const wasLocked = isLocked;
-        isLocked = false;
-        return wasLocked;
-      },
-      copy: () => 'copied',
-      sendMail(reader: string) {
-        if (reader === 'bob' && isDown) {
-          isDown = false;
-          throw new Error('down');
-        }
-        mails.push(reader);
-      },
+  const given = {
+    isLocked() {
+      const wasLocked = isLocked;
+      isLocked = false;
+      return wasLocked;
     },
-  );
-  await offer(...Object.values(handlers));
+    copy: () => 'copied',
+    sendMail(reader: string) {
+      if (reader === 'bob' && isDown) {
+        isDown = false;
+        throw new Error('down');
+      }
+      mails.push(reader);
+    },
+  };
+  const headings = ['Non-retryable errors and custom backoff', 'Postponing a task without failing it'];
+  const handlers = await evaluate('retries', headings, 'sync, remind', given);
+  const { newsletter } = await evaluate('handlers', ['Run each effect once'], 'newsletter', given);
+  await offer(newsletter!, ...Object.values(handlers));
 
   expect(await outcome(await start('sync'))).toMatchObject({ status: 'dead', attempt: 1 });
   expect(await outcome(await start('sync', { account: 7 }))).toMatchObject({ output: 'copied', attempt: 2 });
@@ -91,4 +91,71 @@ it('the replay of dead letters', async () => {
   isDown = false;
   expect(await evaluate('dead-letters', ['Replaying'], 'items')).toMatchObject({ items: [{ task: id }] });
   expect(await result(id)).toBe('charged');
+});
+
+it('a retried handler submits its follow-up task once', async () => {
+  let attempts = 0;
+  // The example's handler, which fails after its first submission.
+  const failingOnce = (name: string) => ({
+    handle: (handler: (input: unknown, context: unknown) => Promise<void>) =>
+      capability(name).handle(async (input, context) => {
+        await handler(input, context);
+        if (++attempts === 1) throw new Error('down');
+      }),
+  });
+  const { preview } = await evaluate('handlers', ['Submit tasks from a handler'], 'preview', {
+    capability: failingOnce,
+  });
+  await offer(preview!);
+  await run('preview', { ref: 'main' });
+  expect(attempts).toBe(2);
+  expect(await world.client.tasks({ capability: 'clean-up' })).toHaveLength(1);
+});
+
+it('a refund is paid only after its approval', async () => {
+  const paid: number[] = [];
+  const { refund } = await evaluate('approvals', ['Approvals'], 'refund', { pay: (usd: number) => paid.push(usd) });
+  await offer(refund!);
+  const id = await start('refund', { usd: 25 });
+  await (await world.approval(id)).approve();
+  expect(await result(id)).toBe('refunded');
+  expect(await run('refund', { usd: 70 })).toBe('kept');
+  expect(paid).toEqual([25]);
+});
+
+it('a handler learns that its attempt is the last', async () => {
+  const answers: boolean[] = [];
+  const [example] = examplesOf('guides/retries.md').filter(({ under }) => under === 'Counting attempts');
+  const isLast = new Function('context', `return (async () => {\n${example!.code}\nreturn isLast;\n})()`);
+  await offer(
+    capability('flaky').handle(async (_, context) => {
+      answers.push(await isLast(context));
+      throw new Error('down');
+    }),
+  );
+  await outcome(await start('flaky'));
+  expect(answers).toEqual([false, false, true]);
+});
+
+it('a changed priority applies to a waiting task', async () => {
+  const { task } = await evaluate('priority', ['Priority', 'Change a priority'], 'task');
+  expect(await world.client.task((task! as { id: string }).id)).toMatchObject({ priority: 'P0' });
+});
+
+it("a workflow's files outlast its wait", async () => {
+  const published: string[] = [];
+  const { report } = await evaluate('large-values', ['The workspace'], 'report', {
+    join,
+    readFile: readFileSync,
+    writeFile: writeFileSync,
+    render: () => 'text',
+    publish: (file: Buffer) => published.push(`${file}`),
+  });
+  await offer(report!);
+  const id = await start('report');
+  const approval = await world.approval(id);
+  await world.advance(60_000);
+  await approval.approve();
+  await result(id);
+  expect(published).toEqual(['text']);
 });

@@ -95,11 +95,11 @@ it('every route has a command, or is for programs', () => {
   expect(ids.filter((id) => !known.includes(commandOf(id) ?? ''))).toEqual([]);
 });
 
-it('docs/integrations/http.md lists commands and routes side by side', () => {
+it('docs/reference/http-routes.md lists commands and routes side by side', () => {
   const rows = known.flatMap((command) => {
     const routes = ROUTES.filter(({ id }) => commandOf(id) === command);
     const paths = routes.map(({ method, path }) => `\`${method} ${path}\``);
     return paths.length === 0 ? [] : [[`\`muster ${command}\``, paths.join(', ')]];
   });
-  generated('docs/integrations/http.md', 'commands', table(['Command', 'Over HTTP'], rows));
+  generated('docs/reference/http-routes.md', 'commands', table(['Command', 'Over HTTP'], rows));
 });

@@ -30,6 +30,13 @@ describe('docs/start/concepts.md', () => {
   });
 });
 
+it('every page quotes its programs verbatim', () => {
+  const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((page) => page.endsWith('.md'));
+  const quotes = pages.flatMap((page) => [...read(page).matchAll(/<!-- file: (\S+) -->\n```\w+\n([\s\S]*?)^```$/gm)]);
+  expect(quotes).not.toEqual([]);
+  expect(quotes.filter(([, file, code]) => code !== read(`../${file}`)).map(([, file]) => file)).toEqual([]);
+});
+
 const { version: zod } = require('zod/package.json');
 
 // A project that links a checkout has two copies of zod, and the types of two minor versions are incompatible.
@@ -45,7 +52,7 @@ describe('the reading path', () => {
       const [link = ''] = captures(read(page), /^Next: \[[^\]]+\]\(([^)]+)\)/gm);
       return posix.join(posix.dirname(page), link);
     });
-    expect(path).toHaveLength(10);
+    expect(path).toHaveLength(12);
     expect(next).toEqual(path.slice(1));
   });
 

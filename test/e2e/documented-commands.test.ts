@@ -1,4 +1,4 @@
-// Runs the demo of docs/start/install.md and the top of docs/reference/cli.md in a real shell, in a git repository
+// Runs the demo of docs/samples/agents.md and the top of docs/reference/cli.md in a real shell, in a git repository
 // where `muster up --agents` is running. A line that is in neither list below fails the test, so each new command needs
 // an expected outcome.
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -15,9 +15,9 @@ const block = (text: string, language: string): string =>
   new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``).exec(text)![1]!;
 const linesOf = (text: string): string[] => text.trimEnd().split('\n');
 /** Below a heading. */
-const section = (text: string, heading: string): string => text.split(`\n### ${heading}\n`)[1]!;
+const section = (text: string, heading: string): string => text.split(`\n## ${heading}\n`)[1]!;
 
-const demo = page('docs/start/install.md');
+const demo = page('docs/samples/agents.md');
 const commands = linesOf(block(section(demo, 'The command line'), 'sh'));
 const failing = linesOf(block(section(demo, 'When something fails'), 'sh'));
 const cli = page('docs/reference/cli.md');
@@ -100,7 +100,7 @@ it('covers every documented command', () => {
   );
 });
 
-it('behaves as docs/start/install.md and docs/reference/cli.md describe', async () => {
+it('behaves as docs/samples/agents.md and docs/reference/cli.md describe', async () => {
   const repo = await aRepository({
     'index.js': '/** One. */\nexports.one = 1;\n',
     'package.json': '{"name":"site","scripts":{"test":"node index.js"}}\n',

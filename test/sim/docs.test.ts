@@ -16,5 +16,7 @@ it("the testing guide quotes the worker template's test", () => {
 });
 
 it('every kind of fault is documented', () => {
-  expect([...FAULT_KINDS, 'rewind'].filter((kind) => !page.includes(`\`${kind}\``))).toEqual([]);
+  expect(
+    [...FAULT_KINDS, 'rewind'].filter((kind) => !read('docs/reference/faults.md').includes(`\`${kind}\``)),
+  ).toEqual([]);
 });

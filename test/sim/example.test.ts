@@ -1,19 +1,10 @@
-import { agent, capability } from 'muster';
-import { ManualWorld, simulate } from 'muster/testing';
+import { capability } from 'muster';
+import { simulate } from 'muster/testing';
 
 // The first attempt fails.
 const fetchPage = capability('fetch-page').handle((_input, context) => {
   if (context.attempt === 1) throw new Error('the site is slow');
   return 'the page';
-});
-
-it('retries a failed task', async () => {
-  const world = await ManualWorld.open();
-  const fetcher = await agent('fetcher', fetchPage).start(world.client);
-  const task = await world.client.submit('fetch-page');
-  expect(await world.until(world.client.result(task))).toBe('the page'); // the clock skips the backoff
-  await world.until(fetcher.stop());
-  await world.close();
 });
 
 it('completes the task despite a killed agent and a broker outage', async () => {

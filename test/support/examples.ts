@@ -5,14 +5,15 @@ import { join } from 'node:path';
 import type { Client } from '../../src/app/client/client.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
 
-/** Keyed by the heading above each block. */
+/** Keyed by the heading above each block, or by the page's title. */
 export function examplesOf(page: string): readonly { readonly under: string; readonly code: string }[] {
   const text = readFileSync(join(__dirname, '../../docs', page), 'utf8');
   return text
-    .split(/^## /m)
+    .split(/^##? (?=[A-Z])/m)
     .slice(1)
     .flatMap((section) =>
-      [...section.matchAll(/^```js\n([\s\S]*?)^```/gm)].map((match) => ({
+      // A quoted program runs from its file instead.
+      [...section.matchAll(/(?<!-->\n)^```js\n([\s\S]*?)^```/gm)].map((match) => ({
         under: section.slice(0, section.indexOf('\n')),
         code: match[1]!,
       })),

@@ -1,6 +1,6 @@
 /**
  * A small SDK on the HTTP protocol, so that one handler can run in an SDK agent and in an HTTP agent. It supports what
- * `Script` offers, and follows docs/integrations/http-workflows.md.
+ * `Script` offers, and follows docs/reference/http-workflows.md.
  */
 
 import { agent } from '../../src/app/agent/define.js';

@@ -1,4 +1,4 @@
-// The operations with which HTTP agents run durable steps; see docs/integrations/http-workflows.md.
+// The operations with which HTTP agents run durable steps; see docs/reference/http-workflows.md.
 
 import { z } from 'zod';
 import { agentName, taskId } from '../../base/names.js';

@@ -43,7 +43,9 @@ const TYPESCRIPT: Record<string, [setup: string, write: string]> = {
 const PYTHON = ['SQLAlchemy', 'SQLAlchemy with asyncpg', 'Django', 'asyncpg'];
 
 function recipe(comment: string): string {
-  const blocks = readFileSync(join(root, 'docs/guides/database.md'), 'utf8').split(/^```.*\n/m);
+  const blocks = ['guides', 'reference'].flatMap((folder) =>
+    readFileSync(join(root, `docs/${folder}/database.md`), 'utf8').split(/^```.*\n/m),
+  );
   return blocks.find((block) => block.startsWith(`${comment}\n`))!;
 }
 

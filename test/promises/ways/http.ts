@@ -1,4 +1,4 @@
-// A handler in an agent that has only an HTTP client (docs/integrations/http-agents.md and http-workflows.md).
+// A handler in an agent that has only an HTTP client (docs/integrations/http-agents.md and reference/http-workflows.md).
 import { randomUUID } from 'node:crypto';
 import { callApi } from '../installation/api.js';
 import { agentId, callBank, callModelWithin, runLoop, type Setup, type Ticket } from './desk.js';

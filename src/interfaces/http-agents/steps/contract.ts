@@ -1,4 +1,4 @@
-// The bodies with which HTTP agents run durable steps. See docs/integrations/http-workflows.md.
+// The bodies with which HTTP agents run durable steps. See docs/reference/http-workflows.md.
 
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';

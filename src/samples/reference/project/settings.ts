@@ -105,6 +105,6 @@ export function invalidProject(where: string, problem: string): ReferenceFailure
   return new ReferenceFailure('PROJECT_INVALID', {
     why: `${where} cannot be used: ${problem}.`,
     effect: 'No command was run.',
-    next: 'Correct it; docs/guides/project-commands.md describes the fields.',
+    next: 'Correct it; docs/samples/project-commands.md describes the fields.',
   });
 }
