@@ -39,6 +39,28 @@ export interface Backlog {
   readonly isOutdated: boolean;
 }
 
+/** Ready tasks of one group that are alike in relation to a given task. */
+export interface QueuedTasks extends Needs {
+  readonly priority: PriorityClass;
+  readonly count: number;
+  /** When the first task of the group became ready, in ms. */
+  readonly since: number;
+  readonly isWithheld: boolean;
+  /** An earlier attempt has run. */
+  readonly isStarted: boolean;
+  /** They became ready before the given task. */
+  readonly isEarlier: boolean;
+}
+
+export interface QueueAround {
+  /** Includes the given task, which is not earlier than itself. */
+  readonly queued: readonly QueuedTasks[];
+  /** Some ready tasks were not counted. */
+  readonly isLowerBound: boolean;
+  /** `release`: the one that dispatch has chosen for the task. */
+  readonly own: Pick<QueuedTasks, 'release' | 'isStarted' | 'isWithheld'>;
+}
+
 /** For each partition. */
 export const MAX_GROUPS = 5000;
 
@@ -54,17 +76,13 @@ export function joinGroups(parts: Iterable<StoredGroup>): BacklogGroup[] {
       startedAt: Math.max(known.startedAt, part.startedAt),
     });
   }
-  return [...joined.keys()].sort().map((name) => {
-    const [route, priority, kind] = name.split(' ') as [string, string, WaitKind];
-    return {
-      ...joined.get(name)!,
-      ...readRoute(route),
-      isDrawn: chosenRelease(route) !== undefined,
-      route,
-      priority: Number(priority) as PriorityClass,
-      kind,
-    };
-  });
+  return [...joined.keys()].sort().map((name) => ({ ...joined.get(name)!, ...readGroup(name) }));
+}
+
+export function readGroup(name: string): Omit<BacklogGroup, keyof StoredGroup> {
+  const [route, priority, kind] = name.split(' ') as [string, string, WaitKind];
+  const isDrawn = chosenRelease(route) !== undefined;
+  return { ...readRoute(route), isDrawn, route, priority: Number(priority) as PriorityClass, kind };
 }
 
 /** Whether its tasks have the state `ready` or `dispatched`. */

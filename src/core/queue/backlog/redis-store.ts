@@ -4,17 +4,20 @@ import { loadRange } from '../../../base/name-range.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { loadReader, loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { releaseOfBreaker } from '../breakers/rules.js';
+import { chosenRelease } from '../routes/names.js';
 import { subjectsOf } from '../tasks/redis/arguments.js';
 import type { TaskConnection } from '../tasks/redis/connection.js';
 import { cappedAnswer } from '../tasks/redis/replies.js';
 import { type Cap, subjectOf } from './caps.js';
-import { type Backlog, joinGroups, MAX_GROUPS, tasksIn } from './groups.js';
+import { type Backlog, joinGroups, MAX_GROUPS, type QueuedTasks, readGroup, tasksIn } from './groups.js';
 import type { BacklogStore } from './store.js';
 import { redisWaitlists } from './waitlist/redis-store.js';
 
 const FOLDER = 'core/queue/backlog';
 const scripts = {
   read: loadReader(FOLDER, 'read'),
+  queued: loadReader(FOLDER, 'queued'),
   repair: loadScript(FOLDER, 'repair'),
   fullCap: loadReader(FOLDER, 'full-cap'),
 };
@@ -24,6 +27,19 @@ const MAX_SAMPLED = 2000;
 const BATCH = 250;
 
 type Row = [name: string, count: number, since: number, first: string, startedAt: number];
+
+type QueuedRow = [name: string, since: number, ...counts: [number, number, number, number]];
+
+function queuedIn([name, since, fresh, freshEarlier, started, startedEarlier]: QueuedRow): QueuedTasks[] {
+  const group = readGroup(name);
+  const alike = { ...group, since, isWithheld: group.kind === 'withheld' };
+  return [
+    { ...alike, isStarted: false, isEarlier: true, count: freshEarlier },
+    { ...alike, isStarted: false, isEarlier: false, count: fresh - freshEarlier },
+    { ...alike, isStarted: true, isEarlier: true, count: startedEarlier },
+    { ...alike, isStarted: true, isEarlier: false, count: started - startedEarlier },
+  ].filter(({ count }) => count > 0);
+}
 
 export function redisBacklog(connection: TaskConnection): BacklogStore {
   const { redis, keys, execute } = connection;
@@ -66,6 +82,14 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
     waitingIn: (group, limit) =>
       withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),
     caps,
+
+    async queueAround(id, readyAt) {
+      const reply = await execute(scripts.queued, [MAX_GROUPS, id, readyAt]);
+      const [isLowerBound, isStarted, list, gate, rows] = reply as [number, number, string, string, QueuedRow[]];
+      const release = chosenRelease(list) ?? releaseOfBreaker(gate);
+      const own = { release, isStarted: isStarted === 1, isWithheld: gate !== '' };
+      return { queued: rows.flatMap(queuedIn), isLowerBound: isLowerBound === 1, own };
+    },
 
     async capStates(which = {}) {
       let backlog: Promise<Backlog> | undefined;

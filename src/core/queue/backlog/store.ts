@@ -2,12 +2,14 @@
 
 import type { NameRange } from '../../../base/name-range.js';
 import type { Cap, Capped, CapState, CapSubject } from './caps.js';
-import type { Backlog } from './groups.js';
+import type { Backlog, QueueAround } from './groups.js';
 import type { WaitlistStore } from './waitlist/store.js';
 
 export interface BacklogStore extends WaitlistStore {
   /** Its cost depends on the number of groups, and not on that of tasks. */
   backlog(): Promise<Backlog>;
+  /** Counts the ready tasks by group, for the position of one that became ready at `readyAt`. */
+  queueAround(id: string, readyAt: number): Promise<QueueAround>;
   /** The ids of the first tasks of a group. */
   waitingIn(group: string, limit: number): Promise<readonly string[]>;
   /** Checks every entry, ready task and timer in small batches, if the index is out of date or `isForced`. */

@@ -877,6 +877,15 @@ export interface WaitingForApproval {
   readonly questions?: Readonly<Record<string, string>>;
 }
 
+export interface QueuedTask {
+  readonly id: string;
+  readonly capability: string;
+  readonly priority: PriorityClass;
+  /** The broker has confirmed its message. */
+  readonly dispatched: boolean;
+  readonly readyAt: number;
+}
+
 export interface TaskFilter {
   /** The tasks in one of these states. */
   readonly states?: readonly string[];

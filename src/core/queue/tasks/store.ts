@@ -9,7 +9,6 @@ import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';
 import type { ReplyStore } from './replies/store.js';
-import type { QueuedTask } from './rules/ahead.js';
 import type { PickCounts } from './rules/pick-lists.js';
 import type {
   ApprovalAnswer,
@@ -47,6 +46,7 @@ import type {
   PickRequest,
   PickScope,
   PriorityAnswer,
+  QueuedTask,
   ReadyTask,
   Redrive,
   RedriveAnswer,

@@ -263,7 +263,7 @@ export class RedisTrees {
       writing(this.#layouts.tree, root, tree),
       expiring.map((key) => ['PEXPIRE', key(root), String(BUDGET_IDLE_MS)]),
       tree.cancelled === undefined ? [] : [['ZADD', keys.sweeps, String(checkAt), root]],
-      ...withTenantIndexes(runs, tasks).map((run) => [
+      ...withAllIndexes(runs, tasks).map((run) => [
         ...writing(this.#layouts.run, run.id, { ...run, fields: run.fields && asStored(RUN, run.fields) }),
         ...[keys.runs, ...this.#indexesOf(run)].map((index) => ['ZADD', index, run.at, run.id]),
         ...(run.indexes === '' ? [] : [['HSET', keys.indexed, run.id, run.indexes]]),
@@ -296,12 +296,13 @@ export class RedisTrees {
   }
 }
 
-/** A tree that an earlier version archived does not name the indexes of its tenants. */
-function withTenantIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): RunLine[] {
-  const tenants = new Map(tasks.map(({ id, fields }) => [id, fields.tenant]));
+/** A tree that an earlier version archived does not name the indexes of its tenants and deaths. */
+function withAllIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): RunLine[] {
+  const stored = new Map(tasks.map(({ id, fields }) => [id, fields]));
   return runs.map((run) => {
     const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
-    const names = ids.flatMap((id) => tenants.get(id) ?? []).map(tenantIndex);
+    const names = ids.flatMap((id) => stored.get(id)?.tenant ?? []).map(tenantIndex);
+    if (ids.some((id) => stored.get(id)?.state === 'dead')) names.push('label:#dead');
     const missing = [...new Set(names)].filter((name) => !run.indexes.includes(name));
     return { ...run, indexes: [run.indexes, ...missing].join(' ') };
   });

@@ -266,6 +266,14 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
         isOutdated: all.some(({ isOutdated }) => isOutdated),
       };
     },
+    async queueAround(id, readyAt) {
+      const all = await router.all((store) => store.queueAround(id, readyAt));
+      return {
+        queued: all.flatMap(({ queued }) => queued),
+        isLowerBound: all.some(({ isLowerBound }) => isLowerBound),
+        own: all[stores.indexOf(router.of(id))]!.own,
+      };
+    },
     waitingIn: async (...args) => (await router.all((store) => store.waitingIn(...args))).flat(),
     caps: (only) => router.first.caps(only),
     fullCap: (tasks) => router.of(tasks[0]!.id).fullCap(tasks),

@@ -1,23 +1,31 @@
-// Reads what rules/position.ts needs for a queued task. Everything comes from the records of other tasks when someone
-// asks, so tasks keep no statistics for it.
+// Reads what rules/position.ts needs for a queued task: the counts of the backlog index, and a sample of durations.
 
 import { toClass } from '../../../base/priority.js';
+import type { QueuedTasks } from '../../../core/queue/backlog/groups.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
 import type { Ranked } from '../../../core/queue/releases/rules.js';
 import { fittingAgents, requirementsOf } from '../../../core/queue/routes/fitting.js';
+import { readTags } from '../../../core/queue/routes/names.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
-import { countAhead, type QueuedTask } from '../../../core/queue/tasks/rules/ahead.js';
 import type { AttemptStore, TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import type { TaskCursor } from '../../../core/queue/tasks/store-types.js';
 import type { CoreReader } from '../../../core/stores.js';
 import type { QueuePosition } from '../tasks/contract.js';
-import { canRun, expectedWaitMs, MIN_SAMPLES, type Pool, tasksAhead, totalOf } from './rules/position.js';
+import {
+  canRun,
+  countAhead,
+  expectedWaitMs,
+  MIN_SAMPLES,
+  type Pool,
+  type Queued,
+  type QueuedTask,
+  tasksAhead,
+  totalOf,
+} from './rules/position.js';
 import type { WhySnapshot } from './rules/snapshot.js';
 
 type Tasks = AttemptStore & TaskListing & TaskLookup;
 
-/** How many ready tasks to read. Beyond this, a position is a lower bound. */
-const MAX_READY = 20_000;
 /** The limits of the samples from which a wait is estimated. */
 const MAX_AGENTS = 32;
 const MAX_RUNNING = 64;
@@ -35,26 +43,41 @@ interface Surroundings {
 
 /** The ready tasks, and one among them. */
 interface Place {
-  readonly found: readonly QueuedTask[];
+  readonly found: readonly Queued[];
   readonly own: QueuedTask;
+  readonly isLowerBound: boolean;
 }
 
 export async function readQueue({ tasks }: CoreReader, task: Task): Promise<Place> {
-  const found = await tasks.readyTasks(MAX_READY);
-  return { found, own: found.find(({ id }) => id === task.id) ?? queuedOf(task) };
+  const { queued, own, isLowerBound } = await tasks.queueAround(
+    task.id,
+    Date.parse(task.ready_at ?? task.submitted_at),
+  );
+  const { capability, requires, pinnedTo = own.release } = requirementsOf(task);
+  const priority = toClass(task.priority);
+  return {
+    found: queued.map(withRequirements),
+    own: { ...own, capability, requires, pinnedTo, priority, assignedTo: task.assigned_to },
+    isLowerBound,
+  };
 }
+
+const withRequirements = ({ tags, release, agent, ...tasks }: QueuedTasks): Queued => ({
+  ...tasks,
+  requires: tags === undefined ? undefined : readTags(tags),
+  pinnedTo: release,
+  assignedTo: agent,
+});
 
 export async function positionOf(
   { tasks }: CoreReader,
-  { found, own }: Place,
+  { found, own, isLowerBound }: Place,
   { agents: all, releases, paused, hasOpenBreaker, nowMs }: Surroundings,
 ): Promise<Pick<WhySnapshot, 'ahead' | 'queue'>> {
   const { agents, competes } = rivalsOf(own, all, releases);
   const ready = found.filter(
     (other) => (other.capability === own.capability || !paused.has(other.capability)) && competes(other),
   );
-  // The classes are read in order, so those up to the task's own are complete if a later one was reached.
-  const isLowerBound = found.length >= MAX_READY && found.at(-1)!.priority <= own.priority;
   const accepting = agents.filter((agent) => agent.status !== 'offline' && !agent.draining && !agent.stalled_since);
   const able = accepting.filter((agent) => canRun(agent, own) && !agent.open_breakers?.includes(own.capability));
   const ahead = tasksAhead(ready, own, accepting);
@@ -62,13 +85,13 @@ export async function positionOf(
   /** A string gives the reason for which the wait is unknown. */
   const estimate = async (): Promise<number | string> => {
     if (able.length === 0 || paused.has(own.capability) || hasOpenBreaker) return 'no agent can start it now';
-    if (isLowerBound) return `more than ${MAX_READY.toLocaleString('en-US')} tasks are queued`;
+    if (isLowerBound) return 'some queued tasks were not counted';
     const pool = await poolOf(tasks, able, own, nowMs);
     const names = [...new Set([...ahead.keys(), ...pool.sample.flatMap((running) => running?.capability ?? [])])];
     if (names.length > MAX_CAPABILITIES) return 'too many capabilities share its agents';
     const meanMs = new Map<string, number>();
     for (const name of names) {
-      const queuedSince = Math.min(...ready.flatMap((one) => (one.capability === name ? one.readyAt : [])));
+      const queuedSince = Math.min(...ready.flatMap((one) => (one.capability === name ? one.since : [])));
       // The oldest queued task may be stuck. The running ones show how far the agents have come.
       const running = pool.running.flatMap((one) => (one.capability === name ? Date.parse(one.submitted_at) : []));
       const until = Math.min(nowMs, Math.max(queuedSince, ...running));
@@ -84,8 +107,7 @@ export async function positionOf(
     position_is_lower_bound: isLowerBound,
     ...(typeof wait === 'number' ? { expected_wait_ms: wait } : { expected_wait_ms: null, unknown_because: wait }),
   };
-  const listed = ready.includes(own) ? ready : [...ready, own];
-  return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue };
+  return { ahead: { byClass: countAhead(ready, own), atLeast: isLowerBound }, queue };
 }
 
 /** Leaves out the agents that do not fit the task, and the tasks that only other agents fit. */
@@ -93,29 +115,10 @@ function rivalsOf(own: QueuedTask, all: readonly AgentRecord[], releases: readon
   const hasNeeds = (task: QueuedTask): boolean =>
     (task.requires ?? task.pinnedTo) !== undefined || (releases.length > 0 && task.assignedTo === undefined);
   const agents = hasNeeds(own) ? fittingAgents(own, all, releases) : all;
-  const byNeeds = new Map<string, boolean>();
-  const competes = (other: QueuedTask): boolean => {
-    if (other === own || !hasNeeds(other)) return true;
-    const needs = JSON.stringify([other.capability, other.requires, other.pinnedTo]);
-    if (!byNeeds.has(needs))
-      byNeeds.set(
-        needs,
-        fittingAgents(other, all, releases).some((agent) => agents.includes(agent)),
-      );
-    return byNeeds.get(needs)!;
-  };
+  const competes = (other: QueuedTask): boolean =>
+    !hasNeeds(other) || fittingAgents(other, all, releases).some((agent) => agents.includes(agent));
   return { agents, competes };
 }
-
-const queuedOf = (task: Task): QueuedTask => ({
-  id: task.id,
-  ...requirementsOf(task),
-  priority: toClass(task.priority),
-  dispatched: task.status === 'dispatched',
-  readyAt: Date.parse(task.ready_at ?? task.submitted_at),
-  isStarted: task.attempt > 0 || undefined,
-  assignedTo: task.assigned_to,
-});
 
 async function poolOf(
   tasks: Tasks,

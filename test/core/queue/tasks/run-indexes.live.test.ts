@@ -8,7 +8,7 @@ import { joinTaskStores } from '../../../../src/modules/storage/partitions/tasks
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
-import { aContext, aTask, RETENTION } from '../../../support/task-stage.js';
+import { aContext, aRunOf, aTask, RETENTION } from '../../../support/task-stage.js';
 import { listed, playTrees } from './store-trees.suite.js';
 
 const labels = { team: 'x' };
@@ -78,4 +78,30 @@ it.each(['tree', 'label', 'indexed'] as const)('audits and repairs the loss of t
   expect(found).toMatchObject(BOTH.map((subject) => ({ rule: 'listing', subject })));
   for (const { repair } of found) expect((await store.repair(repair as { id: string })).done).toEqual(['indexes']);
   expect([await findings(), await lists()]).toEqual([[], [BOTH, BOTH]]);
+});
+
+describe('dead tasks', () => {
+  const firstDead = async () => (await live.store.page({ states: ['dead'], limit: 10 })).tasks.map(({ id }) => id);
+
+  beforeEach(async () => {
+    await live.store.completeIndexes(signal);
+    const tasks = aRunOf('r', ['a', 'b after a']);
+    await live.store.submitRun({ run: 'r', tasks, labels: {}, digest: '', append: false }, aContext());
+    await live.store.cancel('r.a', { state: 'dead', reason: 'deadline_exceeded' });
+    live.clock.advance(1);
+  });
+
+  it('lists them on the first page, behind more tasks than a page scans', async () => {
+    const tasks = Array.from({ length: 31_000 }, (_, n) => aTask(`new.t${n}`));
+    await live.store.submitRun({ run: 'new', tasks, labels: {}, digest: '', append: false }, aContext({ root: 'new' }));
+    expect(await firstDead()).toEqual(['r.a', 'r.b']);
+  });
+
+  it('lists those of an earlier version, before and after a manager has indexed them', async () => {
+    const { redis, keys, store } = live;
+    await redis.del(keys.deadRuns, keys.indexed, keys.epoch);
+    expect(await firstDead()).toEqual(['r.a', 'r.b']);
+    await store.completeIndexes(signal);
+    expect(await firstDead()).toEqual(['r.a', 'r.b']);
+  });
 });

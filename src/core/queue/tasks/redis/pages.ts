@@ -17,10 +17,14 @@ export interface TaskPosition extends TaskCursor {
 
 /** The number of ids read per call. */
 const PAGE = 500;
+/** The same among tasks that are known to be in the wanted state, of which a page needs fewer. */
+const SHORT_PAGE = 100;
 const filterRuns = taskScript('filter-runs');
 
 /** Narrows the runs by index. `since` and `until` bound a run's submission time. Callers still check each task. */
-type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId' | 'tenant'>;
+type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId' | 'tenant'> & {
+  readonly hasDead?: boolean;
+};
 
 /**
  * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
@@ -83,6 +87,7 @@ export async function* taskPages(
       }
       while (found.length >= PAGE) yield found.splice(0, PAGE);
     }
+    if (among && found.length > 0) yield found.splice(0);
   }
   if (found.length > 0) yield found;
 }
@@ -116,7 +121,7 @@ async function* pagesAmong(
     .flatMap((run, i) => (scores[i] === null ? [] : { run, at: scores[i]! }))
     .filter((place) => from === undefined || !isNewer(place, from))
     .sort((a, b) => (isNewer(a, b) ? -1 : 1));
-  while (places.length > 0) yield places.splice(0, PAGE);
+  while (places.length > 0) yield places.splice(0, SHORT_PAGE);
 }
 
 /** Keeps the runs that have a task of the tenant. */
@@ -155,11 +160,13 @@ async function* treePages(
   if (own !== undefined) yield [own];
 }
 
-async function smallestIndex(redis: Redis, keys: CoreKeys, { labels, sourceId, tenant }: Bounds): Promise<string> {
+async function smallestIndex(redis: Redis, keys: CoreKeys, bounds: Bounds): Promise<string> {
+  const { labels, sourceId, tenant, hasDead } = bounds;
   const indexes = Object.entries(indexedLabels(labels, sourceId) ?? {}).flatMap(([name, value]) =>
     value === null ? [] : [keys.label(labelDigest(name, value))],
   );
   if (tenant !== undefined) indexes.push(keys.tenantRuns(tenant));
+  if (hasDead) indexes.push(keys.deadRuns);
   if (indexes.length < 2) return indexes[0] ?? keys.runs;
   const sizes = await Promise.all(indexes.map((index) => redis.zcard(index)));
   return indexes[sizes.indexOf(Math.min(...sizes))]!;

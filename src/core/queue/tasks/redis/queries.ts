@@ -7,11 +7,9 @@ import { batchedOn } from '../../../../base/redis/in-process.js';
 import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
-import { releaseOfBreaker } from '../../breakers/rules.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
-import { chosenRelease, readTags } from '../../routes/names.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
-import { RUN, TASK } from '../keys.js';
+import { EPOCH, RUN, TASK } from '../keys.js';
 import {
   hasText,
   isAlone,
@@ -27,7 +25,6 @@ import {
   toPastAttempt,
   toRun,
 } from '../records.js';
-import type { QueuedTask } from '../rules/ahead.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
@@ -41,6 +38,7 @@ import {
   PAGE_BYTES,
   type PagedTask,
   type PageFilter,
+  type QueuedTask,
   type RunCursor,
   type RunFilter,
   type RunPage,
@@ -248,7 +246,7 @@ export function taskQueries(connection: TaskConnection) {
     } else if (hasOnly(filter, 'limited')) {
       yield* limitedIds();
     } else {
-      for await (const places of taskPages(redis, keys, {})) {
+      for await (const places of taskPages(redis, keys, { hasDead: await seeksDead(filter) })) {
         yield* pages(
           await prefilter(
             places.map(({ id }) => id),
@@ -279,6 +277,12 @@ export function taskQueries(connection: TaskConnection) {
     const ids = reads && (await Promise.all(reads)).flat();
     return ids !== undefined && ids.length <= MAX_INDEXED ? new Set(ids) : undefined;
   }
+
+  /** Whether the index of runs with dead tasks is complete, and has all that match. */
+  const seeksDead = async (filter: PageFilter): Promise<boolean> =>
+    hasOnly(filter, 'dead') &&
+    !filter.forRepair &&
+    (await redis.hexists(keys.epoch, EPOCH.has_dead_index.stored)) === 1;
 
   async function* limitedIds(): AsyncGenerator<readonly string[]> {
     for (const limit of (await redis.smembers(keys.limits)).sort()) {
@@ -463,7 +467,8 @@ export function taskQueries(connection: TaskConnection) {
         const { run, since, until: latest, root, labels, sourceId } = filter;
         const tenant = await indexedTenant(redis, keys, filter.tenant);
         const among = await fewInState(filter);
-        const which = { run, since, until: latest, root, labels, sourceId, tenant, from, among };
+        const hasDead = await seeksDead(filter);
+        const which = { run, since, until: latest, root, labels, sourceId, tenant, from, among, hasDead };
         for await (const places of taskPages(redis, keys, which)) {
           const before = wanted.length;
           const placeOf = new Map(places.map((place) => [place.id, place]));
@@ -513,34 +518,14 @@ export function taskQueries(connection: TaskConnection) {
           const entries = await redis.zrange(keys.ready(priority), 0, until, 'WITHSCORES');
           const ids = entries.filter((_, i) => i % 2 === 0);
           const pipeline = redis.pipeline();
-          const fields = [
-            TASK.capability,
-            TASK.ready_at,
-            TASK.attempt,
-            TASK.assigned_to,
-            TASK.listed_in,
-            TASK.requires,
-            TASK.release,
-            TASK.withheld_by,
-          ].map(({ stored }) => stored);
-          for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
+          for (const id of ids) pipeline.hmget(keys.task(id), TASK.capability.stored, TASK.ready_at.stored);
           const records = (await replies(pipeline)) as (string | null)[][];
           ids.forEach((id, i) => {
-            const [capability, readyAt, attempt, assignedTo, listedIn, requires, pinnedTo, gate] = records[i]!;
+            const [capability, readyAt] = records[i]!;
             // The task ended and was deleted between the two reads.
             if (typeof capability !== 'string') return;
-            const release = pinnedTo ?? chosenRelease(listedIn) ?? releaseOfBreaker(gate ?? '');
-            found.push({
-              id,
-              capability,
-              priority,
-              dispatched: isConfirmed(Number(entries[2 * i + 1])),
-              readyAt: Number(readyAt),
-              ...(Number(attempt) > 0 && listedIn && { isStarted: true }),
-              ...(assignedTo && { assignedTo }),
-              ...(requires && { requires: readTags(requires) }),
-              ...(release && { pinnedTo: release }),
-            });
+            const dispatched = isConfirmed(Number(entries[2 * i + 1]));
+            found.push({ id, capability, priority, dispatched, readyAt: Number(readyAt) });
           });
         }
         return found;

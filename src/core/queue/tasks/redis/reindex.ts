@@ -31,7 +31,8 @@ export async function completeIndexes(
     await onBudgets?.([...new Set(roots)]);
     added += approvals + (await reindex(connection, unindexed));
   }
-  await markTenantsIndexed(connection);
+  const flags = [EPOCH.has_tenant_indexes.stored, '1', EPOCH.has_dead_index.stored, '1'];
+  await writeAll(redis, keys.prefix, [['HSET', keys.epoch, ...flags]]);
   let cursor = '0';
   do {
     const [next, entries] = await withStoreErrors(() => redis.hscan(keys.indexed, cursor, 'COUNT', BATCH));
@@ -40,11 +41,6 @@ export async function completeIndexes(
     if (runs.length > 0) await execute(scripts.reindex, runs);
   } while (cursor !== '0' && !signal.aborted);
   return added;
-}
-
-async function markTenantsIndexed({ redis, keys }: TaskConnection): Promise<void> {
-  const field = EPOCH.has_tenant_indexes.stored;
-  await writeAll(redis, keys.prefix, [['HSET', keys.epoch, field, '1']]);
 }
 
 /** Adds tasks to the indexes of their root, labels and tenant. Resolves to the number of tasks that were missing. */

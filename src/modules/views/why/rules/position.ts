@@ -1,7 +1,8 @@
 // Estimates how many tasks start before a queued one, by the order of turns.ts, and how long they take. It assumes that
 // the fleet stays as it is, and that no more urgent work arrives.
+import type { QueuedTasks } from '../../../../core/queue/backlog/groups.js';
 import { type AgentRecord, isProcessOf } from '../../../../core/queue/registry/contract.js';
-import { goesFirst, type QueuedTask } from '../../../../core/queue/tasks/rules/ahead.js';
+import type { Requirements } from '../../../../core/queue/routes/fitting.js';
 import { DEFAULT_WEIGHTS, P0_RUN } from '../../../../core/queue/tasks/rules/class-order.js';
 import { STARTED_RUN } from '../../../../core/queue/tasks/rules/turns.js';
 
@@ -11,6 +12,28 @@ export const MIN_SAMPLES = 3;
 const STALLED_FACTOR = 4;
 /** Less than this may pass between the end of a handler and the next start. */
 const MIN_STALLED_MS = 5000;
+
+export interface QueuedTask extends Requirements, Pick<QueuedTasks, 'priority' | 'isStarted' | 'isWithheld'> {
+  readonly assignedTo?: string | undefined;
+}
+export type Queued = QueuedTask & Pick<QueuedTasks, 'count' | 'since' | 'isEarlier'>;
+
+/** Within one class. */
+function goesFirst(other: Queued, own: QueuedTask): boolean {
+  if (other.isStarted !== own.isStarted) return other.isStarted;
+  return other.isWithheld === own.isWithheld ? other.isEarlier : own.isWithheld;
+}
+
+/** By class: the tasks of the same capability that go before `own`. */
+export function countAhead(ready: readonly Queued[], own: QueuedTask): [number, number, number, number] {
+  const byClass: [number, number, number, number] = [0, 0, 0, 0];
+  for (const other of ready) {
+    if (other.capability !== own.capability || other.priority > own.priority) continue;
+    if ((other.assignedTo ?? own.assignedTo) !== (own.assignedTo ?? other.assignedTo)) continue;
+    if (other.priority < own.priority || goesFirst(other, own)) byClass[other.priority] += other.count;
+  }
+  return byClass;
+}
 
 /** By capability. Fractions stand for tasks that other agents may take instead. */
 export type TasksAhead = ReadonlyMap<string, number>;
@@ -25,17 +48,16 @@ const capacityOf = (agents: readonly AgentRecord[]): number => agents.reduce((su
 const queueOf = ({ capability, assignedTo }: QueuedTask): string => (assignedTo ? `@${assignedTo}` : capability);
 
 /** The tasks that start before `own` on the agents that can run it. `agents`: all that accept tasks. */
-export function tasksAhead(ready: readonly QueuedTask[], own: QueuedTask, agents: readonly AgentRecord[]): TasksAhead {
-  const shareOf = sharesOf(own, agents);
-  const index = ready.findIndex(({ id }) => id === own.id);
+export function tasksAhead(ready: readonly Queued[], own: QueuedTask, agents: readonly AgentRecord[]): TasksAhead {
   // Each group is served in turn with the tasks in `first`.
   const groups = new Map<string, Map<string, number>>();
-  ready.forEach((other, i) => {
-    const group = i === index ? undefined : groupOf(other, own, index < 0 || i < index);
-    if (group === undefined || shareOf(other) === 0) return;
+  for (const other of ready) {
+    const group = groupOf(other, own);
+    const count = other.count * shareOf(other, own, agents);
+    if (group === undefined || count === 0) continue;
     const counts = groups.get(group) ?? new Map<string, number>();
-    groups.set(group, counts.set(other.capability, (counts.get(other.capability) ?? 0) + shareOf(other)));
-  });
+    groups.set(group, counts.set(other.capability, (counts.get(other.capability) ?? 0) + count));
+  }
   const ahead = new Map<string, number>();
   const add = (group: string, max: number): void => {
     const counts = groups.get(group) ?? new Map<string, number>();
@@ -53,26 +75,18 @@ export function tasksAhead(ready: readonly QueuedTask[], own: QueuedTask, agents
 }
 
 /** Less urgent tasks get too few turns to count. */
-function groupOf(other: QueuedTask, own: QueuedTask, isListedBefore: boolean): string | undefined {
+function groupOf(other: Queued, own: QueuedTask): string | undefined {
   if (other.priority !== own.priority) return other.priority < own.priority ? 'urgent' : undefined;
   if (other.isStarted !== own.isStarted) return other.isStarted ? 'started' : 'new';
   if (!own.isStarted && queueOf(other) !== queueOf(own)) return `queue ${queueOf(other)}`;
-  return goesFirst(other, own, isListedBefore) ? 'first' : undefined;
+  return goesFirst(other, own) ? 'first' : undefined;
 }
 
 /** For another task: the probability that an agent takes it which could run `own` instead. */
-function sharesOf(own: QueuedTask, agents: readonly AgentRecord[]): (other: QueuedTask) => number {
-  const shares = new Map<string, number>();
-  return (other) => {
-    const route = `${other.capability} ${other.assignedTo}`;
-    if (!shares.has(route)) {
-      const takers = agents.filter((agent) => canRun(agent, other));
-      const isSameRoute = other.capability === own.capability && other.assignedTo === own.assignedTo;
-      const share = capacityOf(takers.filter((agent) => canRun(agent, own))) / capacityOf(takers);
-      shares.set(route, isSameRoute ? 1 : share || 0);
-    }
-    return shares.get(route)!;
-  };
+function shareOf(other: QueuedTask, own: QueuedTask, agents: readonly AgentRecord[]): number {
+  if (other.capability === own.capability && other.assignedTo === own.assignedTo) return 1;
+  const takers = agents.filter((agent) => canRun(agent, other));
+  return capacityOf(takers.filter((agent) => canRun(agent, own))) / capacityOf(takers) || 0;
 }
 
 /** The agents that can run a task, as they are now. */

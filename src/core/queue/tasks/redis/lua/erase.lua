@@ -54,7 +54,9 @@ local KEPT = {
 local function unindex(id, task)
   local run, kept = task.in_run and split(id) or id, {}
   for name in string.gmatch(redis.call('HGET', KEY.indexed, run) or '', '%S+') do
-    if name == 'label:#tenant:{' .. (task.tenant or '') .. '}' or not task.in_run and string.find(name, '^label:') then
+    if
+      name == 'label:#tenant:{' .. (task.tenant or '') .. '}' or not task.in_run and string.find(name, '^label:[^#]')
+    then
       redis.call('ZREM', PREFIX .. ':' .. name, run)
     else
       kept[#kept + 1] = name

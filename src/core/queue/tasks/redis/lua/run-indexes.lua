@@ -1,4 +1,4 @@
--- Maintains the indexes of runs by root, label and tenant. A standalone task counts as a run of its own.
+-- Maintains the indexes of runs by root, label, tenant and death. A standalone task counts as a run of its own.
 
 -- @include common
 
@@ -15,6 +15,13 @@ local function index_run(run, at, names, is_new)
   end
   if is_changed and not is_new then redis.call('HSET', KEY.indexed, run, all) end
   return is_changed
+end
+
+-- `task` has the field in_run. A task that died with a dependency is in the run of that dependency.
+local function index_death(id, task)
+  local run = task.in_run and split(id) or id
+  local at = redis.call('ZSCORE', KEY.runs, run)
+  if at then index_run(run, at, 'label:#dead') end
 end
 
 local has_indexes
