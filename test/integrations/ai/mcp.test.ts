@@ -92,7 +92,7 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
     readonly beforeModel?: (results: number, context: Context) => unknown;
     readonly system?: string;
   }
-  /** The model calls these tools, one in each round. */
+  /** The model calls these tools, one in each round. Only `refund` needs an approval. */
   const loop =
     (names: readonly string[], { beforeModel, system = 'Help.', ...options }: Loop = {}) =>
     async (context: Context) => {
@@ -103,9 +103,10 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
         const name = names[results.length];
         return name === undefined ? 'Done.' : [[name, { usd: 25 }]];
       });
+      const allow = names.filter((name) => name !== 'refund');
       // The installed `ai` and `@ai-sdk/mcp` have separate copies of the SDK's types.
-      const listed = (await ai.mcpTools('shop', connectToShop, options)) as unknown as ToolSet;
-      const tools = ai.tools(listed, { approve: ['refund'] });
+      const listed = (await ai.mcpTools('shop', connectToShop, { allow, ...options })) as unknown as ToolSet;
+      const tools = ai.tools(listed);
       return (await generateText({ model: ai.model(model), tools, system, prompt: 'Go', stopWhen: stepCountIs(9) }))
         .text;
     };
