@@ -86,7 +86,7 @@ class Ingest implements Service {
 
   /** Returns undefined for a message that is left to the agent that takes it. */
   #read(message: IncomingMessage): TaskToClaim | undefined {
-    // Earlier versions do not mark their own messages for the broker.
+    // Versions before 0.2 do not mark their own messages for the broker.
     if (message.appId === 'muster') return undefined;
     try {
       const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });

@@ -30,7 +30,7 @@ const POLL_MS = 200;
 export interface Recalled extends Earlier {
   readonly messages: ChatMessage[];
   readonly isTruncated: boolean;
-  /** Absent in the histories of earlier releases. */
+  /** Absent in the histories of versions before 0.3. */
   readonly modelOutputs?: readonly ModelOutput[];
 }
 

@@ -126,7 +126,7 @@ class Work {
     const { learnFrom: capabilities, learnFromComments: comments } = this.#options;
     const options = { capabilities, comments, limit: MAX_OUTCOMES };
     const lessons = await lessonsOf(this.#context, options, async (outcomes) =>
-      // The history of an earlier version has no `places`, and its prompt must stay as it was.
+      // The history of version 0.1 has no `places`, and its prompt must stay as it was.
       places === undefined
         ? outcomes
         : this.#flow.step('select the outcomes', () => outcomesAt(places, outcomes, this.#context)),

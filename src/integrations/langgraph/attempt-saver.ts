@@ -65,7 +65,7 @@ export class AttemptSaver extends MusterSaver {
   readonly failed = new Set<string>();
   /** Those of the current invocation. */
   limits: StepLimits | undefined;
-  /** False in a step that an earlier release has begun: its effects may have the provider's ids in their keys. */
+  /** False in a step that a version before 0.4 has begun: its effects may have the provider's ids in their keys. */
   separatesCallIds = true;
   #root: RunnableConfig | undefined;
   #openCalls = 0;

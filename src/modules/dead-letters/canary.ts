@@ -85,7 +85,7 @@ function failureText(letter: DeadLetter, outcome: TaskOutcome): string {
     return `${id} started '${outcome.id}', which ${status === 'dead' ? 'failed' : 'was cancelled'}${error ? `: ${error.message}` : ''}`;
   if (status === 'cancelled') return `${id} was cancelled`;
   if (error === undefined) return `${id} failed again`;
-  // The stored fingerprint may be that of an earlier version.
+  // The stored fingerprint may be that of a version before 0.7.
   const isSame =
     fingerprintOf(reason ?? 'unknown', truncateError(error)) === fingerprintOf(letter.reason, letter.error);
   return `${id} failed again with ${isSame ? 'the same' : 'a different'} error: ${error.message}`;

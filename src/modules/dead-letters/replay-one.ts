@@ -402,7 +402,7 @@ async function redeliver(
   inHeaders: string | undefined,
   to: Destination,
 ): Promise<ReplayResult> {
-  // The index of an earlier version lacks the name.
+  // The index of a version before 0.4 lacks the name.
   const name = letter.subscription ?? inHeaders;
   if (name === undefined) throw Malformed('The dead letter', 'it names no subscription');
   if ((to.capability ?? to.agent) !== undefined)

@@ -27,7 +27,7 @@ export async function standingsOf(
 ): Promise<Standing[]> {
   const judge = async ({ task, root, position }: Positioned): Promise<Standing> => {
     if (task === undefined) return {};
-    // Earlier releases index no position.
+    // Versions before 0.3 index no position.
     const isUnplaced = position === undefined && root !== undefined;
     return findStanding(ancestry, task, isUnplaced ? positionIn(task, await stores.tasks.body(task)) : position);
   };

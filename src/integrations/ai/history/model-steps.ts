@@ -43,7 +43,7 @@ export function readableName(name: string, label?: string): string {
   return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
 }
 
-/** The labels of a history's conversations. Python and earlier releases have the key only in the first result. */
+/** The labels of a history's conversations. Python and versions before 0.6 have the key only in the first result. */
 export class Labels {
   readonly #byConversation = new Map<string, string>();
 

@@ -11,7 +11,7 @@ local max_threads, dry_run, reviewed = ARGV[5], ARGV[6], { unpack(ARGV, 7) }
 local function apply_policy(name)
   local due_at = redis.call('ZSCORE', KEY.graphs, name)
   if not due_at then return end
-  -- Earlier versions did not record their period.
+  -- Versions before 0.2 did not record their period.
   local written_at = math.min(now, due_at - (redis.call('HGET', KEY.graph(name), '#kept') or retention_ms))
   if written_at + retention_ms > now then
     keep(name, retention_ms, written_at)

@@ -154,7 +154,7 @@ export class Handler implements A2ARequestHandler {
       return await submit({ [CONTEXT_LABEL]: guest.scoped(context), [CALLER_CONTEXT_LABEL]: context });
     } catch (error) {
       if (!(error instanceof MusterError && error.code === 'IDEMPOTENCY_CONFLICT')) throw error;
-      // The task exists. The message may repeat one that an earlier version stored with its unscoped context.
+      // The task exists. The message may repeat one that an early build of 0.1 stored with its unscoped context.
       return submit({ [CONTEXT_LABEL]: context });
     }
   }

@@ -33,7 +33,7 @@ export interface ListDeps {
 
 /** `contextId`: '' for all contexts. */
 async function newestTasks({ instance, guest, capability }: ListDeps, contextId: string): Promise<Task[]> {
-  // Tasks of earlier versions have the context unscoped.
+  // Tasks of early builds of 0.1 have the context unscoped.
   const filters = contextId === '' ? [{}] : [guest.scoped(contextId), contextId].map((id) => ({ [CONTEXT_LABEL]: id }));
   const found: Task[] = [];
   for (const filter of filters) {

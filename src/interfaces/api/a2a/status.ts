@@ -16,7 +16,7 @@ export const MESSAGE_LABEL = 'a2a.message';
 export const CONTEXT_LABEL = 'a2a.context';
 export const CALLER_CONTEXT_LABEL = 'a2a.caller-context';
 
-/** The caller's id of the context. Tasks of earlier versions have it in CONTEXT_LABEL. */
+/** The caller's id of the context. Tasks of early builds of 0.1 have it in CONTEXT_LABEL. */
 export const contextOf = ({ id, labels }: Task): string =>
   labels?.[CALLER_CONTEXT_LABEL] ?? labels?.[CONTEXT_LABEL] ?? id;
 

@@ -116,7 +116,7 @@ function nearestField(template: string, scope: Scope): string {
 }
 
 export function nameOf(template: string, field: string, scope: Scope): string {
-  // An earlier version stored any text as the name of a lock.
+  // Version 0.1 stored any text as the name of a lock.
   if (![...expressionsIn(template)].every((text) => isReadable(parseExpression(text)))) return template;
   const empty = emptyIn(template, scope);
   if (empty !== undefined)

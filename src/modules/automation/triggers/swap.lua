@@ -12,7 +12,7 @@ else
   redis.call('HSET', triggers, name, to)
 end
 if to == '' then redis.call('SET', KEY.triggerReceipt(name, removal), '', 'PX', lifetime) end
--- Also when the name is used again, since earlier versions remove a trigger without its activity.
+-- Also when the name is used again, since early builds of 0.1 remove a trigger without its activity.
 if to == '' or from == '' then
   redis.call('DEL', KEY.triggerLog(name, 'deliveries'), KEY.triggerLog(name, 'refusals'))
   redis.call('HDEL', KEY.triggerActivity, name .. ' fired', name .. ' last')

@@ -107,7 +107,7 @@ function checked(name: string, options: SyncOptions): Required<SyncOptions> {
 }
 
 /**
- * Earlier versions stored a sync point as a vote. Arrives at such a vote if it is still open, or if the calling task
+ * Early builds of 0.1 stored a sync point as a vote. Arrives at such a vote if it is still open, or if the calling task
  * may have passed it in an earlier attempt. false: there is no such vote.
  */
 async function arriveAtVote(instance: SyncHost, { identity, task }: Participant, id: string): Promise<boolean> {

@@ -1,4 +1,4 @@
-// Records the tenants of dead letters that an earlier version indexed without them.
+// Records the tenants of dead letters that version 0.1 indexed without them.
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { tenantIn } from '../../../core/queue/dead-letters/letter.js';
 import { type LetterDeps, readBodies } from '../find.js';

@@ -1,4 +1,4 @@
-// Redis keys of the archive. They are named like `once`, because Redis users that an earlier version created may use
+// Redis keys of the archive. They are named like `once`, because Redis users that version 0.1 created may use
 // only the key families of that version.
 import { key } from '../../../base/redis/keys.js';
 

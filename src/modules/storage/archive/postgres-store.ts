@@ -197,7 +197,7 @@ export class ArchiveTables {
     });
   }
 
-  /** Adds the terms of tenants to some trees that an earlier version stored. Resolves to whether there were any. */
+  /** Adds the terms of tenants to some trees that version 0.1 stored. Resolves to whether there were any. */
   async addTenantTerms(rowsOf: (record: Packed) => Promise<readonly RunRow[]>): Promise<boolean> {
     const [schema, part] = [this.#schema, this.#part];
     const due = await this.#tables.query<{ root: string }>(

@@ -33,7 +33,7 @@ export interface Archive {
   catchUp(root: string): Promise<void>;
   /** The capabilities of the dead tasks that keep a tree, and whose dead letters are not in the index. */
   unindexedCapabilities(): Promise<ReadonlySet<string>>;
-  /** Updates the terms of some trees that an earlier version archived. Resolves to whether more may remain. */
+  /** Updates the terms of some trees that version 0.1 archived. Resolves to whether more may remain. */
   completeTerms(): Promise<boolean>;
   /** Archives some of the trees that ended at least `afterMs` ago. `keepsAnswers`: see RetentionPolicy. */
   moveDue(afterMs: number, keepsAnswers?: boolean): Promise<Archiving>;

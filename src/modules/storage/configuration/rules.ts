@@ -7,7 +7,7 @@ export interface WorkingItem {
   readonly value: string | undefined;
   readonly digest: string;
   readonly base: { readonly revision: number; readonly digest: string } | undefined;
-  /** When a change was made that PostgreSQL lacks, in µs. Earlier versions and managers' bookkeeping do not set it. */
+  /** When a change was made that PostgreSQL lacks, in µs. Version 0.1 and managers' bookkeeping do not set it. */
   readonly changedAt: number | undefined;
 }
 

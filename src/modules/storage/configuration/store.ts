@@ -23,7 +23,7 @@ export interface ConfigurationStore {
   /** Restores what Redis has lost. Cheap if that is nothing. */
   restore(kinds?: readonly Kind[]): Promise<void>;
   /**
-   * Also saves what was changed in Redis alone: by an earlier version, or during an outage. Reads everything, and
+   * Also saves what was changed in Redis alone: by version 0.1, or during an outage. Reads everything, and
    * resolves to the number of items.
    */
   adopt(): Promise<number>;

@@ -45,7 +45,7 @@ export function currentRecords(
 }
 
 export function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapability | undefined {
-  // Earlier versions stored unknown fields unchecked.
+  // Early builds of 0.1 stored unknown fields unchecked.
   const { data } = exposure.safeParse(record.expose ?? []);
   const { protocols, budget, reveal } =
     data !== undefined && 'protocols' in data ? data : { protocols: data, budget: undefined, reveal: undefined };

@@ -129,7 +129,7 @@ for i = 4, #ARGV, 6 do
     exists(KEY.after(id)),
     exists(KEY.open(id)),
     is_forgotten and 1 or 0,
-    -- A manager indexes the tasks of earlier versions, which have neither field.
+    -- A manager indexes the tasks of early builds of 0.1, which have neither field.
     (task.parent or task.labels) and is_unindexed(id, task) and 1 or 0,
     is_miscounted(id) and 1 or 0,
   }

@@ -162,7 +162,7 @@ function untagged(waits: Waits, online: readonly AgentRecord[], work: Work): Nee
   };
 }
 
-/** Agents of earlier versions do not record their starts, but they do record completions. */
+/** Agents of versions before 0.5 do not record their starts, but they do record completions. */
 function isIdleFor(ms: number, { idleMs, capability, cause }: Wait, { backlog, successes, nowMs }: Work): boolean {
   const completedAt = (backlog.isApproximate && Date.parse(successes.get(capability) ?? '')) || 0;
   return !isGated(cause) && Math.min(idleMs, nowMs - completedAt) >= ms;

@@ -92,7 +92,7 @@ class GraphRun:
         self.halt = Halt(context._steps, self.runs, saver)
         self.called_hooks: set[str] = set()
         self.separates_call_ids = False
-        """Not in a step that an earlier release has begun: its effects may have the provider's ids in their keys."""
+        """Not in a step that a version before 0.4 has begun: its effects may have the provider's ids in their keys."""
 
     def require_hooks(self) -> None:
         """Another version of LangGraph may keep a method, but no longer call it."""

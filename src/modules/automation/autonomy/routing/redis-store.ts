@@ -13,7 +13,7 @@ import type { Choice, Learned, RoutingStore, SetMode } from './store.js';
 /** Unless a manager refreshes the learned costs within this time, routing falls back to the least loaded agent. */
 const LEARNED_MS = 60_000;
 
-/** As reserve.lua reads it. The second line has no spaces, so that the script of an earlier version ignores it. */
+/** As reserve.lua reads it. The second line has no spaces, so that the script of a version before 0.4 ignores it. */
 function learnedText({ share, costs, byLabel }: Learned): string {
   if (share === 'off') return share;
   const own = [share, ...[...costs].flat()].join(' ');

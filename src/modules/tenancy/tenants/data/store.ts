@@ -47,7 +47,7 @@ export interface TenantData extends PartitionData {
   /** The tenant that opened it, and the task that it is about. */
   originOf(kind: Conversation, id: string): Promise<{ readonly tenant?: string; readonly task?: string }>;
   deleteConversation(kind: Conversation, id: string): Promise<void>;
-  /** Also the answers that an earlier version cached without naming their tenant; these have no lines. */
+  /** Also the answers that version 0.1 cached without naming their tenant; these have no lines. */
   answers(tenant: string): AsyncIterable<Found>;
   /** The entries of a trigger's log that `owns` accepts. */
   deliveries(trigger: string, owns: (entry: Fields) => Promise<boolean>): Promise<Found>;

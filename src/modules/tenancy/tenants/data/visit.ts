@@ -33,7 +33,7 @@ export function dataOf({ ports }: { readonly ports: Pick<TenantHost['ports'], 't
   );
 }
 
-/** Reads every task, in Redis and in the archive. It uses no index of tenants, since earlier versions wrote none. */
+/** Reads every task, in Redis and in the archive. It uses no index of tenants, since versions before 0.2 wrote none. */
 export async function* taskPages(
   { ports }: TenantHost,
   filter: Omit<PageFilter, 'limit'>,
