@@ -12,6 +12,7 @@ COPY tsconfig.json tsconfig.build.json ./
 COPY scripts ./scripts
 COPY patterns ./patterns
 COPY src ./src
+COPY samples ./samples
 RUN node scripts/build.cjs
 
 FROM ${NODE} AS dependencies

@@ -39,6 +39,8 @@ const common = {
     '^muster/a2a$': '<rootDir>/src/integrations/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/integrations/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/integrations/langgraph/index.ts',
+    '^muster/repositories$': '<rootDir>/src/integrations/repositories/index.ts',
+    '^#samples$': '<rootDir>/samples/src/index.ts',
     '^muster/testing$': '<rootDir>/src/interfaces/testing/index.ts',
     '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
     '^(\\.{1,2}/.*)\\.js$': '$1',

@@ -14,6 +14,7 @@ const {
   writeFileSync,
 } = require('node:fs');
 const { join, sep } = require('node:path');
+const { buildSync } = require('esbuild');
 const { buildForBundlers } = require('./build/bundler.cjs');
 const { buildDashboard } = require('./build/dashboard.cjs');
 const { buildOpenTelemetry, noticeOf } = require('./build/opentelemetry.cjs');
@@ -38,6 +39,7 @@ try {
   forwardPrograms();
   buildForBundlers(src, fresh);
   buildOpenTelemetry(src, fresh);
+  buildSamples();
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {
@@ -54,6 +56,19 @@ function forwardPrograms() {
     join(fresh, 'cli/main.js'),
     "module.exports = require('../interfaces/cli/main.js');\nif (require.main === module) void module.exports.main();\n",
   );
+}
+
+/** Inside the package, the samples find `muster` by its own name, and so reach only its public entry points. */
+function buildSamples() {
+  buildSync({
+    absWorkingDir: root,
+    entryPoints: ['samples/src/**/*.ts'],
+    outdir: join(fresh, 'samples'),
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20',
+    sourcemap: process.argv.includes('--sourceMap'),
+  });
 }
 
 /** The package is needed only by the build, so users install neither it nor its own dependencies. */

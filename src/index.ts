@@ -8,11 +8,13 @@ export { type ConnectOptions, connect } from './app/client/connect.js';
 export type { Hooks } from './app/client/hooks.js';
 export { serve } from './app/client/serve.js';
 export type { Manager } from './app/manager/manager.js';
+export { type PlannerOptions, type PlanResult, planner } from './app/planner/index.js';
 export type { Logger } from './app/telemetry/app-logger.js';
 export type { MetricsRegistry } from './app/telemetry/app-registry.js';
 export type { RetryPolicy } from './base/async/retry.js';
 export type { DefaultsLevel } from './base/defaults.js';
 export { MusterError } from './base/errors/muster-error.js';
+export { type ErrorRecord, errorRecord } from './base/errors/record.js';
 export {
   NonRetryableError,
   RateLimitedError,
@@ -30,6 +32,7 @@ export type {
   TransactionOf,
 } from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
+export { validate } from './base/validation/validate.js';
 export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
 export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
 export type { BlobContent } from './core/queue/blobs/contract.js';
@@ -152,7 +155,6 @@ export type {
 export type { Votes } from './modules/collaboration/votes/client.js';
 export type { Tenants } from './modules/tenancy/tenants/client.js';
 export type { TaskTree, TreeNode, TreeTotals } from './modules/views/tree/contract.js';
-export { type PlannerOptions, type PlanResult, planner } from './samples/planner/index.js';
 
 // These large parts are otherwise loaded on first use. Jest transforms each file of a linked package as it is loaded,
 // which would use up the time limit of the first test.

@@ -1,7 +1,7 @@
 // One of the sample agents, in a process of its own.
 const { actor } = require('../actor.cjs');
 const { connect } = require('../../dist/index.js');
-const { referenceAgents } = require('../../dist/samples/reference/agents.js');
+const { referenceAgents } = require('../../dist/samples/agents.js');
 
 let client;
 let running;

@@ -13,6 +13,7 @@ const PAGES = [
   ['sdk-ai', 'SDK reference: muster/ai', ['muster/ai'], 'integrations/ai-sdk'],
   ['sdk-chat', 'SDK reference: muster/chat', ['muster/chat', 'muster/chat/browser'], 'guides/chat'],
   ['sdk-coding', 'SDK reference: muster/coding', ['muster/coding'], 'guides/coding-agents'],
+  ['sdk-repositories', 'SDK reference: muster/repositories', ['muster/repositories'], 'samples/agents'],
   ['sdk-a2a', 'SDK reference: muster/a2a', ['muster/a2a'], 'integrations/a2a'],
   ['sdk-langgraph', 'SDK reference: muster/langgraph', ['muster/langgraph'], 'integrations/langgraph'],
   ['sdk-adapter', 'SDK reference: muster/adapter', ['muster/adapter'], 'integrations/writing-an-adapter'],

@@ -111,7 +111,7 @@ function npm(args, cwd) {
 /** Builds dist/ if a source is newer than the last build that succeeded. Returns the exit code. */
 function build({ always = false } = {}) {
   const stamp = join(root, 'dist/.built');
-  const sources = ['src', 'patterns'].map((folder) => newestIn(join(root, folder)));
+  const sources = ['src', 'samples', 'patterns'].map((folder) => newestIn(join(root, folder)));
   const newest = Math.max(...sources, modified(join(root, 'tsconfig.build.json')));
   if (!always && modified(stamp) > newest) return 0;
   say('Build: compiling src/ to dist/');

@@ -59,7 +59,7 @@ const LAYERS = [
   'app/client',
   ...below('integrations', 'ai chat changes a2a repositories coding'),
   'app/agent',
-  ...below('samples', 'planner reference'),
+  'app/planner',
   ...below('interfaces', 'client http-agents operations api dashboard mcp local testing cli'),
   'index.ts',
   // Last, because its packages are optional and nothing may load it.
@@ -118,8 +118,6 @@ const importsInstance = ({ file, target }) =>
   /^(core|app)\/(instance|stores)\.ts$/.test(target) &&
   file !== 'integrations/changes/sandbox.ts';
 
-/** Holds the source of a sample repository in strings. */
-const SAMPLE = 'samples/reference/demo-files.ts';
 const IMPORT =
   /(?:^(?:import|export) (type )?(?:[^;'=]*? from )?|(typeof )?\b(?:import|require)\(\s*)'(\.[^']+)\.js'/gm;
 
@@ -169,7 +167,7 @@ module.exports = function lintImports(tree) {
 
   return {
     'Every import must resolve, including the require() calls that the compiler does not check': importsWhere(
-      ({ file, target }) => !known.has(target) && file !== SAMPLE,
+      ({ target }) => !known.has(target),
     ),
     'Every folder needs a position in LAYERS': differences([...RANKS.keys()], files.map(layerOf)),
     'The core may import only itself and base/. Declare what it needs in core/ports/': differences(

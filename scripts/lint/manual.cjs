@@ -3,7 +3,7 @@ const { posix } = require('node:path');
 const { captures, differences } = require('./tree.cjs');
 
 const TOP_PAGES = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'];
-const NAMED_FILE = /`((?:src|test|scripts|deploy|bench|examples)\/[^`\s]*)`/g;
+const NAMED_FILE = /`((?:src|samples|test|scripts|deploy|bench|examples)\/[^`\s]*)`/g;
 /** A test file and a title, at the end of a list item or table cell. */
 const CITED_TEST = /`(test\/[^`\s]+)` "(.+?)"(?=<br>| \||$)/gm;
 

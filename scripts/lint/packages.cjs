@@ -9,7 +9,9 @@ const IMPORTED_PACKAGE = /(?:\bfrom |\bimport[ (]|\brequire\()'((?:@[\w-]+\/)?[\
 /** The development packages that the build or an example imports, and that `npm start` would not install. */
 function omittedByStart(tree, devDependencies) {
   const installed = JSON.parse(tree.read(BUILD_PACKAGES));
-  const files = ['src', 'scripts/build', 'examples'].flatMap((folder) => tree.files(folder, /\.([cm]js|tsx?)$/));
+  const files = ['src', 'samples/src', 'scripts/build', 'examples'].flatMap((folder) =>
+    tree.files(folder, /\.([cm]js|tsx?)$/),
+  );
   return files.flatMap((file) =>
     captures(tree.read(file), IMPORTED_PACKAGE)
       .filter((name) => Object.hasOwn(devDependencies, name) && !installed.includes(name))

@@ -1,4 +1,4 @@
-// Makes growth a decision: the size of src/ and the number of task fields stay within size-limits.json.
+// Makes growth a decision: the size of src/ with the samples, and the number of task fields stay within size-limits.json.
 // Run directly, it prints the current numbers.
 const { join } = require('node:path');
 const { parse } = require('@babel/parser');
@@ -60,7 +60,9 @@ function countTaskFields(tree) {
 
 function measure(tree) {
   return {
-    codeTokens: tree.files('src', /\.(tsx?|lua)$/).reduce((sum, path) => sum + countTokens(tree, path), 0),
+    codeTokens: ['src', 'samples/src']
+      .flatMap((folder) => tree.files(folder, /\.(tsx?|lua)$/))
+      .reduce((sum, path) => sum + countTokens(tree, path), 0),
     taskFields: countTaskFields(tree),
   };
 }

@@ -1,4 +1,4 @@
-// Rules for src/ that neither the types nor Biome enforce. The lists of exempt paths are relative to src/.
+// Rules for src/ and samples/src/ that neither the types nor Biome enforce. The lists of exempt paths are relative to src/.
 const { posix } = require('node:path');
 
 /** Rules must be deterministic for the simulator and for replays. */
@@ -6,6 +6,8 @@ const PURE =
   /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)(.+\/)?(rules|model|contract)([/.-]|$)/;
 /** Runs in a browser, without the modules of the other folders. */
 const DASHBOARD = 'interfaces/dashboard/';
+/** The paths of the samples, relative to src/. */
+const SAMPLES = '../samples/';
 const CLOCKS = [
   'base/time/clock.ts',
   DASHBOARD,
@@ -65,7 +67,7 @@ const BARE_ERRORS = [
   'integrations/a2a/errors.ts',
   // Failures of other programs, shown in a terminal or stored in a task's record.
   'interfaces/local/',
-  'samples/reference/',
+  SAMPLES,
 ];
 
 /** `code` is the text without comments, and `words` is the code without the contents of strings. */
@@ -80,7 +82,9 @@ const uses = (sources, pattern, part = 'words') =>
   sources.flatMap((source) => (source[part].match(pattern) ?? []).map((use) => `${source.path}: ${use}`));
 
 module.exports = function lintSource(tree) {
-  const sources = tree.files('src', /\.ts$/).map((path) => parse(path, tree.read(path)));
+  const sources = ['src', 'samples/src']
+    .flatMap((folder) => tree.files(folder, /\.ts$/))
+    .map((path) => parse(path, tree.read(path)));
   const except = (paths) => sources.filter(({ file }) => !paths.some((path) => file.startsWith(path)));
   const pure = sources.filter(({ file }) => PURE.test(file));
   const scripts = tree.files('src', /\.lua$/);

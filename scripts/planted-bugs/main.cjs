@@ -10,7 +10,7 @@ const stopServers = require('../../test/support/global-teardown.cjs');
 const { fail, root } = require('../install/prepare.cjs');
 const BUGS = require('./bugs.cjs');
 
-const COPIED = ['src', 'test', 'jest.config.cjs', 'package.json'];
+const COPIED = ['src', 'samples', 'test', 'jest.config.cjs', 'package.json'];
 
 async function main(names) {
   const unknown = names.find((name) => !Object.hasOwn(BUGS, name));

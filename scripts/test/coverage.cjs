@@ -19,6 +19,7 @@ async function main(directory) {
     '--coverageReporters=json',
     `--coverageDirectory=${ofJest}`,
     '--collectCoverageFrom=src/**/*.ts',
+    '--collectCoverageFrom=samples/src/**/*.ts',
     `--testEnvironment=${join(root, 'test/support/coverage-environment.cjs')}`,
   ];
   // MUSTER_DIST_FRESH keeps tests from replacing the build that has source maps.
@@ -29,7 +30,7 @@ async function main(directory) {
     tempDirectory: ofPrograms,
     reportsDirectory: join(root, 'coverage'),
     reporter: ['text-summary', 'html'],
-    include: ['src/**/*.ts', 'dist/**/*.js'],
+    include: ['src/**/*.ts', 'samples/src/**/*.ts', 'dist/**/*.js'],
     omitRelative: true,
     mergeAsync: true,
   });
@@ -37,7 +38,7 @@ async function main(directory) {
   const coverage = await report.getCoverageMapFromAllCoverageFiles();
   const jestReport = join(ofJest, 'coverage-final.json');
   if (existsSync(jestReport)) coverage.merge(JSON.parse(readFileSync(jestReport, 'utf8')));
-  coverage.filter((file) => file.startsWith(join(root, 'src')));
+  coverage.filter((file) => ['src', 'samples'].some((folder) => file.startsWith(join(root, folder))));
   await report.run();
 
   const { pct } = coverage.getCoverageSummary().lines;

@@ -1,9 +1,9 @@
 // An agent offers a capability that its roster entry lacks, so RabbitMQ denies access to that capability's queues.
 
+import { referenceAgents } from '../../samples/src/agents.js';
 import { probesOf } from '../../src/app/telemetry/health.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
-import { referenceAgents } from '../../src/samples/reference/agents.js';
-import { startReferenceAgent } from '../../src/samples/reference/start.js';
+import { startReferenceAgent } from '../../src/interfaces/cli/samples/start.js';
 import { aRepository } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';

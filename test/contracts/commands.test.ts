@@ -48,7 +48,9 @@ const wrong = (file: string, pattern: RegExp): string[] =>
   });
 
 it('in errors and findings', () => {
-  const found = filesBelow('src', '.ts').flatMap((file) => wrong(file, /'(?:npx )?muster ([a-z][^'\n]*)'/g));
+  const found = [...filesBelow('src', '.ts'), ...filesBelow('samples/src', '.ts')].flatMap((file) =>
+    wrong(file, /'(?:npx )?muster ([a-z][^'\n]*)'/g),
+  );
   expect(found).toEqual([]);
 });
 

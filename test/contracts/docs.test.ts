@@ -11,11 +11,14 @@ import { generated, isPage, table } from '../support/generated.js';
 
 const root = path.resolve(__dirname, '../..');
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
-/** The contents of all files in src/ with the given suffix. */
+/** The contents of all files in src/ and samples/src/ with the given suffix. */
 const sources = (ending: string): string =>
-  (readdirSync(path.join(root, 'src'), { recursive: true }) as string[])
+  ['src', 'samples/src']
+    .flatMap((folder) =>
+      (readdirSync(path.join(root, folder), { recursive: true }) as string[]).map((file) => `${folder}/${file}`),
+    )
     .filter((file) => file.endsWith(ending))
-    .map((file) => read(`src/${file}`))
+    .map(read)
     .join('');
 const escaped = (text: string): string => text.replaceAll('|', '\\|');
 

@@ -40,6 +40,9 @@ const FILES = {
   'clients/python/src/muster/_a.py': 'from .sub._b import b',
   'clients/python/src/muster/sub/_b.py': 'def b():\n    from .. import _c',
   'clients/python/src/muster/_c.py': 'if TYPE_CHECKING:\n    from ._a import A',
+  'samples/package.json': '{"peerDependencies": {"muster": "*"}}',
+  'samples/src/a.ts': "import '../../src/index.js';\nimport 'muster/dist/a.js';\nclient.instance;",
+  'src/app/a.ts': "import '../../samples/src/a.js';\nrequire('#samples');",
   'test/a.test.ts': "it('exists', f);",
   'test/new.live.test.ts': "import { world } from './support/world.js';\nworld();",
   'test/support/administrators.txt': 'test/a.test.ts',
@@ -50,7 +53,7 @@ const FILES = {
   'docs/README.md': '',
   'docs/internals/architecture.md': '',
   'docs/internals/dependencies.md': '| `removed` | |',
-  'package.json': '{"dependencies": {"added": "1"}, "devDependencies": {"@a/b": "1", "c": "1"}}',
+  'package.json': '{"exports": {".": ""}, "dependencies": {"added": "1"}, "devDependencies": {"@a/b": "1", "c": "1"}}',
   'scripts/install/build-packages.json': '[]',
   'scripts/build/a.cjs': "require('c');",
   'examples/a.mjs': "import { a } from '@a/b/c';",
@@ -87,6 +90,9 @@ it.each([
   ['module may not import', ['modules/database/a.ts -> app/instance.ts']],
   ['from the runtime only', ['ai/a.ts -> core/runtime/agent/a.ts', 'ai/a.ts -> core/runtime/adapter/trials.ts']],
   ['local servers', ['unknown/a.ts']],
+  ['only public entry points', ['a.ts -> src/index.js', 'a.ts -> muster/dist/a.js']],
+  ['internal members', ['samples/src/a.ts: .instance']],
+  ['reach the samples', ['src/app/a.ts -> samples/src/a.js', 'src/app/a.ts -> #samples']],
   ['in a cycle', ['_a _c sub/_b is not listed']],
   ['must be pure', ['node:fs', 'await']],
   ['time and random numbers', ['Date.now']],
@@ -123,7 +129,8 @@ describe('the limits on size', () => {
     const limits = { codeTokens: { limit: TOKENS_OF_KEYS + tokens, reason }, taskFields: { limit: 0, reason: 'a' } };
     const sources = { 'src/core/queue/tasks/keys.ts': KEYS, [`src/${name}`]: text };
     const files: Record<string, string> = { ...sources, 'scripts/lint/size-limits.json': JSON.stringify(limits) };
-    return Object.values(lintSize({ files: () => Object.keys(sources), read: (path: string) => files[path] })).flat();
+    const filesIn = (folder: string) => Object.keys(sources).filter((path) => path.startsWith(folder));
+    return Object.values(lintSize({ files: filesIn, read: (path: string) => files[path] })).flat();
   }
 
   it.each([

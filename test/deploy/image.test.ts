@@ -126,13 +126,17 @@ it('keeps secrets and the rest of a checkout out of the build', () => {
 it('includes every package that the program loads as a production dependency', () => {
   const found = JSON.parse(read('package.json')) as Record<string, Record<string, string>>;
   const installed = ['muster', ...REQUIRED_PACKAGES, ...Object.keys(found.optionalDependencies!)];
-  const loaded = (readdirSync(join(ROOT, 'src'), { recursive: true }) as string[])
+  const loaded = ['src', 'samples/src']
+    .flatMap((folder) =>
+      (readdirSync(join(ROOT, folder), { recursive: true }) as string[]).map((file) => join(folder, file)),
+    )
     // The dashboard bundles its packages, and programs with graphs provide their own.
     .filter(
-      (file) => file.endsWith('.ts') && !/^(interfaces\/dashboard|integrations\/langgraph(?!\/graphs))\//.test(file),
+      (file) =>
+        file.endsWith('.ts') && !/^src\/(interfaces\/dashboard|integrations\/langgraph(?!\/graphs))\//.test(file),
     )
     .flatMap((file) => {
-      const code = read(join('src', file)).replace(/(^|\s)\/\/.*$/gm, '');
+      const code = read(file).replace(/(^|\s)\/\/.*$/gm, '');
       const words = /(?:^import (?!type)[^;]*?from|^import|\bimport\(|\brequire\()\s*'([^'.][^']*)'/gm;
       return [...code.matchAll(words)].map((match) => match[1]!);
     })
@@ -142,7 +146,7 @@ it('includes every package that the program loads as a production dependency', (
         .slice(0, name.startsWith('@') ? 2 : 1)
         .join('/'),
     )
-    .filter((name) => !name.startsWith('node:') && !builtinModules.includes(name));
+    .filter((name) => !/^(node:|#)/.test(name) && !builtinModules.includes(name));
   expect(loaded.length).toBeGreaterThan(10);
   expect([...new Set(loaded)].filter((name) => !installed.includes(name))).toEqual([]);
 });

@@ -1,12 +1,12 @@
 // The names that manifests may use: settings, CLI commands and reference agents.
 
 import { parse } from 'yaml';
+import { deployableAgents } from '../../samples/src/agents.js';
 import { settings } from '../../src/base/process/config.js';
 import { poolUser, senderProblem } from '../../src/core/queue/access/identity.js';
 import { variableOf } from '../../src/interfaces/cli/commands/access/secrets-file.js';
 import { createProgram } from '../../src/interfaces/cli/main.js';
 import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';
-import { deployableAgents } from '../../src/samples/reference/agents.js';
 
 /** Variables that libraries read themselves. */
 const OTHERS = [

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { referenceAgents } from '../../src/samples/reference/agents.js';
+import { referenceAgents } from '../../samples/src/agents.js';
 import { wrongCore } from './core-resources.js';
 import { wrongCustom } from './custom-resources.js';
 import { build, problems, type Resource } from './kubernetes.js';

@@ -1,8 +1,8 @@
 // Builds deploy/k8s as a cluster would receive it, and checks our rules beyond the schemas.
 import { parseAllDocuments } from 'yaml';
+import { referenceAgents } from '../../samples/src/agents.js';
 import { loadMetrics } from '../../src/app/catalog.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
-import { referenceAgents } from '../../src/samples/reference/agents.js';
 import { isPinned, isSetting, wrongCommand, wrongLogin, wrongSettings } from './known.js';
 import { rules } from './monitoring.js';
 import { SECRETS_FROM_OUTSIDE, wrongPolicies } from './policies.js';

@@ -7,7 +7,7 @@ import { Foreign } from '../protocol/foreign.js';
 const root = join(__dirname, '../..');
 const PROGRAM = `
   process.on('exit', () => console.log(JSON.stringify(Object.keys(require.cache).filter(isOptional))));
-  const isOptional = (file) => /dist.(modules|integrations|samples|interfaces)./.test(file);
+  const isOptional = (file) => /dist.(modules|integrations|app.planner|samples|interfaces)./.test(file);
   import('./examples/hello.mjs');`;
 /** The catalog names the errors, events and keys of every module. */
 const DECLARATION = /\/(errors|events|keys)\.js$/;
@@ -23,6 +23,7 @@ it('hello world loads only the exports and storage guards of optional parts', as
     const loaded = (JSON.parse(files!) as string[]).map((file) => relative(join(root, 'dist'), file));
     expect(greeting).toBe('Hello, world!');
     expect(loaded.filter((file) => !DECLARATION.test(file)).sort()).toEqual([
+      'app/planner/index.js',
       'modules/automation/patterns/merge.js',
       'modules/automation/patterns/offer.js',
       'modules/storage/archive/marks.js',
@@ -39,7 +40,6 @@ it('hello world loads only the exports and storage guards of optional parts', as
       'modules/views/overview/policy-rules.js',
       'modules/views/overview/redis-store.js',
       'modules/views/overview/server-rules.js',
-      'samples/planner/index.js',
     ]);
   } finally {
     await foreign.close();

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
+import { referenceAgents } from '../../samples/src/agents.js';
 import { settingsPath } from '../../src/base/process/settings-file.js';
-import { referenceAgents } from '../../src/samples/reference/agents.js';
 import { descendants, ended } from '../interfaces/local/processes.js';
 import { Foreign } from '../protocol/foreign.js';
 import { aRepositoryWithPackages, contentsOf } from '../samples/reference/support.js';

@@ -16,6 +16,8 @@ const entries = {
   'muster/a2a': 'src/integrations/a2a/index.ts',
   'muster/ai': 'src/integrations/ai/index.ts',
   'muster/langgraph': 'src/integrations/langgraph/index.ts',
+  'muster/repositories': 'src/integrations/repositories/index.ts',
+  '#samples': 'samples/src/index.ts',
   'muster/testing': 'src/interfaces/testing/index.ts',
   // Its exports have no entry for require().
   '@octokit/webhooks-methods': 'node_modules/@octokit/webhooks-methods/dist-node/index.js',

@@ -93,11 +93,11 @@ const LONG = [
   'interfaces/http-agents/fan-out.test.ts',
   'interfaces/mcp/exposed-killed.live.test.ts',
   // Samples.
-  'samples/planner/evidence.test.ts',
+  'app/planner/evidence.test.ts',
   'samples/reference/cicd.test.ts',
   'samples/reference/code-review.test.ts',
   'samples/reference/feature-dev.test.ts',
-  'samples/planner/killed.live.test.ts',
+  'app/planner/killed.live.test.ts',
   'samples/reference/actions.live.test.ts',
   'samples/reference/checkers.test.ts',
   'samples/reference/copies.test.ts',
@@ -214,6 +214,7 @@ const SLOW_UNIT = [
   // Adapters and samples.
   'integrations/',
   'samples/',
+  'app/planner/',
   // Workflows, and most files that take about 3 s of CPU time or more.
   'base/published-schema.test.ts',
   'base/wire/aliases.test.ts',

@@ -14,12 +14,16 @@ const BEFORE_LAYERS = {
 /** The same, before the commands for dead letters left the core. */
 const BEFORE_MODULE = { '../src/modules/dead-letters/': '../src/core/queue/dead-letters/' };
 
+/** The same, before the samples left the library's source. */
+const BEFORE_WORKSPACE = { '../samples/src/': '../src/samples/reference/' };
+
 /** The same, before the scripts were grouped. */
 const BEFORE_GROUPS = { '/scripts/install/': '/scripts/' };
 
 function copyRecorders(checkout) {
   const unless = (folder, paths) => (existsSync(join(checkout, folder)) ? [] : Object.entries(paths));
   const moves = [
+    ...unless('samples/src', BEFORE_WORKSPACE),
     ...unless('scripts/install', BEFORE_GROUPS),
     ...unless('src/modules/dead-letters', BEFORE_MODULE),
     ...unless('src/core', BEFORE_LAYERS),

@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { referenceAgents } from '../../src/samples/reference/agents.js';
-import { stopDeployments } from '../../src/samples/reference/sites.js';
+import { referenceAgents } from '../../samples/src/agents.js';
+import { stopDeployments } from '../../samples/src/sites.js';
 import { environmentOf } from '../interfaces/cli/terminal.js';
 import { scripted } from '../samples/reference/projects.js';
 import { aDirectory, aRepository } from '../samples/reference/support.js';

@@ -9,9 +9,11 @@ export interface ErrorRecord {
   readonly code: string;
   /** The message, with those of its causes and inner errors. */
   readonly message: string;
+  /** The stack trace. */
   readonly stack?: string;
   /** The class of an error that also has a code: a retry policy may name either. */
   readonly name?: string;
+  /** The error that caused this one. */
   readonly cause?: ErrorRecord;
   /** The errors of an AggregateError. */
   readonly errors?: readonly ErrorRecord[];
@@ -31,7 +33,7 @@ interface Walk {
   left: number;
 }
 
-/** Messages are truncated to 2,000 characters, and stacks to 4,000. */
+/** Describes any thrown value and its causes. Messages are truncated to 2,000 characters, and stacks to 4,000. */
 export function errorRecord(thrown: unknown): ErrorRecord {
   const record = attempt(() => recordOf(thrown, { seen: new Set(), left: MAX_INNER, withStack: true }, OUTER));
   return record ?? { code: 'THROWN', message: UNREADABLE };

@@ -9,7 +9,7 @@ import { explain, problemsOf, shownKeys } from './problems.js';
 /** Deeper JSON is refused, since it would overflow the stack of recursive code. */
 export const MAX_DEPTH = 64;
 
-/** Throws INVALID_INPUT with every problem and its field. */
+/** Checks a value as Muster checks inputs. Throws INVALID_INPUT, which names `what`, every problem and its field. */
 export function validate<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
   // zod itself is recursive, so the depth is checked first.
   if (depthExceeds(value, MAX_DEPTH))

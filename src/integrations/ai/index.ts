@@ -6,6 +6,7 @@ export type { DurableEmbeddingModel, EmbeddingOptions } from './embedding.js';
 export type { McpOptions } from './mcp.js';
 export type { McpClient } from './mcp-connection.js';
 export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
+export { type Advisor, advisorOf, type Opinion, type Question } from './opinion.js';
 export { priceOf, type TokenCounts } from './price-of.js';
 export type { Price } from './prices.js';
 export type { EmbeddingModel, Model } from './protocol.js';

@@ -17,6 +17,7 @@ import {
 import { branchName, diffstatOf } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { requireIsolation } from '../repositories/isolation.js';
+import { locateCommit, publishCommit } from '../repositories/source.js';
 import { Checkout, type Position } from './checkout.js';
 import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
 import { Environment } from './environment.js';
@@ -33,7 +34,6 @@ import {
   withLosses,
   withRecap,
 } from './prompts.js';
-import { locate, publish } from './source.js';
 import { type Ending, Turn, type TurnSetup } from './turn.js';
 
 /** The result of a turn's step. */
@@ -117,7 +117,7 @@ class Work {
     const { request, head = 'HEAD', branch: wanted } = this.#input;
     const { base, branch, places } = await this.#flow.step('prepare', async () => {
       const branch = branchName(wanted, request, this.#flow.id);
-      const { source, commit } = await locate(this.#input, head, this.#context);
+      const { source, commit } = await locateCommit(this.#input, head, this.#context);
       const places = [source.path, source.url, this.#input.repo, this.#input.repo_url].flatMap((each) => each ?? []);
       return { branch, base: commit, places };
     });
@@ -137,7 +137,7 @@ class Work {
   async #turn(prompt: string, answered: TurnSetup['answered']): Promise<TurnRecord> {
     const [context, options, last] = [this.#context, this.#options, this.#turns.at(-1)];
     const environment = new Environment(options);
-    const { source } = await locate(this.#input, this.#position.base, context);
+    const { source } = await locateCommit(this.#input, this.#position.base, context);
     const meter = await Meter.open(context, options);
     return Checkout.open(context, source, this.#position, async (checkout) => {
       const { hasSession, ...lost } = await checkout.restore(last?.ignored);
@@ -177,10 +177,10 @@ class Work {
     const { base, latest: commit } = this.#position;
     const { signal } = context;
     const published = await this.#flow.step(`${step} ${turns}`, async () => {
-      const { source } = await locate(this.#input, base, context);
+      const { source } = await locateCommit(this.#input, base, context);
       if (commit === base) return { repo: source.path, pushed: false, diffstat: { files: [], added: 0, deleted: 0 } };
       return Checkout.open(context, source, this.#position, async ({ history: directory }) => ({
-        repo: await publish({ source, directory, branch, commit, signal }, pushed, context),
+        repo: await publishCommit({ source, directory, branch, commit, signal }, pushed, context),
         pushed,
         diffstat: await diffstatOf(directory, base, commit, signal),
       }));

@@ -1,20 +1,11 @@
 // The input and the result of a coding agent's capability.
+
 import { z } from 'zod';
 import { amounts } from '../../core/queue/budgets/contract.js';
 import { branchField, diffstatSchema } from '../repositories/branches.js';
+import { hasOneRepository, repositoryFields } from '../repositories/contract.js';
 
 export const MAX_REQUEST = 100_000;
-
-export const repositoryFields = {
-  repo: z.string().min(1).max(4096).optional().describe('Absolute path of a local git repository'),
-  repo_url: z.string().min(1).max(2048).optional().describe('Instead of `repo`: a URL that MUSTER_GIT_HOSTS allows'),
-};
-
-export const hasOneRepository = [
-  (input: { readonly repo?: string | undefined; readonly repo_url?: string | undefined }) =>
-    (input.repo === undefined) !== (input.repo_url === undefined),
-  { error: 'set either `repo` or `repo_url`' },
-] as const;
 
 export const codingInput = z
   .strictObject({
@@ -42,6 +33,7 @@ export const codingResult = z.object({
   usage: amounts.describe('What its recorded turns were charged, by unit'),
 });
 
+/** The options of capability() that declare a coding agent's contract, for its callers. */
 export const codingCapability = {
   input: codingInput,
   output: codingResult,

@@ -5,11 +5,16 @@ import { dirname } from 'node:path';
 import { z } from 'zod';
 import { assertSafeRef, changedFiles, git, type SourceRepository } from './repository.js';
 
+/** The schema of an optional branch name, for branchName(). */
 export const branchField = z.string().min(1).max(200).optional();
 
+/** The schema of the result of diffstatOf(). */
 export const diffstatSchema = z.object({
+  /** The lines that were added and deleted in each file. */
   files: z.array(z.object({ file: z.string(), added: z.int(), deleted: z.int() })),
+  /** The added lines of all files. */
   added: z.int(),
+  /** The deleted lines of all files. */
   deleted: z.int(),
 });
 export type Diffstat = z.infer<typeof diffstatSchema>;
@@ -35,6 +40,7 @@ export const authoredBy = (agent: string): Record<string, string> => ({
   GIT_COMMITTER_EMAIL: `${agent}@muster.invalid`,
 });
 
+/** Counts the lines that differ between two commits of a checkout. */
 export async function diffstatOf(
   directory: string,
   base: string,
@@ -50,11 +56,15 @@ export async function diffstatOf(
 }
 
 export interface Publication {
+  /** The repository that gets the branch. */
   readonly source: SourceRepository;
   /** The repository that has the commit. */
   readonly directory: string;
+  /** The name of the new branch. */
   readonly branch: string;
+  /** Full commit id. */
   readonly commit: string;
+  /** Aborts the git commands. */
   readonly signal: AbortSignal;
 }
 

@@ -5,6 +5,7 @@ import { quoted, ReferenceFailure } from './errors.js';
 import { guardGroup, unguardGroup } from './process-guard.js';
 
 export interface CommandOptions {
+  /** The working directory. */
   readonly cwd: string;
   /** Aborting kills the process group and rejects with the signal's reason. */
   readonly signal: AbortSignal;
@@ -21,13 +22,17 @@ export interface CommandOptions {
 export interface CommandResult {
   /** `null` if the program was killed by a signal. */
   readonly exitCode: number | null;
+  /** Whether the program was killed after `timeoutMs`. */
   readonly timedOut: boolean;
+  /** The kept part of standard output. */
   readonly stdout: string;
+  /** The kept part of standard error. */
   readonly stderr: string;
   /** Both streams in order of arrival. */
   readonly output: string;
   /** Whether any output was dropped. */
   readonly truncated: boolean;
+  /** How long the program ran. */
   readonly durationMs: number;
 }
 

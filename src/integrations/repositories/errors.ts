@@ -49,18 +49,24 @@ const failures = {
   COMMAND_MISSING: { status: 500, retryable: true },
 } as const satisfies Record<string, ErrorTraits>;
 
+/** The codes of ReferenceFailure. */
 export type ReferenceCode = keyof typeof failures;
 
 /** Three sentences: why it happened, what was done or not done, and what to do next. */
 export interface Explanation {
+  /** The cause. */
   readonly why: string;
+  /** What was done, or not done. */
   readonly effect: string;
+  /** What the user should do. */
   readonly next: string;
 }
 
 /** Its message is the explanation in one line. */
 export class ReferenceFailure extends MusterError {
+  /** Identifies the failure. */
   declare readonly code: ReferenceCode;
+  /** The parts of the message. */
   readonly explanation: Explanation;
 
   constructor(code: ReferenceCode, explanation: Explanation, cause?: unknown) {

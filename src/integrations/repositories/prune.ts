@@ -7,8 +7,9 @@ import { propertyOf } from '../../base/errors/record.js';
 import { systemClock } from '../../base/time/clock.js';
 import { CHECKOUT_MARK, git, runGit } from './repository.js';
 
-/** Directories beside the workspaces that outlive the agents. */
+/** The directory of the mirrors, beside the workspaces. */
 export const MIRRORS = 'muster-mirrors';
+/** The directory of the records of sites, beside the workspaces. The commits that they name are never pruned. */
 export const SITES = 'muster-sites';
 
 const DAY_MS = 86_400_000;
@@ -25,12 +26,15 @@ const USED = 'muster-used';
 const SHRUNK = 'muster-shrunk';
 
 export interface PruneContext {
+  /** The task's workspace, which is kept. */
   readonly workspace: string;
+  /** Aborts the git commands. */
   readonly signal: AbortSignal;
+  /** Receives the paths that could not be deleted. */
   readonly log: { info(message: string, fields?: object): void };
 }
 
-/** What cannot be deleted is logged, and does not fail the task. */
+/** Deletes unused mirrors and checkouts. What cannot be deleted is logged, and does not fail the task. */
 export async function pruneBeside({ workspace, signal, log }: PruneContext): Promise<void> {
   const root = dirname(workspace);
   const attempt = (path: string, prune: (path: string, signal: AbortSignal) => Promise<void>) =>

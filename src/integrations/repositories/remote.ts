@@ -21,8 +21,11 @@ import {
 
 /** What mirrors need of a task or request, and of the settings. */
 export interface MirrorContext {
+  /** The task's workspace, beside which the mirrors are kept. */
   readonly workspace: string;
+  /** Aborts the git commands. */
   readonly signal: AbortSignal;
+  /** The allowed hosts, from settingsOf(). */
   readonly rules: GitRules;
 }
 

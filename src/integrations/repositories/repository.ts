@@ -9,6 +9,7 @@ import { quoted, ReferenceFailure } from './errors.js';
 export interface SourceRepository {
   /** Real absolute path. */
   readonly path: string;
+  /** The hash function of its object ids: 'sha1' or 'sha256'. */
   readonly objectFormat: string;
   /** For a mirror: the remote's HEAD, branches and tags when it was fetched, which other tasks cannot change. */
   readonly refs?: ReadonlyMap<string, string>;
@@ -21,13 +22,16 @@ export interface ChangedFile {
   readonly status: 'A' | 'M' | 'D' | 'R' | 'T';
   /** In lines; 0 for a binary file. */
   readonly added: number;
+  /** In lines, like `added`. */
   readonly deleted: number;
+  /** Whether git treats the file as binary. */
   readonly binary: boolean;
   /** false for symbolic links and submodules. */
   readonly regular: boolean;
 }
 
 export interface CheckoutOptions {
+  /** The repository that has the commits. */
   readonly source: SourceRepository;
   /** Full commit ids. The first is checked out, and the others can be compared with it. */
   readonly commits: readonly [string, ...string[]];
@@ -35,12 +39,14 @@ export interface CheckoutOptions {
   readonly directory: string;
   /** If false (the default), symbolic links are written as text files, so that none can escape the checkout. */
   readonly symlinks?: boolean;
+  /** Aborts the git commands. */
   readonly signal: AbortSignal;
 }
 
 const maxOutputBytes = 32 * 1024 * 1024;
 /** A file in every checkout, by which `prune.ts` tells it from a repository of the user. */
 export const CHECKOUT_MARK = '.git/muster-checkout';
+/** Matches a full commit id. */
 export const FULL_ID = /^[0-9a-f]{40,64}$/;
 
 // Overrides user and repository settings that could make git run programs or change its output.
@@ -300,6 +306,7 @@ function tooLarge(args: readonly string[]): ReferenceFailure {
   });
 }
 
+/** The first line of git's error output, for a message. */
 export function firstLine(text: string): string {
   const line = text.split('\n').find((each) => each.trim() !== '') ?? 'no message';
   return line

@@ -1,10 +1,12 @@
 /** Entry point of a sample agent process: `node dist/cli/reference-agent.js code-review [agent id]`. */
-import { deployableAgents } from '../../samples/reference/agents.js';
-import { startReferenceAgent } from '../../samples/reference/start.js';
+
 import { runProcess, writeLine } from './runtime/run-process.js';
+import { samples } from './samples/load.js';
+import { startReferenceAgent } from './samples/start.js';
 
 const id = process.argv[2] ?? '';
 const copy = process.argv[3] ?? id;
+const { deployableAgents } = samples();
 const agent = deployableAgents.get(id);
 
 if (agent === undefined) {
@@ -14,7 +16,7 @@ if (agent === undefined) {
 } else {
   void runProcess(async () => {
     const running = await startReferenceAgent(agent, copy, { signals: false }, writeLine);
-    await agent.resume({ client: running }, writeLine);
+    await agent.resume(running, writeLine);
     return {
       async stop() {
         await running.stop();

@@ -3,9 +3,9 @@
  */
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
+import { type CodeReviewOutput, codeReview, codeReviewInput } from '../../../samples/src/code-review.js';
 import { runCommand } from '../../../src/integrations/repositories/command.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { type CodeReviewOutput, codeReview, codeReviewInput } from '../../../src/samples/reference/code-review.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, never, withEnvironment } from './support.js';
 
 const review = async (repo: string, rest: object = {}) =>

@@ -1,8 +1,8 @@
 /** The capability run-tests: real test runs of real commits. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runTests, runTestsInput, runTestsOutput } from '../../../src/samples/reference/cicd.js';
-import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
+import { runTests, runTestsInput, runTestsOutput } from '../../../samples/src/cicd.js';
+import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
 import { aContext, aDirectory, aRepository, failure, type TestContext } from './support.js';
 
 const run = async (input: object, context?: TestContext) => {

@@ -2,9 +2,9 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { codeReview, codeReviewInput, codeReviewOutput } from '../../../samples/src/code-review.js';
+import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { codeReview, codeReviewInput, codeReviewOutput } from '../../../src/samples/reference/code-review.js';
-import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
 const review = async (input: object, results: Record<string, unknown> = {}) => {

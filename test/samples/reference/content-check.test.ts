@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { contentCheck } from '../../../src/samples/reference/content-check.js';
+import { contentCheck } from '../../../samples/src/content-check.js';
 import { aDirectory } from './support.js';
 
 let directory: string;

@@ -1,7 +1,7 @@
 /** The small repository that demos work on. */
 import { join } from 'node:path';
+import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
 import { aDirectory, failure, never, withEnvironment } from './support.js';
 
 it("is reproducible, regardless of the user's git settings", async () => {

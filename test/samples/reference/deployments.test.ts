@@ -1,12 +1,12 @@
 /** Invariant: an approver is told which commit a deployment replaces and what it takes back, and nothing else happens. */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { referenceAgents } from '../../../samples/src/agents.js';
+import { stopDeployments } from '../../../samples/src/sites.js';
+import { prDeploymentContract } from '../../../samples/src/workflows/pr-deployment.js';
+import { requestToDeploymentContract } from '../../../samples/src/workflows/request-to-deployment.js';
 import { type Client, connect } from '../../../src/index.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
-import { stopDeployments } from '../../../src/samples/reference/sites.js';
-import { prDeploymentContract } from '../../../src/samples/reference/workflows/pr-deployment.js';
-import { requestToDeploymentContract } from '../../../src/samples/reference/workflows/request-to-deployment.js';
 import { type Action, aQuestion, aScript, filesOf } from '../../integrations/coding/support.js';
 import { aBranch, aTarget, configured } from './projects.js';
 import { aCommit, aDirectory, aRepository, never } from './support.js';

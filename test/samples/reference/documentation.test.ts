@@ -1,9 +1,9 @@
 /** The capability write-docs, and how its pages look in a browser. */
 import { readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
-import { docsHtml } from '../../../src/samples/reference/docs-html.js';
-import { writeDocs, writeDocsInput, writeDocsOutput } from '../../../src/samples/reference/documentation.js';
+import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
+import { docsHtml } from '../../../samples/src/docs-html.js';
+import { writeDocs, writeDocsInput, writeDocsOutput } from '../../../samples/src/documentation.js';
 import { aCommit, aContext, aDirectory, aRepository, failure } from './support.js';
 
 const write = async (input: object) => {

@@ -1,7 +1,7 @@
 /** Invariant: an environment runs only commands that were written for it, and all of them come from one file. */
 import fc from 'fast-check';
-import { deploymentOf, textsOf } from '../../../src/samples/reference/project/deployment.js';
-import type { Settings } from '../../../src/samples/reference/project/settings.js';
+import { deploymentOf, textsOf } from '../../../samples/src/project/deployment.js';
+import type { Settings } from '../../../samples/src/project/settings.js';
 import { failure } from './support.js';
 
 /** Each value names its place. */

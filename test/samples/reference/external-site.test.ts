@@ -4,11 +4,11 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { deploySite, deploySiteInput, deploySiteOutput } from '../../../samples/src/infrastructure.js';
+import { SiteStore } from '../../../samples/src/site-store.js';
+import { checkSite, repairSite, type repairs, stopDeployments } from '../../../samples/src/sites.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
-import { deploySite, deploySiteInput, deploySiteOutput } from '../../../src/samples/reference/infrastructure.js';
-import { SiteStore } from '../../../src/samples/reference/site-store.js';
-import { checkSite, repairSite, type repairs, stopDeployments } from '../../../src/samples/reference/sites.js';
 import { aTarget, configured, operatorFile } from './projects.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never, withEnvironment } from './support.js';
 

@@ -1,8 +1,8 @@
 /** The capability apply-change: edits become a commit on a branch, once, and nothing else changes. */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { applyChange, applyChangeInput, applyChangeOutput } from '../../../samples/src/feature-dev.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { applyChange, applyChangeInput, applyChangeOutput } from '../../../src/samples/reference/feature-dev.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
 const apply = async (input: object) => {

@@ -1,9 +1,9 @@
 // The capabilities write-user-guide and write-deployment-guide, and the merged documentation.
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { writeDocs, writeDocsInput } from '../../../src/samples/reference/documentation.js';
-import { writeDeploymentGuide, writeGuideInput, writeUserGuide } from '../../../src/samples/reference/guides.js';
-import { mergeDocs } from '../../../src/samples/reference/merge-docs.js';
+import { writeDocs, writeDocsInput } from '../../../samples/src/documentation.js';
+import { writeDeploymentGuide, writeGuideInput, writeUserGuide } from '../../../samples/src/guides.js';
+import { mergeDocs } from '../../../samples/src/merge-docs.js';
 import { aContext, aDirectory, aRepository } from './support.js';
 
 const manifest = {

@@ -2,11 +2,11 @@
 import { rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { join } from 'node:path';
-import { makeDemoRepository } from '../../../src/samples/reference/demo-repository.js';
-import { deploySite, deploySiteInput, deploySiteOutput } from '../../../src/samples/reference/infrastructure.js';
-import { checkHealth } from '../../../src/samples/reference/site-health.js';
-import { startSite } from '../../../src/samples/reference/site-server.js';
-import { checkSite, repairSite, type repairs, stopDeployments } from '../../../src/samples/reference/sites.js';
+import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
+import { deploySite, deploySiteInput, deploySiteOutput } from '../../../samples/src/infrastructure.js';
+import { checkHealth } from '../../../samples/src/site-health.js';
+import { startSite } from '../../../samples/src/site-server.js';
+import { checkSite, repairSite, type repairs, stopDeployments } from '../../../samples/src/sites.js';
 import { eventually } from '../../support/eventually.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 

@@ -1,9 +1,9 @@
 // Language models, with a local fake server that implements both protocols.
 import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { referenceAgents } from '../../../samples/src/agents.js';
+import { codeReviewContract, diagnoseLogContract } from '../../../samples/src/capabilities.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
-import { codeReviewContract, diagnoseLogContract } from '../../../src/samples/reference/capabilities.js';
 import { type World, world } from '../../support/world.js';
 import { aGitServer } from './git-server.js';
 import { aDirectory, aRepository, never } from './support.js';

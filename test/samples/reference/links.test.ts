@@ -2,11 +2,11 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
+import { docsHtml, htmlName } from '../../../samples/src/docs-html.js';
+import { writeDocs, writeDocsInput } from '../../../samples/src/documentation.js';
+import { writeDeploymentGuide, writeUserGuide } from '../../../samples/src/guides.js';
+import { mergeDocs } from '../../../samples/src/merge-docs.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { docsHtml, htmlName } from '../../../src/samples/reference/docs-html.js';
-import { writeDocs, writeDocsInput } from '../../../src/samples/reference/documentation.js';
-import { writeDeploymentGuide, writeUserGuide } from '../../../src/samples/reference/guides.js';
-import { mergeDocs } from '../../../src/samples/reference/merge-docs.js';
 import { caseCount } from '../../support/seeds.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, never } from './support.js';
 

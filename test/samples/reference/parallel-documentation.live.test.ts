@@ -1,8 +1,8 @@
 // The workflow parallel-documentation, with the agent that does its work.
 import { readFile } from 'node:fs/promises';
+import { referenceAgents } from '../../../samples/src/agents.js';
+import { parallelDocumentationContract } from '../../../samples/src/workflows/parallel-documentation.js';
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
-import { parallelDocumentationContract } from '../../../src/samples/reference/workflows/parallel-documentation.js';
 import { world } from '../../support/world.js';
 import { aDirectory } from './support.js';
 

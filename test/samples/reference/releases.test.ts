@@ -1,15 +1,15 @@
 /** Invariants: a deployment replaces only the commit that it expects, and the host serves the confirmed release. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { deploySiteContract } from '../../../samples/src/capabilities.js';
+import { ExternalSite } from '../../../samples/src/external-site.js';
+import { deploySite, deploySiteInput, deploySiteTask } from '../../../samples/src/infrastructure.js';
+import { shellCommand } from '../../../samples/src/project/settings.js';
+import { type ExternalRelease, lastConfirmed, SiteStore } from '../../../samples/src/site-store.js';
+import { checkSite, repairSite, resumeDeployments, stopDeployments } from '../../../samples/src/sites.js';
 import { agent, connect } from '../../../src/index.js';
 import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
-import { deploySiteContract } from '../../../src/samples/reference/capabilities.js';
-import { ExternalSite } from '../../../src/samples/reference/external-site.js';
-import { deploySite, deploySiteInput, deploySiteTask } from '../../../src/samples/reference/infrastructure.js';
-import { shellCommand } from '../../../src/samples/reference/project/settings.js';
-import { type ExternalRelease, lastConfirmed, SiteStore } from '../../../src/samples/reference/site-store.js';
-import { checkSite, repairSite, resumeDeployments, stopDeployments } from '../../../src/samples/reference/sites.js';
 import { eventually } from '../../support/eventually.js';
 import { aTarget, configured } from './projects.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';

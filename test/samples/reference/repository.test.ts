@@ -1,6 +1,8 @@
 /** Git for the reference agents, on real repositories, bad ones included. */
 import { mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { addedLines } from '../../../samples/src/patch.js';
+import { inside } from '../../../samples/src/paths.js';
 import {
   changedFiles,
   checkout,
@@ -11,8 +13,6 @@ import {
   openRepository,
   resolveCommit,
 } from '../../../src/integrations/repositories/repository.js';
-import { addedLines } from '../../../src/samples/reference/patch.js';
-import { inside } from '../../../src/samples/reference/paths.js';
 import { aCommit, aDirectory, aRepository, failure, never } from './support.js';
 
 describe('opening a repository', () => {

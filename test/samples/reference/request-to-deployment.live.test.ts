@@ -1,10 +1,10 @@
 // The workflow request-to-deployment, with the bundled agents and a scripted coding agent.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { referenceAgents } from '../../../samples/src/agents.js';
+import { stopDeployments } from '../../../samples/src/sites.js';
+import { requestToDeploymentContract } from '../../../samples/src/workflows/request-to-deployment.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
-import { stopDeployments } from '../../../src/samples/reference/sites.js';
-import { requestToDeploymentContract } from '../../../src/samples/reference/workflows/request-to-deployment.js';
 import { type Action, aQuestion, aScript, filesOf } from '../../integrations/coding/support.js';
 import { type World, world } from '../../support/world.js';
 import { aGitServer } from './git-server.js';

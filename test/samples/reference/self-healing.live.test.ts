@@ -2,10 +2,10 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { z } from 'zod';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
-import { deploySiteContract, repairSiteContract } from '../../../src/samples/reference/capabilities.js';
-import { stopDeployments } from '../../../src/samples/reference/sites.js';
-import { selfHealingContract, type selfHealingInput } from '../../../src/samples/reference/workflows/self-healing.js';
+import { referenceAgents } from '../../../samples/src/agents.js';
+import { deploySiteContract, repairSiteContract } from '../../../samples/src/capabilities.js';
+import { stopDeployments } from '../../../samples/src/sites.js';
+import { selfHealingContract, type selfHealingInput } from '../../../samples/src/workflows/self-healing.js';
 import { type World, world } from '../../support/world.js';
 import { aTarget, configured } from './projects.js';
 import { aDirectory, aRepository } from './support.js';

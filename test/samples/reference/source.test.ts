@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readManifest } from '../../../src/samples/reference/dependencies.js';
-import { parseDoc } from '../../../src/samples/reference/doc-comment.js';
-import { type ScannedFile, scanExports } from '../../../src/samples/reference/export-scan.js';
-import { riskFindings } from '../../../src/samples/reference/risk-rules.js';
-import { nodesOf, parseScript } from '../../../src/samples/reference/source-files.js';
-import { testCounts } from '../../../src/samples/reference/test-counts.js';
+import { readManifest } from '../../../samples/src/dependencies.js';
+import { parseDoc } from '../../../samples/src/doc-comment.js';
+import { type ScannedFile, scanExports } from '../../../samples/src/export-scan.js';
+import { riskFindings } from '../../../samples/src/risk-rules.js';
+import { nodesOf, parseScript } from '../../../samples/src/source-files.js';
+import { testCounts } from '../../../samples/src/test-counts.js';
 
 describe('exports', () => {
   const scan = (source: string, file = 'a.ts') => scanExports(file, source) as ScannedFile;

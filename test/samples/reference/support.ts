@@ -1,12 +1,15 @@
 /** Real temporary repositories and task contexts for the reference agents' tests.
  *  Everything made here is removed after the file's last test. */
+
 import { randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import type { Client } from 'muster';
+import type { RepositorySettings } from 'muster/repositories';
+import type { ReferenceContext } from '../../../samples/src/context.js';
 import type { ReferenceCode } from '../../../src/integrations/repositories/errors.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
-import type { ReferenceContext } from '../../../src/samples/reference/context.js';
 
 // In tests, the programs that the agents start are TypeScript files.
 process.execArgv.push('-r', resolve(__dirname, '../../support/register.cjs'));
@@ -33,7 +36,7 @@ export interface TestContext extends ReferenceContext {
 export async function aContext(
   results: Record<string, unknown> = {},
   signal: AbortSignal = never,
-  config: ReferenceContext['client']['instance']['config'] = {},
+  config: Partial<RepositorySettings> = {},
 ): Promise<TestContext> {
   const notes: string[] = [];
   const fractions: number[] = [];
@@ -48,7 +51,7 @@ export async function aContext(
       if (note !== undefined) notes.push(note);
     },
     log: { info: () => undefined },
-    client: { instance: { config } },
+    client: { instance: { config: { MUSTER_PREFIX: 'muster', ...config }, ports: {} } } as Client,
     dependencies: async () => results,
   };
 }

@@ -1,7 +1,7 @@
 // At defaults 0.2, an approval of pr-deployment also covered a later live commit that the approved one contains.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
+import { referenceAgents } from '../../../samples/src/agents.js';
 import { eventually } from '../../support/eventually.js';
 import type { Scenario } from './scenario.js';
 import { restoreFiles, storedFiles } from './sites.js';

@@ -2,7 +2,7 @@
 // site that the agent serves would listen on its recorded port.
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { referenceAgents } from '../../../src/samples/reference/agents.js';
+import { referenceAgents } from '../../../samples/src/agents.js';
 import type { Scenario } from './scenario.js';
 import type { Stage } from './stage.js';
 import { git } from './workspaces.js';

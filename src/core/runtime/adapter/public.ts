@@ -38,6 +38,8 @@ export interface Adapter {
     act: (idempotencyKey: string) => T | Promise<T>,
     options?: AdapterStepOptions,
   ): Promise<Stored<T>>;
+  /** Whether the step with this key has ended, also in earlier code that has since dropped it. */
+  hasEnded(this: void, key: string): boolean;
   /** Waits for a person to approve or refuse. Rejects with NOT_SUPPORTED in a request. */
   readonly decision: Context['decision'];
   /** Submits a task, and waits for its result. */
@@ -104,6 +106,7 @@ function createAdapter(owner: Flow | Context): Adapter {
   return {
     context,
     step: keyed(step, (key, _act, options) => retryOf(key, options)) as Adapter['step'],
+    hasEnded: (key) => steps.ended(key) !== undefined,
     decision: keyed(owner.decision) as Adapter['decision'],
     subtask: keyed((isFlow(owner) ? owner.task : owner.subtask) as Context['subtask']) as Adapter['subtask'],
     sleep: keyed(owner.sleep),

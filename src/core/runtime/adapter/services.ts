@@ -8,7 +8,7 @@ import { spend } from '../../queue/budgets/spend.js';
 import type { BudgetStore } from '../../queue/budgets/store.js';
 import type { LimitStore } from '../../queue/limits/store.js';
 import { announceStop } from '../../queue/tasks/budget/gate.js';
-import type { EffectStore, TaskLookup } from '../../queue/tasks/store.js';
+import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
 import { throughOutages } from '../agent/durable/outage.js';
 
 /** A function of the core without its first parameter, the instance. */
@@ -20,7 +20,8 @@ export interface Services {
   readonly config: Config;
   /** There is one per instance, so it can be the key of state that an integration keeps for each. */
   readonly emitter: Emitter;
-  readonly tasks: TaskLookup & EffectStore;
+  readonly tasks: TaskLookup & TaskListing & EffectStore;
+  readonly isInMemory: boolean;
   readonly isClosed: () => boolean;
   /** Repeats a call while one of Muster's servers is unavailable, until `signal` aborts. */
   readonly throughOutages: <T>(signal: AbortSignal, call: () => T | Promise<T>) => Promise<T>;
@@ -32,6 +33,7 @@ export const servicesOf = ({ instance }: { readonly instance: CoreInstance }): S
   config: instance.config,
   emitter: instance.emitter,
   tasks: instance.ports.tasks,
+  isInMemory: instance.ports.redis === undefined,
   isClosed: () => instance.closed,
   throughOutages: (signal, call) => throughOutages(instance, signal, call),
 });

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
+import { prDeploymentContract } from '../../../../samples/src/workflows/pr-deployment.js';
 import { agent, type Client, connect, workflow } from '../../../../src/index.js';
 import type { TriggerSpec } from '../../../../src/modules/automation/triggers/contract.js';
-import { prDeploymentContract } from '../../../../src/samples/reference/workflows/pr-deployment.js';
 import { type Caller, serving } from '../../../support/http.js';
 import {
   fromGitHub,

@@ -1,14 +1,14 @@
 // `muster ask`: submits a request to the planner, has its plans approved, and prints the summary.
 
 import type { Client } from '../../../../app/client/client.js';
+import { catalogOf } from '../../../../app/planner/catalog.js';
+import { PLAN_AND_RUN, planRequest, planResult } from '../../../../app/planner/contract.js';
+import { amountsText, planText } from '../../../../app/planner/text.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { rootOptions } from '../../../../core/queue/tasks/client.js';
 import type { TaskOutcome } from '../../../../core/queue/tasks/contract.js';
-import { catalogOf } from '../../../../samples/planner/catalog.js';
-import { PLAN_AND_RUN, planRequest, planResult } from '../../../../samples/planner/contract.js';
-import { amountsText, planText } from '../../../../samples/planner/text.js';
 import { readDuration } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { type Output, painted } from '../../output/output.js';

@@ -1,6 +1,8 @@
 // Follows a request of `muster ask`: shows each plan, answers its approval, and reports the tasks as they end.
 import { createInterface } from 'node:readline';
 import type { Client } from '../../../../app/client/client.js';
+import { approvalKey, isApprovalKey, plannerState } from '../../../../app/planner/contract.js';
+import { planText } from '../../../../app/planner/text.js';
 import { storeReader } from '../../../../app/stores.js';
 import { retryCall } from '../../../../base/async/retry-call.js';
 import { errorRecord } from '../../../../base/errors/record.js';
@@ -11,8 +13,6 @@ import { isFinal, type TaskOutcome } from '../../../../core/queue/tasks/contract
 import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
 import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
 import { explain } from '../../../../modules/views/why/read.js';
-import { approvalKey, isApprovalKey, plannerState } from '../../../../samples/planner/contract.js';
-import { planText } from '../../../../samples/planner/text.js';
 import type { Output } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 

@@ -2,6 +2,7 @@
  * `muster demo`: starts a fleet whose agents deploy a change in a git repository, and prints a summary. Results are
  * kept in `.muster/demo`. Servers, logs and workspaces are temporary.
  */
+
 import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,8 +15,6 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import { ReferenceFailure } from '../../../../integrations/repositories/errors.js';
 import { renderWaterfall, waterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
-import { referenceAgents } from '../../../../samples/reference/agents.js';
-import { prDeploymentContract, prDeploymentOutput } from '../../../../samples/reference/workflows/pr-deployment.js';
 import { type Fleet, startFleet } from '../../fleet/fleet.js';
 import { claimFolder, type FolderClaim, newDemoFolder } from '../../fleet/muster-folder.js';
 import { oneLine } from '../../output/error-lines.js';
@@ -23,6 +22,7 @@ import { columns, type Output, paint, paintErr } from '../../output/output.js';
 import { type Action, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, type Interruption, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { sampleAgentIds, samples } from '../../samples/load.js';
 import { addressesFromEnvironment, addressLines } from '../up/up.js';
 import { type ChosenRepository, createDemoRepository, openUserRepository } from './repository.js';
 import { summaryLines } from './summary.js';
@@ -95,7 +95,7 @@ async function runDemo(context: DemoContext): Promise<number> {
     servicesDirectory: `${temporary}-services`,
     processesDirectory: `${temporary}-fleet`,
     keepData: false,
-    agents: [...referenceAgents.keys()],
+    agents: sampleAgentIds(),
     // The queues are deleted at the end, so there is no point in draining running tasks.
     drainMs: 0,
     log: (line) => output.note(line),
@@ -103,7 +103,7 @@ async function runDemo(context: DemoContext): Promise<number> {
   const fleet = await exitOnInterrupt(interruption, starting, claim.release);
   let client: Client | undefined;
   try {
-    output.note(`Agents: ${[...referenceAgents.keys()].join(', ')}, each in its own process`);
+    output.note(`Agents: ${sampleAgentIds().join(', ')}, each in its own process`);
     const settings = { ...fleet.addresses, MUSTER_PREFIX: prefix };
     claim.writeSettings({ ...settings, pid: process.pid, metrics: fleet.metricsUrl, api: fleet.apiUrl });
     client = await connect({ settings, name: 'demo' });
@@ -132,11 +132,11 @@ async function deploy(context: DemoContext, client: Client, fleet: Fleet): Promi
   const tests = text(options, 'tests');
   const { repo, base, head } = choice;
   const input = { repo, base, head, outputDirectory: outputs, ...(tests && { tests: tests.split(/\s+/) }) };
-  const { id } = await client.submit(prDeploymentContract, { ...input, requireSite: false });
+  const { id } = await client.submit(samples().prDeploymentContract, { ...input, requireSite: false });
   output.note(`\nWorkflow ${id} on ${choice.title}`);
   if (choice.note !== undefined) output.note(choice.note);
   const { workflow, steps } = await followWorkflow(client, id, output, interruption.signal);
-  const result = workflow.status === 'completed' ? prDeploymentOutput.parse(workflow.result) : undefined;
+  const result = workflow.status === 'completed' ? samples().prDeploymentOutput.parse(workflow.result) : undefined;
   const isDone = result?.status === 'deployed';
   const files = filesBelow(outputs);
   const document = {
@@ -221,7 +221,7 @@ function logLinesOf(tasks: readonly Task[], fleet: Fleet): string[] {
     (task) => task.status === 'dead' && task.agent !== undefined && task.reason !== 'not_retryable',
   );
   return dead.flatMap((task) => {
-    const agent = [...referenceAgents.keys()].find((id) => task.agent!.startsWith(id));
+    const agent = sampleAgentIds().find((id) => task.agent!.startsWith(id));
     const lines = agent === undefined ? '' : fleet.lastLogLines(agent);
     return lines === '' ? [] : [`The last lines in the log of ${agent}:`, `  ${lines}`];
   });

@@ -2,6 +2,7 @@
  * Chooses the demo's git repository and the two commits to compare. The repository is generated, or is the user's and
  * is left unchanged. Invalid options are reported before anything starts.
  */
+
 import { resolve } from 'node:path';
 import {
   defaultBase,
@@ -9,7 +10,7 @@ import {
   resolveCommit,
   runGit,
 } from '../../../../integrations/repositories/repository.js';
-import { makeDemoRepository } from '../../../../samples/reference/demo-repository.js';
+import { samples } from '../../samples/load.js';
 
 export interface RepositoryOptions {
   /** The path of the user's repository. undefined: create one. */
@@ -33,7 +34,7 @@ export interface ChosenRepository {
 
 /** Creates a repository in `directory`, with a change to deploy. */
 export async function createDemoRepository(directory: string, signal: AbortSignal): Promise<ChosenRepository> {
-  const { repo, base } = await makeDemoRepository(directory, signal);
+  const { repo, base } = await samples().makeDemoRepository(directory, signal);
   const head = 'plums';
   return { repo, base, head, title: `a small repository created for this demo, ${base}..${head}` };
 }

@@ -1,10 +1,10 @@
 // `muster search`: lists the executions that match, newest first.
 
+import { amountsText } from '../../../../app/planner/text.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { labelsText } from '../../../../core/queue/tasks/labels.js';
 import type { ListedExecution } from '../../../../modules/views/search/contract.js';
 import { parseSearch } from '../../../../modules/views/search/rules.js';
-import { amountsText } from '../../../../samples/planner/text.js';
 import { checked } from '../../../operations/operation.js';
 import { listExecutions } from '../../../operations/search.js';
 import { readCount, readTenant } from '../../input/option-values.js';

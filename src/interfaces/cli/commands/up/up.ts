@@ -1,12 +1,12 @@
 /**
  * `muster up`: starts a fleet for this folder, prints usage hints, and stops it on Ctrl-C. Data is kept in `.muster`.
  */
+
 import { join } from 'node:path';
 import { InvalidConfig } from '../../../../base/errors/errors.js';
 import { fromEnvironment, loadConfig } from '../../../../base/process/config.js';
 import { missingPackage } from '../../../../base/process/packages.js';
 import { redactUrl } from '../../../../base/redis/address.js';
-import { referenceAgents } from '../../../../samples/reference/agents.js';
 import { postgresDataVersion } from '../../../local/postgres.js';
 import { type Addresses, type Fleet, startFleet } from '../../fleet/fleet.js';
 import { claimFolder, type FolderClaim } from '../../fleet/muster-folder.js';
@@ -14,6 +14,7 @@ import { dashboardUrl } from '../../output/dashboard-address.js';
 import { type Output, paint, pairs } from '../../output/output.js';
 import type { Action } from '../../program/command.js';
 import { type Interruption, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { sampleAgentIds } from '../../samples/load.js';
 
 const DRAIN_MS = 5_000;
 
@@ -48,7 +49,7 @@ async function runFleet(
     servicesDirectory,
     processesDirectory: join(claim.path, 'fleet'),
     keepData: true,
-    agents: withAgents ? [...referenceAgents.keys()] : [],
+    agents: withAgents ? sampleAgentIds() : [],
     drainMs: DRAIN_MS,
     log: (line) => output.note(line),
   });
@@ -141,7 +142,7 @@ function welcome(fleet: Fleet, withAgents: boolean): string[] {
     ? `npx muster submit code-review --input '{"repo": "/absolute/path/of/a/git/repository", "base": "HEAD~1", "head": "HEAD"}' --wait`
     : 'npx muster agent run FILE --watch';
   const hint = withAgents
-    ? `These sample agents are running: ${[...referenceAgents.keys()].join(', ')}.`
+    ? `These sample agents are running: ${sampleAgentIds().join(', ')}.`
     : 'No agents are running yet: start your own in this folder, or restart with --agents for the samples. Submitted tasks wait until an agent is available.';
   return [
     '',
