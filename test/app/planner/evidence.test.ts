@@ -56,7 +56,10 @@ async function ask(plans: Steps[], passes = (_version: number) => true, options:
   await offer(...offers, planning);
   const id = await start('plan-and-run', { request: 'Ship it.', max_replans: 5 });
   // Each approval suspends the request, so the planner replays its earlier decisions.
-  while (await world.client.approve(id)) await world.advance(5000);
+  for (let [asked] = await world.client.approvals(); asked !== undefined; [asked] = await world.client.approvals()) {
+    expect(await world.client.approve(id, { key: asked.key })).toBe(true);
+    await world.advance(5000);
+  }
   const ended = await result(id);
   await stopAgents();
   return ended as PlanResult;

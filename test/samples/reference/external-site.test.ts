@@ -112,7 +112,8 @@ it('reads and restores a release whose variable has been renamed', async () => {
 });
 
 it('gives concurrent first deployments of two repositories their own sites, and names a damaged record', async () => {
-  const projects = [await aProject(), await aProject()];
+  const listing = () => ({ environments: { production: {} } });
+  const projects = [await aProject(listing), await aProject(listing)];
   const deployed = await Promise.all(projects.map(({ repo }) => deploy({ repo, environment: 'production' })));
   expect(new Set(deployed.map(({ site }) => site)).size).toBe(2);
   await expect(check(projects[0]!.repo)).rejects.toThrow(`Set \`site\` to "${deployed[0]!.site}"`);
@@ -129,12 +130,13 @@ it('keeps a site to one environment, and refuses a build that was not approved',
   expect(await log()).toHaveLength(1);
 });
 
-it('gives a deploy command with one target to one environment, whichever clone deploys', async () => {
+it('runs a deploy command only for the environments that the project lists, whichever clone deploys', async () => {
   const chance = new Chance(76);
   for (const isTold of [false, true]) {
     const { repo, log } = await aProject((at) => ({
       deploy: `${isTold ? 'echo "to $DEPLOY_ENVIRONMENT"' : 'printenv DEPLOY_COMMIT'} >> ${at}/log`,
       health: 'true',
+      ...(isTold && { environments: { staging: {}, production: {} } }),
     }));
     const clone = await aDirectory();
     await git(clone, ['clone', '--quiet', repo, '.'], never);
@@ -143,14 +145,14 @@ it('gives a deploy command with one target to one environment, whichever clone d
       const wanted = [chance.one([undefined, 'production']), 'staging'].map((environment) =>
         deploy({ repo: chance.one([repo, clone]), environment }).then(
           () => served.push(environment),
-          (error) => expect(error).toEqual(failure('ENVIRONMENT_TAKEN')),
+          (error) => expect(error).toEqual(failure('PROJECT_INVALID')),
         ),
       );
       await Promise.all(wanted);
     }
     expect(await log()).toHaveLength(served.length);
     if (isTold) expect(served).toHaveLength(6);
-    else expect(new Set(served).size).toBe(1);
+    else expect(new Set(served)).toEqual(new Set([undefined]));
   }
 });
 
@@ -182,6 +184,7 @@ it("passes values as variables, and the operator's variables only to the deploym
     build: 'test -z "$SHOP_TOKEN"',
     deploy: `echo "$DEPLOY_SITE|$DEPLOY_ENVIRONMENT|$DEPLOY_COMMIT|$SHOP_TOKEN" | tee ${at}/seen; test ! -e fails`,
     health: 'test -n "$SHOP_TOKEN"',
+    environments: { live: {} },
   }));
   const operator = await operatorFile({ [repo]: { env: ['SHOP_TOKEN'] } });
   await expect(deploy({ repo }, operator)).rejects.toThrow('the agent has no SHOP_TOKEN');
