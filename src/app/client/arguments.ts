@@ -100,15 +100,12 @@ const FEATURES = {
 
 export const ARITIES = { client: CLIENT, features: FEATURES };
 
-const checked = new WeakSet<object>();
-
 export const checkClientArguments = <Client extends object>(prototype: Client, tables: NoInfer<Tables<Client>>): void =>
   addChecks('client', prototype, tables.client);
 
 /** Returns the same object. */
 export function withCheckedArguments<T extends object>(name: keyof typeof FEATURES, feature: T): T {
-  if (!checked.has(feature)) addChecks(name, feature, FEATURES[name]);
-  checked.add(feature);
+  addChecks(name, feature, FEATURES[name]);
   return feature;
 }
 

@@ -1,0 +1,73 @@
+// Changes tasks that were already submitted: cancels them, or decides on their approvals.
+import { splitTaskId } from '../../base/names.js';
+import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
+import { isTracing } from '../../base/telemetry/tracing.js';
+import { checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
+import { requireDecider } from '../../core/queue/tasks/approvals/deciders.js';
+import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
+import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
+import type { ApproveOptions, RefuseOptions, RunHandle, TaskHandle } from '../../core/queue/tasks/client.js';
+import { requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
+import { approveSpan } from '../../core/spans.js';
+import { runIdOf, type Scope } from './scope.js';
+
+export async function cancelTask(scope: Scope, task: TaskHandle | string, options: CancelOptions): Promise<Cancelled> {
+  const { taskCommands, ports } = scope.instance;
+  checkCancelOptions(options);
+  if (scope.caller.mark !== undefined) {
+    await scope.awaitRelay([task]);
+    await requireOwnWork(ports.tasks, scope.caller, {
+      task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
+    });
+  }
+  return scope.withTask(String(task), (id) => scope.sent(taskCommands.cancel(id, { by: scope.identity })));
+}
+
+export function setPriority(scope: Scope, task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+  requireTrusted(scope.caller.mark, 'setPriority');
+  const { taskCommands } = scope.instance;
+  const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
+  return scope.withTask(String(task), (id) => scope.sent(taskCommands.setPriority(id, wanted, scope.identity)));
+}
+
+export async function cancelRun(scope: Scope, run: RunHandle | string): Promise<number> {
+  const { ports, taskCommands, pendingTasks } = scope.instance;
+  const id = runIdOf(run);
+  await requireOwnWork(ports.tasks, scope.caller, { run: id });
+  return (await pendingTasks.orRelayed(id, () => scope.sent(taskCommands.trees.cancelRun(id, scope.identity))))
+    .cancelled;
+}
+
+export async function approveTask(scope: Scope, task: TaskHandle | string, options: ApproveOptions): Promise<boolean> {
+  await requireDecider(scope.instance.ports, scope.caller, 'approve');
+  checkOptions('approve', options, {
+    key: true,
+    note: true,
+    by: true,
+    byLabel: true,
+    data: true,
+    question: true,
+    risk: true,
+  });
+  const { taskCommands, ports } = scope.instance;
+  const id = String(task);
+  const byAgent = scope.participant.isAgent && { isByAgent: true };
+  const answer = { by: scope.identity, ...options, ...byAgent };
+  const approve = (): Promise<boolean> =>
+    scope.withTask(id, (found) => scope.sent(taskCommands.approvals.approve(found, answer)));
+  if (!isTracing()) return approve();
+  const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
+  if (stored === undefined) return approve();
+  const about = { ...stored, workflowType: run?.labels.workflow_type };
+  return approveSpan(about, scope.origin?.traceparent, approve);
+}
+
+export async function refuseTask(scope: Scope, task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
+  await requireDecider(scope.instance.ports, scope.caller, 'refuse');
+  checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
+  const { taskCommands } = scope.instance;
+  return scope.withTask(String(task), (id) =>
+    scope.sent(taskCommands.approvals.refuse(id, { by: scope.identity, ...options })),
+  );
+}

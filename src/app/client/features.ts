@@ -1,0 +1,149 @@
+// Creates the parts of a client, such as `client.locks`. Their code is loaded on first use, since most processes use few.
+import { Limits } from '../../core/queue/limits/client.js';
+import { requiringAccess } from '../../core/queue/permissions/permissions.js';
+import { forOperators } from '../../core/queue/tasks/untrusted/operator-actions.js';
+import type { Client } from './client.js';
+import { outbox, type Scope } from './scope.js';
+import { waitWith } from './wait-options.js';
+
+const operations = () =>
+  require('../../interfaces/operations/sdk.js') as typeof import('../../interfaces/operations/sdk.js');
+
+export const FEATURES = {
+  schedules(scope: Scope) {
+    const { Schedules } =
+      require('../../core/queue/schedules/client.js') as typeof import('../../core/queue/schedules/client.js');
+    const schedules = new Schedules(scope.instance, scope.origin, scope.caller, scope.journal);
+    return forOperators('schedules', schedules, scope.caller, ['get', 'list', 'moments']);
+  },
+  limits: (scope: Scope) => forOperators('limits', new Limits(scope.instance), scope.caller, ['get', 'list']),
+  backlog: (scope: Scope, client: Client) =>
+    forOperators('backlog', new (operations().Backlog)(client), scope.caller, []),
+  deadLetters(scope: Scope, client: Client) {
+    const deadLetters = new (operations().DeadLetterQueue)(client);
+    forOperators('deadLetters', deadLetters, scope.caller, ['list']);
+    requiringAccess(scope.instance.ports, 'deadLetters', deadLetters);
+    return deadLetters;
+  },
+  queues: (scope: Scope, client: Client) => forOperators('queues', new (operations().Queues)(client), scope.caller, []),
+  locks(scope: Scope) {
+    const { Locks } = require('../../core/queue/locks/client.js') as typeof import('../../core/queue/locks/client.js');
+    const locks = new Locks(scope.instance, scope.holder);
+    return forOperators('locks', locks, scope.caller, ['acquire', 'get', 'list']);
+  },
+  threads(scope: Scope) {
+    const { Threads } =
+      require('../../modules/collaboration/threads/client.js') as typeof import('../../modules/collaboration/threads/client.js');
+    return new Threads(scope.instance, {
+      identity: scope.identity,
+      caller: scope.origin?.caller,
+      calls: scope.calls,
+      callerContext: scope.caller,
+    });
+  },
+  conversations(scope: Scope, client: Client) {
+    const { Conversations } =
+      require('../../integrations/chat/conversations/client.js') as typeof import('../../integrations/chat/conversations/client.js');
+    const { chatDepsOf } = require('../integrations.js') as typeof import('../integrations.js');
+    const conversations = new Conversations(chatDepsOf(client), scope.identity, scope.caller);
+    return forOperators('conversations', conversations, scope.caller, ['get', 'list']);
+  },
+  artifacts(scope: Scope) {
+    const { Artifacts } =
+      require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
+    return new Artifacts(
+      scope.instance.ports.tasks,
+      scope.instance.blobs,
+      scope.caller.readTasks,
+      scope.instance.pendingTasks,
+    );
+  },
+  triggers(scope: Scope) {
+    const { Triggers } =
+      require('../../modules/automation/triggers/client.js') as typeof import('../../modules/automation/triggers/client.js');
+    const triggers = new Triggers(scope.instance, scope.identity, scope.caller);
+    forOperators('triggers', triggers, scope.caller, ['get', 'list']);
+    requiringAccess(scope.instance.ports, 'triggers', triggers);
+    return triggers;
+  },
+  notifications(scope: Scope) {
+    const { Notifications } =
+      require('../../modules/automation/notifications/client.js') as typeof import('../../modules/automation/notifications/client.js');
+    const notifications = new Notifications(scope.instance, scope.identity);
+    forOperators('notifications', notifications, scope.caller, ['list']);
+    requiringAccess(scope.instance.ports, 'notifications', notifications);
+    return notifications;
+  },
+  releases(scope: Scope, client: Client) {
+    const { Releases } =
+      require('../../modules/automation/releases/client.js') as typeof import('../../modules/automation/releases/client.js');
+    return forOperators('releases', new Releases(scope.instance, client), scope.caller, ['list', 'get']);
+  },
+  autonomy(scope: Scope) {
+    const { Autonomy } =
+      require('../../modules/automation/autonomy/client.js') as typeof import('../../modules/automation/autonomy/client.js');
+    const autonomy = new Autonomy(scope.instance, scope.identity);
+    forOperators('autonomy', autonomy, scope.caller, ['shares', 'rules', 'routing']);
+    requiringAccess(scope.instance.ports, 'autonomy', autonomy);
+    return autonomy;
+  },
+  workflows(scope: Scope, client: Client) {
+    const { Workflows } =
+      require('../../core/runtime/workflows/client.js') as typeof import('../../core/runtime/workflows/client.js');
+    return new Workflows(scope.instance, {
+      ...scope.participant,
+      submit: (capability, input, options) => client.submit(capability, input, options),
+      callerContext: scope.caller,
+      origin: scope.origin,
+      sent: (change) => scope.sent(change),
+      sendInTransaction: (...args) => outbox().sendInTransaction(scope.instance, ...args, scope.caller.tenant),
+    });
+  },
+  coordination(scope: Scope, client: Client) {
+    const { Coordination } =
+      require('../../modules/collaboration/coordination/client.js') as typeof import('../../modules/collaboration/coordination/client.js');
+    return new Coordination(scope.instance, {
+      ...scope.participant,
+      votes: client.votes,
+      callerContext: scope.caller,
+      wait: scope.during,
+      calls: scope.calls,
+      run: (spec) => client.run(spec),
+    });
+  },
+  tenants(scope: Scope) {
+    const { Tenants } =
+      require('../../modules/tenancy/tenants/client.js') as typeof import('../../modules/tenancy/tenants/client.js');
+    const tenants = new Tenants(scope.instance, scope.identity, scope.journal);
+    return forOperators('tenants', tenants, scope.caller, ['get', 'list']);
+  },
+  budgets(scope: Scope) {
+    const { Budgets } =
+      require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
+    return new Budgets(scope.instance, scope.identity, scope.caller);
+  },
+  handoffs(scope: Scope) {
+    const { Handoffs } =
+      require('../../modules/collaboration/handoffs/client.js') as typeof import('../../modules/collaboration/handoffs/client.js');
+    return new Handoffs(scope.instance, scope.identity, scope.calls, scope.caller);
+  },
+  votes(scope: Scope, client: Client) {
+    const { Votes } =
+      require('../../modules/collaboration/votes/client.js') as typeof import('../../modules/collaboration/votes/client.js');
+    return new Votes(scope.instance, {
+      ...scope.participant,
+      caller: scope.origin?.caller,
+      calls: scope.calls,
+      callerContext: scope.caller,
+      participantsOf: async (id) => (await client.sessions.at(id).read()).participants,
+      wait: (id, options, wait, stateOf) =>
+        waitWith(scope.instance, scope.calls, id, options, (signal) => scope.during(id, wait, signal), stateOf),
+    });
+  },
+  sessions(scope: Scope) {
+    const { Sessions } =
+      require('../../modules/collaboration/sessions/client.js') as typeof import('../../modules/collaboration/sessions/client.js');
+    const { task, began } = scope.holder ?? {};
+    return new Sessions(scope.instance, scope.participant, scope.caller, task && `${task}/${began}/`, scope.calls);
+  },
+};

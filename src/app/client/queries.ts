@@ -1,0 +1,68 @@
+// Reads tasks for a client. A caller that reads the result of untrusted work becomes untrusted too.
+import { listTenant } from '../../base/paging.js';
+import { readList } from '../../base/read-list.js';
+import { checkFilter, checkOptions } from '../../base/validation/options.js';
+import type { RunHandle, TaskHandle } from '../../core/queue/tasks/client.js';
+import type { Task } from '../../core/queue/tasks/contract.js';
+import { findOrSurvivor } from '../../core/queue/tasks/merged.js';
+import { markOfResult, strictest } from '../../core/queue/tasks/untrusted/contract.js';
+import { listTasks, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
+import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
+import type { TaskTree } from '../../modules/views/tree/contract.js';
+import { runIdOf, type Scope } from './scope.js';
+
+export async function findApprovals(scope: Scope, options: { readonly tenant?: string; readonly limit?: number }) {
+  checkOptions('approvals', options, { tenant: true, limit: true });
+  checkFilter('approvals', options);
+  const { tasks } = scope.instance.ports;
+  const { listApprovals } =
+    require('../../modules/views/tasks/approvals.js') as typeof import('../../modules/views/tasks/approvals.js');
+  const tenant = listTenant(options.tenant);
+  const items = await readList(options.limit, (size, after?: string) => listApprovals(tasks, size, after, tenant));
+  await scope.caller.readTasks(items.map(({ task }) => task));
+  return items;
+}
+
+export async function readTask(scope: Scope, id: TaskHandle | string) {
+  const { ports, values, pendingTasks } = scope.instance;
+  const task = await pendingTasks.orRelayed(String(id), () => findOrSurvivor(ports.tasks, String(id)));
+  const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
+  await scope.caller.read(task && markOfResult(task));
+  if (task === undefined) return undefined;
+  // For a waiting task, this would read all agents on every poll.
+  const shown = task.status === 'running' ? await withMaxAttempts(ports, task) : task;
+  return { ...(await values.load(shown)), ...(await ownCost(ports, task)) };
+}
+
+export async function readTasks(scope: Scope, filter: TaskListOptions): Promise<readonly Task[]> {
+  checkOptions('tasks', filter, {
+    states: true,
+    capability: true,
+    run: true,
+    limit: true,
+    root: true,
+    parent: true,
+    labels: true,
+    tenant: true,
+    sourceId: true,
+    assignedTo: true,
+    requires: true,
+    since: true,
+    until: true,
+  });
+  checkFilter('tasks', filter);
+  await scope.awaitRelay([filter.run, filter.root]);
+  const found = await listTasks(scope.instance.ports.tasks, filter);
+  await scope.caller.read(strictest(found.map(markOfResult)));
+  return found;
+}
+
+export async function readTree(scope: Scope, member: TaskHandle | RunHandle | string): Promise<TaskTree | undefined> {
+  const { storeReader } = require('../stores.js') as typeof import('../stores.js');
+  const { readTaskTree } =
+    require('../../modules/views/tree/read.js') as typeof import('../../modules/views/tree/read.js');
+  const read = () => readTaskTree(storeReader(scope.instance), runIdOf(member), { fold: false });
+  const tree = await scope.instance.pendingTasks.orRelayed(runIdOf(member), read);
+  await scope.caller.readTasks(tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? []);
+  return tree;
+}

@@ -1,0 +1,84 @@
+// What the calls of one client share: its process, and on whose behalf it acts.
+import type { Calls } from '../../base/calls.js';
+import { Closed } from '../../base/errors/errors.js';
+import type { Participant } from '../../base/participant.js';
+import type { Await } from '../../base/waiting.js';
+import { CallerContext } from '../../core/context/caller-context.js';
+import { changeRecorder, type RecordChange } from '../../core/queue/journal/changes.js';
+import type { LockHolder } from '../../core/queue/locks/keeper.js';
+import type { RunHandle } from '../../core/queue/tasks/client.js';
+import { orSurvivor } from '../../core/queue/tasks/merged.js';
+import type { Origin } from '../../core/queue/tasks/origin.js';
+import type { Instance } from '../instance.js';
+
+export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
+  String((run as Partial<RunHandle> | undefined)?.id ?? run);
+
+export const outbox = () =>
+  require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
+
+export class Scope {
+  readonly instance: Instance;
+  readonly origin: Origin | undefined;
+  readonly during: Await;
+  readonly holder: LockHolder | undefined;
+  readonly calls: Calls;
+  isJournaled = true;
+  #caller: CallerContext | undefined;
+
+  constructor(
+    instance: Instance,
+    origin: Origin | undefined,
+    during: Await,
+    holder: LockHolder | undefined,
+    calls: Calls,
+  ) {
+    this.instance = instance;
+    this.origin = origin;
+    this.during = during;
+    this.holder = holder;
+    this.calls = calls;
+  }
+
+  get caller(): CallerContext {
+    this.#caller ??= new CallerContext(this.instance.ports.tasks, this.origin);
+    return this.#caller;
+  }
+
+  get identity(): string {
+    return this.origin?.author ?? this.instance.identity;
+  }
+
+  get journal(): RecordChange | undefined {
+    return this.isJournaled ? changeRecorder(this.instance.ports, this.identity) : undefined;
+  }
+
+  get participant(): Participant {
+    const isAgent = this.origin?.isAgent ?? this.instance.agentId !== undefined;
+    return { identity: this.identity, isAgent, task: this.origin?.parent };
+  }
+
+  /**
+   * For a change that may make tasks ready: also waits until their messages have left, since the caller may be frozen
+   * or exit next. The process of a handler stays alive, and so does one in memory.
+   */
+  sent<T>(change: Promise<T>): Promise<T> {
+    const { dispatcher, ports } = this.instance;
+    if (this.origin !== undefined || ports.bus.hasUnwritten === undefined) return change;
+    return change.then((result) => dispatcher.sent().then(() => result));
+  }
+
+  /** Also finds a task that is in the outbox, or into which the id was merged. */
+  withTask<T>(id: string, act: (id: string) => Promise<T>): Promise<T> {
+    const { ports, pendingTasks } = this.instance;
+    return pendingTasks.orRelayed(id, () => orSurvivor(ports.tasks, id, act));
+  }
+
+  awaitRelay(named: readonly (Pick<RunHandle, 'id'> | string | undefined)[]): Promise<void> {
+    return this.instance.pendingTasks.awaitAll(named.filter((one) => one !== undefined).map(runIdOf));
+  }
+
+  checkOpen(): void {
+    if (this.instance.closed) throw Closed('The client');
+  }
+}
