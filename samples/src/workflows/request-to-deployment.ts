@@ -42,7 +42,7 @@ export const requestToDeploymentInput = z
       outputDirectory: true,
     }).shape,
   })
-  .refine(...hasOneRepository);
+  .refine(hasOneRepository, 'set either `repo` or `repo_url`');
 
 export const requestToDeploymentOutput = prDeploymentOutput.extend({
   branch: z.string().describe('The branch in `repo` that has the commit. It is not merged'),

@@ -15,7 +15,7 @@ export const codingInput = z
     branch: branchField.describe('Name of the branch, under muster/. Default: derived from the request'),
     push: z.boolean().default(false).describe('Whether to push the branch to `repo` or `repo_url`'),
   })
-  .refine(...hasOneRepository);
+  .refine(hasOneRepository, 'set either `repo` or `repo_url`');
 
 export const codingResult = z.object({
   repo: z.string().describe('Absolute path of a repository that contains the commit'),

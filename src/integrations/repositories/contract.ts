@@ -15,8 +15,6 @@ export const repositoryFields = {
   repo_url: z.string().min(1).max(2048).optional().describe('Instead of `repo`: a URL that MUSTER_GIT_HOSTS allows'),
 };
 
-/** The arguments of `.refine()` that require exactly one of the two fields. */
-export const hasOneRepository = [
-  (input: RepositoryName) => (input.repo === undefined) !== (input.repo_url === undefined),
-  { error: 'set either `repo` or `repo_url`' },
-] as const;
+/** Whether exactly one of the two fields is set. */
+export const hasOneRepository = ({ repo, repo_url }: RepositoryName): boolean =>
+  (repo === undefined) !== (repo_url === undefined);

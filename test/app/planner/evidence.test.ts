@@ -57,7 +57,7 @@ async function ask(plans: Steps[], passes = (_version: number) => true, options:
   const id = await start('plan-and-run', { request: 'Ship it.', max_replans: 5 });
   // Each approval suspends the request, so the planner replays its earlier decisions.
   for (let [asked] = await world.client.approvals(); asked !== undefined; [asked] = await world.client.approvals()) {
-    expect(await world.client.approve(id, { key: asked.key })).toBe(true);
+    expect(await world.client.approve(id, { key: Object.keys(asked.questions!)[0]! })).toBe(true);
     await world.advance(5000);
   }
   const ended = await result(id);

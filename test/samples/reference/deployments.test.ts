@@ -27,7 +27,7 @@ async function aTeam(actions: Action[] = []) {
     MUSTER_ISOLATION: 'none',
     MUSTER_CODING_AGENT: join(folder, 'coder.yaml'),
   } as const;
-  await writeFile(settings.MUSTER_CODING_AGENT, JSON.stringify({ command }));
+  await writeFile(settings.MUSTER_CODING_AGENT, JSON.stringify({ command, learnFromComments: true }));
   const client = await connect({ memory: true, settings });
   ends.push(() => client.close());
   for (const [id, agent] of referenceAgents) {
@@ -38,9 +38,9 @@ async function aTeam(actions: Action[] = []) {
   return { client, seen, forgetReleases };
 }
 
-async function aProject() {
+async function aProject(more: object = {}) {
   const target = await aTarget();
-  return { ...target, repo: await aRepository({ ...configured(target.commands), 'page.txt': 'good' }) };
+  return { ...target, repo: await aRepository({ ...configured({ ...target.commands, ...more }), 'page.txt': 'good' }) };
 }
 
 async function approve(client: Client, containing: string): Promise<string> {
@@ -113,13 +113,13 @@ it('reviews all that is not live, and names a rolled-back change that a waiting 
 it('returns a failed health command to the coder, after the rollback, and asks again', async () => {
   const writes = (text: string) => [{ write: ['page.txt', text] }, { end: 'end_turn' }];
   const { client, seen } = await aTeam([...writes('bad'), ...writes('good again')]);
-  const { repo, page } = await aProject();
+  const { repo, page } = await aProject({ environments: { production: {} } });
   await client.result(await client.submit('deploy-site', { repo, head: 'main', environment: 'production' }));
   const staging = await client.submit(requestToDeploymentContract, { repo, request: 'Edit', environment: 'staging' });
-  expect((await client.outcome(staging)).error).toMatchObject({ code: 'ENVIRONMENT_TAKEN' });
+  expect((await client.outcome(staging)).error).toMatchObject({ code: 'PROJECT_INVALID' });
 
   const task = await client.submit(requestToDeploymentContract, { repo, request: 'Edit', environment: 'production' });
-  expect(await approve(client, 'Edit')).toContain('its only `deploy` command');
+  expect(await approve(client, 'Edit')).toContain('Environment: "production"');
   const { task: asking } = await aQuestion(client, 'Edit');
   expect(seen('prompt')[1]).toMatch(/\n\nThe new release is not healthy: "grep \^good.*is live again/s);
   expect(await page()).toBe('good');

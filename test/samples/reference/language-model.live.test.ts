@@ -129,7 +129,14 @@ it.each([
 });
 
 it.each([
-  ['/v1/chat/completions', { choices: [{ message: { content: '' }, finish_reason: 'length' }] }, /token limit/],
+  [
+    '/v1/chat/completions',
+    {
+      choices: [{ message: { content: '' }, finish_reason: 'length' }],
+      usage: { prompt_tokens: 166, completion_tokens: 2000 },
+    },
+    /token limit/,
+  ],
   ['/v1/messages', { content: [], stop_reason: 'refusal' }, /the model refused/],
 ])('reviews without a model that returns no text: %s', async (path, body, note) => {
   answer = [200, body];

@@ -24,7 +24,7 @@ const children: ChildProcess[] = [];
 const SLOW = { withinMs: 100_000 };
 let w: World;
 beforeAll(async () => {
-  w = await world({ settings: { WORKSPACE_DIR: await aDirectory() }, random: () => 0 });
+  w = await world({ settings: { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory() }, random: () => 0 });
   await w.manager();
 });
 afterAll(() => w.close());
@@ -98,6 +98,9 @@ it("deploys a fork's pull request that a webhook announces, and that only the re
   const id = await opened('fetching', { fetch: true });
   await http.stop();
   await eventually(() => w.client.approve(id), Boolean, SLOW);
+  // Work from a webhook is untrusted, so deploy-site asks too.
+  const waiting = async () => (await w.client.approvals()).find(({ capability }) => capability === 'deploy-site');
+  await w.client.approve((await eventually(waiting, Boolean, SLOW))!.task);
   expect(await w.client.result(id)).toMatchObject({ status: 'deployed', commit: sha });
 });
 

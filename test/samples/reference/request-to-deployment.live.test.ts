@@ -41,7 +41,7 @@ afterEach(async () => {
 async function coder(actions: Action[]) {
   const { command, seen, folder } = await aScript(actions);
   const file = join(folder, 'coder.yaml');
-  writeFileSync(file, `\ufeffcommand: ${JSON.stringify(command)}\r\napprove: [execute]\r\n`);
+  writeFileSync(file, `\ufeffcommand: ${JSON.stringify(command)}\r\napprove: [execute]\r\nlearnFromComments: true\r\n`);
   await w.join('feature-dev', referenceAgents.get('feature-dev')!.as('x', { MUSTER_CODING_AGENT: file }).offers);
   return seen;
 }
