@@ -72,10 +72,22 @@ local function expire_in(ms)
   end
 end
 
+-- Decisions are final, so each action is passed only once. A later change by an earlier version outdates the entry.
+local function count_decided()
+  local session = HMGET(SESSION_KEY, SESSION.actions, SESSION.decided)
+  local actions, decided = tonumber(session.actions or 0), tonumber(session.decided or 0)
+  while decided < actions and redis.call('HGET', ACTIONS, 's' .. (decided + 1)) ~= 'proposed' do
+    decided = decided + 1
+  end
+  redis.call('HSET', SESSION_KEY, SESSION.decided, decided)
+  redis.call('ZADD', KEY.decidedSessions, decided == actions and digits(now) or '0', id)
+end
+
 -- Records the time of the change, and restarts the retention period of all of the session's keys.
 local function keep()
   redis.call('HSET', SESSION_KEY, SESSION.changed_at, digits(now))
   redis.call('ZADD', KEY.sessions, digits(now), id)
+  count_decided()
   expire_in(retention_ms)
 end
 

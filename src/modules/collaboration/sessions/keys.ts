@@ -4,6 +4,11 @@ import { type KeysOf, key } from '../../../base/redis/keys.js';
 
 export const sessionKeys = {
   sessions: key('sessions', 'zset; session -> ms of its last change'),
+  // Named like `session`, so that existing Redis users may access it.
+  decidedSessions: key(
+    'session:#decided',
+    'zset; session -> ms of its latest change after which no action awaited approval; with the session',
+  ),
   session: key(
     (session: string) => `session:${session}`,
     'hash per session; topic, context and outcome; like all session keys, until the retention period after the last change, and while it has referrers',
@@ -55,6 +60,7 @@ export const SESSION = defineHash('SESSION', {
   changed_at: time('ca', 'ms since 1970'),
   findings: number('f', 'number of findings, which is also the id of the last one'),
   actions: number('a', 'number of actions'),
+  decided: number('ad', 'number of its first actions that no longer await approval'),
   members: number('m', 'number of participants'),
   outcome: text('o', 'outcome of a completed session'),
   completed_by: text('eb', 'who completed it'),

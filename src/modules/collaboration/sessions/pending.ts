@@ -1,6 +1,6 @@
 // Finds the actions of all sessions that await approval.
 import type { Action } from './contract.js';
-import type { SessionStore, StoredSummary } from './store.js';
+import type { SessionStore, UndecidedSession } from './store.js';
 
 /** Only the sessions that changed most recently are searched. */
 const MAX_SESSIONS = 1000;
@@ -12,30 +12,17 @@ export interface PendingAction {
   readonly action: Action;
 }
 
-/** By store and session: how many of its first actions are decided. Decisions are final, so these are read only once. */
-const decided = new WeakMap<SessionStore, ReadonlyMap<string, number>>();
-
 /** Oldest first. */
 export async function pendingActions(store: SessionStore): Promise<PendingAction[]> {
-  const before = decided.get(store);
-  const after = new Map<string, number>();
-  const found = (await store.list(MAX_SESSIONS)).map(async (session) => {
-    // The id of an expired session may be used again.
-    const key = `${session.id} ${session.startedAt}`;
-    const actions = await proposedIn(store, session, before?.get(key) ?? 0);
-    after.set(key, actions.length === 0 ? session.actions : Number(actions[0]!.id) - 1);
-    return actions.map((action) => ({ session: session.id, topic: session.topic, action }));
-  });
-  const pending = (await Promise.all(found)).flat();
-  decided.set(store, after);
-  return pending.sort((a, b) => Date.parse(a.action.at) - Date.parse(b.action.at));
+  const found = await Promise.all((await store.undecided(MAX_SESSIONS)).map((session) => proposedIn(store, session)));
+  return found.flat().sort((a, b) => Date.parse(a.action.at) - Date.parse(b.action.at));
 }
 
-async function proposedIn(store: SessionStore, { id, actions }: StoredSummary, from: number): Promise<Action[]> {
+async function proposedIn(store: SessionStore, { id, topic, actions, decided }: UndecidedSession) {
   const found: Action[] = [];
-  for (let after = from; after < actions; after += PAGE) {
+  for (let after = decided; after < actions; after += PAGE) {
     const page = await store.actions(id, { after, limit: Math.min(PAGE, actions - after) });
     found.push(...(page ?? []).filter(({ status }) => status === 'proposed'));
   }
-  return found;
+  return found.map((action) => ({ session: id, topic, action }));
 }

@@ -262,6 +262,21 @@ export class RedisSessionStore implements SessionStore {
     return found.slice(0, limit);
   }
 
+  async undecided(limit: number): ReturnType<SessionStore['undecided']> {
+    const { sessions, decidedSessions, session } = this.#keys;
+    const changes = await this.#read(() =>
+      this.#redis.zrevrangebyscore(sessions, '+inf', '-inf', 'WITHSCORES', 'LIMIT', 0, limit),
+    );
+    const latest = changes.filter((_, i) => i % 2 === 0);
+    const decidedAt = latest.length === 0 ? [] : await this.#read(() => this.#redis.zmscore(decidedSessions, latest));
+    const ids = latest.filter((_, i) => decidedAt[i] !== changes[2 * i + 1]);
+    const hashes = (await this.#all((all) => ids.map((id) => all.hgetall(session(id))))) as Hash[];
+    return ids.map((id, i) => {
+      const { topic = '', actions = 0, decided = 0 } = readHash(SESSION, hashes[i]!);
+      return { id, topic, actions, decided };
+    });
+  }
+
   async applyRetention(id: string): Promise<void> {
     await this.#run('review', id, '', ['', 0]);
   }

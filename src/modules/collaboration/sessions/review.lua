@@ -19,5 +19,6 @@ end
 if not is_dry then
   redis.call('UNLINK', unpack(ALL))
   redis.call('ZREM', KEY.sessions, id)
+  redis.call('ZREM', KEY.decidedSessions, id)
 end
 return changed_at and 'deleted' or 'kept'

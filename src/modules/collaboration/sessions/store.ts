@@ -108,6 +108,11 @@ export interface StoredSummary extends Marked, Owned {
   readonly completedAt?: number;
 }
 
+export interface UndecidedSession extends Pick<StoredSummary, 'id' | 'topic' | 'actions'> {
+  /** How many of its first actions are known to be decided. */
+  readonly decided: number;
+}
+
 export interface StoredSession extends StoredSummary {
   readonly context: Readonly<Record<string, unknown>>;
   readonly version: number;
@@ -225,6 +230,8 @@ export interface SessionStore {
     | Refusal
   >;
   find(id: string): Promise<StoredSession | undefined>;
+  /** Those of the `limit` most recently changed sessions that may have actions which await approval. */
+  undecided(limit: number): Promise<readonly UndecidedSession[]>;
   /** Most recently changed first. `before` is an exclusive cursor on the time of change and the id. */
   list(limit: number, before?: { readonly at: number; readonly id: string }): Promise<readonly StoredSummary[]>;
   /** In the order they were reported. undefined if the session does not exist. */

@@ -1,4 +1,5 @@
 // Runs the SessionStore contract tests on Redis, and checks that every key expires.
+import { pendingActions } from '../../../../src/modules/collaboration/sessions/pending.js';
 import { RedisSessionStore } from '../../../../src/modules/collaboration/sessions/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { aFinding, RETENTION_MS, testSessionStore } from './store.suite.js';
@@ -24,7 +25,8 @@ testSessionStore(world);
 
 it('every key of a session expires one retention period after its last change', async () => {
   const { store, redis, keys, pass, close } = await world();
-  const left = async () => (await redis.keys(`${keys.prefix}:*`)).filter((key) => key !== keys.sessions).sort();
+  const indexes = [keys.sessions, keys.decidedSessions];
+  const left = async () => (await redis.keys(`${keys.prefix}:*`)).filter((key) => !indexes.includes(key)).sort();
   await store.start('s', 'ann', { topic: 't', context: {}, digest: 'd' });
   await store.ask('s', 'ann', { digest: 'q', text: 'q' }, 1000, 'c');
   for (const category of ['observation', 'hypothesis', 'conclusion'] as const)
@@ -41,7 +43,26 @@ it('every key of a session expires one retention period after its last change', 
   for await (const _ of store.review());
   expect(await store.list(9)).toEqual([]);
   await store.start('next', 'ann', { topic: 't', context: {}, digest: 'd' });
-  expect(await redis.zrange(keys.sessions, 0, '-1')).toEqual(['next']);
+  for (const index of indexes) expect(await redis.zrange(index, 0, '-1')).toEqual(['next']);
+  await close();
+});
+
+it('reads only the sessions whose actions may await approval, including those of an earlier version', async () => {
+  const { store, redis, keys, pass, close } = await world();
+  const action = { by: 'ann', type: 'modify', target: 't', parameters: {}, requires_approval: false } as const;
+  for (const id of ['idle', 'decided', 'asking', 'old'])
+    await store.start(id, 'ann', { topic: id, context: {}, digest: 'd' });
+  const startedAt = await redis.zscore(keys.decidedSessions, 'old');
+  pass(1);
+  for (const id of ['decided', 'asking', 'old']) await store.propose(id, 'ann', action, 'first');
+  await store.propose('asking', 'ann', action, 'second');
+  for (const id of ['decided', 'asking'])
+    await store.move(id, '1', { from: 'proposed', to: 'approved', details: { decided_by: 'eve' } });
+  // An earlier version proposes without updating the index.
+  await redis.zadd(keys.decidedSessions, startedAt!, 'old');
+  expect((await store.undecided(9)).map(({ id }) => id)).toEqual(['old', 'asking']);
+  const pending = (await pendingActions(store)).map(({ session, action: { id } }) => `${session} ${id}`);
+  expect(pending).toEqual(['old 1', 'asking 2']);
   await close();
 });
 

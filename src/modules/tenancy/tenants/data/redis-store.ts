@@ -202,6 +202,7 @@ export class RedisTenantData implements TenantData {
     return [
       ['UNLINK', ...[...parts, keys.sessionAsking, keys.session].map((key) => key(id)), ...categories],
       ['ZREM', keys.sessions, id],
+      ['ZREM', keys.decidedSessions, id],
     ];
   }
 
