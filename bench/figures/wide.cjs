@@ -1,5 +1,5 @@
 // Every route and command at a usual size and at ten times that. Commands are compared, since they do not depend on the
-// machine. MUSTER_BENCH_SEED repeats the sizes of a run.
+// machine. MUSTER_BENCH_SEED repeats the sizes of a run, and MUSTER_BENCH_ROWS selects rows by a regular expression.
 const { createHash, randomInt } = require('node:crypto');
 const { startPostgres } = require('../postgres.cjs');
 
@@ -8,6 +8,7 @@ const [OF_PAGE, OF_WHOLE] = [1.5, 12];
 /** Idle processes send a few commands meanwhile, so a cheaper call counts as having this many. */
 const MIN_COMMANDS = 30;
 const seed = process.env.MUSTER_BENCH_SEED ?? String(randomInt(1_000_000));
+const selected = new RegExp(process.env.MUSTER_BENCH_ROWS ?? '');
 
 /** 300 to 450, in steps that divide into every kind of record. Each kind then fills a page. */
 const usualSize = (figure) => 300 + 50 * (createHash('sha256').update(`${seed} ${figure}`).digest()[0] % 4);
@@ -41,7 +42,12 @@ async function wide(world, figure, more = {}) {
   const size = usualSize(figure);
   process.stderr.write(`  seed ${seed}, sizes ${size} and ${10 * size}\n`);
   const measure = (n) =>
-    measureInstallation(world, { ...world.settings(`${figure}-${n}`), MUSTER_LOG_LEVEL: 'error', ...more }, n);
+    measureInstallation(
+      world,
+      { ...world.settings(`${figure}-${n}`), MUSTER_LOG_LEVEL: 'error', ...more },
+      n,
+      selected,
+    );
   const usual = await measure(size);
   const large = await measure(10 * size);
   const rows = [...usual].map(([name, first]) => rowOf(`${figure}: ${name}`, first, large.get(name)));

@@ -12,7 +12,7 @@ let served;
 let redis;
 let keys;
 
-actor({
+const commands = {
   async open(settings) {
     served = await serveApi({ settings: { ...settings, MUSTER_API_PORT: 0, MUSTER_API_RATE: 0 } });
     redis = await openRedis({ url: settings.REDIS_URL, name: 'bench-keys' });
@@ -29,4 +29,7 @@ actor({
     redis.disconnect();
     await served.stop();
   },
-});
+};
+
+if (require.main === module) actor(commands);
+module.exports = commands;

@@ -14,28 +14,26 @@ const UNMEASURED = {
   'it does not end, or waits for an agent or another server': [
     ...words('streamEvents socketOfEvents followLogs askAgent gatherReplies testNotificationRule callMcp callA2a'),
     ...commands(
-      'up, demo, ask, request, open, events, agent run, agent remote, manager, health, api, mcp, test-server',
+      'vote result, up, demo, ask, request, open, events, agent run, agent remote, manager, health, api, mcp, test-server',
     ),
   ],
   'it works on files or on the servers’ users': commands(
     'init, run, pattern check, workflow check, workflow rehearse, topology apply, access render, access apply, doctor',
     'access keys create, access keys rotate, access keys revoke, dlq import',
   ),
-  'it belongs to a running attempt, which the figures python-* measure': words(
-    'claimRequests endAttempts dependencyResults uploadArtifact readRecentOutcomes reportProgress reportWarning',
-    'reportOutage writeOutput markUntrusted extendAttempt lendSlots completeTask failTask releaseTask takeLock releaseLock',
-    'reportSpending reserveBudget settleReservation releaseReservation beginModelCall endModelCall beginModelCallOfRequest',
-    'endModelCallOfRequest takeTurn resumeCachedWorkflow continueUndo outlineSteps recordEffect handOffAttempt openGraph',
-    'saveGraph readGraph respondToRequest claimEvents acknowledgeEvents failEvent requestHandoff',
+  'it continues the turns of a workflow or graph in Python, which the figures python-* measure': words(
+    'takeTurn resumeCachedWorkflow continueUndo openGraph saveGraph readGraph',
   ),
-  'the installation has no such record when commands run': commands('breaker show'),
-  'the installation has no such record': words(
-    'showMcpOauthMetadata showOauthMetadata downloadArtifact showRelease promoteRelease rollBackRelease moveRelease',
-    'receiveWebhook showLock freeLock freeLocksOf showReplay stopReplay showConversation deleteConversation acceptHandoff declineHandoff',
-    'showA2aCard downloadA2aArtifact showErasure callApprovalWrong unbindPattern deleteSubscription subscribe unsubscribe',
-    'saveCheckpoint findCheckpoint deleteCheckpoints validateHypothesis approveAction rejectAction finishAction readMessage',
-    'importDeadLetters showPattern runPattern castBallot voteResult waitForMessages waitForVotes restoreWorkflow',
+  'it responds to a delivery, which needs a second agent or a manager': words(
+    'respondToRequest beginModelCallOfRequest endModelCallOfRequest acknowledgeEvents failEvent',
+    'acceptHandoff declineHandoff showReplay stopReplay callApprovalWrong',
   ),
+  'it needs a setting or an adapter that the installation lacks': words(
+    'showMcpOauthMetadata showOauthMetadata showA2aCard downloadA2aArtifact receiveWebhook',
+    'showConversation deleteConversation',
+  ),
+  'its input is a file': ['importDeadLetters'],
+  'its route is measured, after a change has created the record': commands('breaker show'),
 };
 
 /** Calls about everything, or about a run or history that grows. All others are about one record or page. */
@@ -59,7 +57,10 @@ function parameterOf(name, subject, ids) {
     [/trigger/i, 't-0'],
     [/cap\b/i, 'tenant:t-0'],
     [/notification/i, 'rule'],
+    [/readMessage/, ids.message],
     [/thread|listMessages/i, ids.thread],
+    [/subscri|unbind|claimEvents/i, 'news'],
+    [/loadArtifact/, 'report'],
     [/vote/i, ids.vote],
     [/agent/i, 'a-0'],
   ];
@@ -80,6 +81,11 @@ function parameterOf(name, subject, ids) {
     tenant: 't-0',
     topic: 'news',
     number: '1',
+    finding_id: '1',
+    action_id: '1',
+    lock: 'env:held',
+    release: 'r1',
+    pattern: 'majority_vote',
   };
   return byName[name.replace('-', '_')] ?? bySubject.find(([pattern]) => pattern.test(subject))?.[1] ?? ids.task;
 }
@@ -94,6 +100,19 @@ function inputsOf(ids) {
   const [edited, replayed, discarded] = ids.otherDead;
   const select = { capability: 'unoffered' };
   const one = (input) => ({ '': input });
+  const [{ id: held, token }] = ids.attempts;
+  const ofAttempt = (body, n = 0) =>
+    one({ params: { agent_id: 'busy', task_id: ids.attempts[n].id }, body: { token: ids.attempts[n].token, ...body } });
+  const withToken = { params: { agent_id: 'busy', task_id: held }, query: { token }, isChange: true };
+  const prices = { small: { input: 1, output: 1 } };
+  const modelCall = {
+    key: 'call',
+    model: { provider: 'test', name: 'small' },
+    prompt: { sample: 'Hello', bytes: 5 },
+    prices,
+  };
+  const checkpoint = { thread: 'graph', namespace: '', id: '1' };
+  const noWait = one({ body: { wait_seconds: 0 } });
   return {
     listTasks: {
       '': {},
@@ -123,7 +142,70 @@ function inputsOf(ids) {
     showWorkflow: { '': {}, 'a long history': { params: long, isWhole: true } },
     listHandoffs: one({ query: { task: ids.task } }),
     exportTenant: one({ params: { tenant: 'large' } }),
+    voteResult: one({ query: { wait: 0 } }),
+    downloadArtifact: one({ params: { task_id: held } }),
 
+    dependencyResults: one(withToken),
+    uploadArtifact: one({ ...withToken, body: Buffer.from('A report') }),
+    readRecentOutcomes: ofAttempt({ capabilities: ['echo'] }),
+    reportProgress: ofAttempt({ fraction: 0.5 }),
+    reportWarning: ofAttempt({ warning: 'It is slow.' }),
+    reportOutage: ofAttempt({}),
+    writeOutput: ofAttempt({ batch: 1, chunks: ['Hello'] }),
+    extendAttempt: ofAttempt({ seconds: 60 }),
+    lendSlots: ofAttempt({ lend: true }),
+    takeLock: ofAttempt({ lock: 'env:other' }),
+    releaseLock: ofAttempt({ lock: 'env:spare' }),
+    freeLock: one(because),
+    freeLocksOf: one({ body: { ...because.body, agent: 'busy' } }),
+    reportSpending: ofAttempt({ used: { usd: 0.01 } }),
+    reserveBudget: ofAttempt({ key: 'first', amounts: { usd: 0.01 } }),
+    settleReservation: ofAttempt({ key: 'first', used: { usd: 0.01 } }),
+    releaseReservation: ofAttempt({ key: 'first' }),
+    beginModelCall: ofAttempt(modelCall),
+    endModelCall: ofAttempt(modelCall),
+    recordEffect: ofAttempt({ key: 'mail', output: 1 }),
+    outlineSteps: ofAttempt({}),
+    markUntrusted: ofAttempt({ source: 'a web page' }),
+    completeTask: ofAttempt({ output: 1 }),
+    failTask: ofAttempt({ error: { code: 'BROKEN', message: 'It broke.' } }, 1),
+    releaseTask: ofAttempt({}, 2),
+    handOffAttempt: ofAttempt({ capability: 'remote', ...because.body }, 3),
+    requestHandoff: one({
+      body: {
+        capability: 'remote',
+        ...because.body,
+        from: 'busy',
+        task: ids.attempts[4].id,
+        token: ids.attempts[4].token,
+      },
+    }),
+    endAttempts: one({
+      params: { agent_id: 'busy' },
+      body: { results: [{ task_id: ids.attempts[5].id, token: ids.attempts[5].token, end: 'complete' }] },
+    }),
+    promoteRelease: one({}),
+    rollBackRelease: one({}),
+    moveRelease: one({ body: { dry_run: true } }),
+    claimRequests: one({ body: { wait_seconds: 1 } }),
+    waitForMessages: noWait,
+    waitForVotes: noWait,
+    subscribe: one({ body: { pattern: 'news.*' } }),
+    claimEvents: one({ body: { wait_seconds: 1 } }),
+    unbindPattern: one({ params: { name: 'first' }, body: { pattern: 'news.*' } }),
+    deleteSubscription: one({ params: { name: 'second' }, query: { force: true } }),
+    unsubscribe: one({}),
+    saveCheckpoint: one({ body: checkpoint }),
+    findCheckpoint: one({ body: checkpoint }),
+    deleteCheckpoints: one({ body: { thread: checkpoint.thread } }),
+    validateHypothesis: one({
+      body: { holds: true, content: 'It scans.', confidence: 1, evidence: [{ source: 'logs' }] },
+    }),
+    approveAction: one({}),
+    finishAction: one({ body: { result: 'done' } }),
+    rejectAction: one({ params: { action_id: '2' }, ...because }),
+    castBallot: one({ body: { choice: 'yes', agent: 'a-0' } }),
+    runPattern: one({ body: { pattern: 'majority_vote', input: { question: 'Why?', answer: 'remote' } } }),
     submitTask: one({ body: { ...task, tenant: 'never-created' } }),
     submitRun: one({ body: { tasks: [{ key: 'a', ...task }] } }),
     cancelTask: one({ params: { task_id: ids.queued[1] } }),
@@ -155,6 +237,7 @@ function inputsOf(ids) {
     discardDeadLetters: one({ body: { select: { ids: [discarded] }, reason: 'a benchmark' } }),
     openVote: one({ body: VOTE }),
     openThread: one({ body: THREAD }),
+    readMessage: one({ headers: { 'muster-agent': 'a-0' } }),
     sendMessage: one({ body: { thread: ids.thread, text: 'Hello' } }),
     startWorkflow: one({ body: { type: 'flow' } }),
     postOrStartWorkflow: one({ body: { type: 'flow', key: 'one', inbox: 'mail' } }),
@@ -167,6 +250,7 @@ function inputsOf(ids) {
     pauseWorkflow: one({ params: long, isWhole: true }),
     resumeWorkflow: one({ params: long, isWhole: true }),
     cancelWorkflow: one({ params: long, isWhole: true }),
+    restoreWorkflow: one({ params: { workflow_id: 'created' }, body: { step: 'first' } }),
     startSession: one({ params: { session_id: 'new' }, body: { topic: 'an outage' } }),
     updateSessionContext: one({ body: { version: 1, context: {} } }),
     claimQuestion: one({ body: { question: 'Why?' } }),
@@ -186,6 +270,7 @@ function inputsOf(ids) {
     moveTasks: one({ body: { select, to: 'other', dry_run: true } }),
     cancelTasks: one({ body: { select } }),
     eraseTenant: one({ params: { tenant: 'large' } }),
+    showErasure: one({ params: { tenant: 'large' }, isChange: true }),
     purge: one({ body: { before: new Date().toISOString(), dry_run: true } }),
   };
 }
@@ -197,21 +282,24 @@ function httpCalls(ids) {
   const inputs = inputsOf(ids);
   const order = Object.keys(inputs);
   const calls = ROUTES.filter(({ id }) => !unmeasured.has(id)).flatMap(({ id, method, path }) =>
-    Object.entries(inputs[id] ?? { '': {} }).map(([variant, { params = {}, query = {}, body, isWhole, isChange }]) => {
-      const names = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => name);
-      const values = Object.fromEntries(names.map((name) => [name, params[name] ?? parameterOf(name, id, ids)]));
-      const filled = path.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(values[name]));
-      return {
-        id,
-        name: variant === '' ? id : `${id} (${variant})`,
-        isWhole: isWhole ?? WHOLE.has(id),
-        isChange: isChange ?? method !== 'GET',
-        method,
-        url: `${filled}?${new URLSearchParams(query)}`,
-        body: method === 'GET' || method === 'DELETE' ? undefined : (body ?? {}),
-        input: { ...values, ...query },
-      };
-    }),
+    Object.entries(inputs[id] ?? { '': {} }).map(
+      ([variant, { params = {}, query = {}, body, headers, isWhole, isChange }]) => {
+        const names = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => name);
+        const values = Object.fromEntries(names.map((name) => [name, params[name] ?? parameterOf(name, id, ids)]));
+        const filled = path.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(values[name]));
+        return {
+          id,
+          name: variant === '' ? id : `${id} (${variant})`,
+          isWhole: isWhole ?? WHOLE.has(id),
+          isChange: isChange ?? method !== 'GET',
+          method,
+          headers,
+          url: `${filled}?${new URLSearchParams(query)}`,
+          body: method === 'GET' || method === 'DELETE' ? undefined : (body ?? {}),
+          input: { ...values, ...query },
+        };
+      },
+    ),
   );
   return calls.sort((a, b) => a.isChange - b.isChange || order.indexOf(a.id) - order.indexOf(b.id));
 }

@@ -4,6 +4,7 @@ const { agent, capability, NonRetryableError, workflow } = require('../../dist/i
 
 const HOUR_MS = 3_600_000;
 const BATCH = 100;
+const ATTEMPTS = 6;
 const LIMIT_MS = 300_000;
 
 async function times(count, make) {
@@ -100,12 +101,9 @@ async function addRecords(http, size) {
     (n) => `/collaboration/sessions/s-${n}`,
     () => ({ topic: 'an outage' }),
   );
-  await each(
-    size / 10,
-    'PUT',
-    (n) => `/triggers/t-${n}`,
-    (n) => ({ name: `t-${n}`, when: { topic: `orders.${n}` }, task }),
-  );
+  // Concurrently, because each waits some seconds for a manager.
+  const trigger = (n) => ({ name: `t-${n}`, when: { topic: `orders.${n}` }, task });
+  await Promise.all(Array.from({ length: size / 10 }, (_, n) => http('PUT', `/api/v1/triggers/t-${n}`, trigger(n))));
   await addAgents(http, 'a', 2);
   const votes = await each(
     some,
@@ -119,17 +117,42 @@ async function addRecords(http, size) {
     () => '/collaboration/threads',
     () => THREAD,
   );
-  return { vote: votes[0].id, thread: threads[0].id };
+  return { vote: votes[0].id, thread: threads[0].id, ...(await addSingles(http, threads[0].id)) };
+}
+
+/** The records that only one call needs, and the running attempts of the agent 'busy'. */
+async function addSingles(http, thread) {
+  const post = (path, body) => http('POST', `/api/v1${path}`, body);
+  const session = '/collaboration/sessions/s-0';
+  await post(`${session}/findings`, { category: 'hypothesis', content: 'An index is missing.', confidence: 0.5 });
+  for (const target of ['first', 'second']) await post(`${session}/actions`, { type: 'modify', target });
+  const message = await post('/collaboration/messages', { thread, text: 'Hello' });
+  await http('POST', '/register', { ...cardOf('busy', 'held'), capacity: ATTEMPTS, release: 'r1' });
+  for (let n = 0; n < ATTEMPTS; n++) await post('/tasks', { capability: 'held', budget: { usd: 1 } });
+  const attempts = [];
+  const signal = AbortSignal.timeout(LIMIT_MS);
+  while (attempts.length < ATTEMPTS) {
+    const holding = attempts.map(({ id }) => id);
+    const { tasks } = await http('POST', '/agents/busy/claim', { max: ATTEMPTS, holding, wait_seconds: 0 });
+    if (tasks.length === 0) await pause(100, undefined, { signal });
+    attempts.push(...tasks);
+  }
+  const [{ id, token }] = attempts;
+  for (const lock of ['env:held', 'env:spare']) await http('POST', `/agents/busy/tasks/${id}/lock`, { token, lock });
+  for (const name of ['first', 'second'])
+    await http('PUT', `/agents/busy/subscriptions/${name}`, { pattern: 'news.*', shared: true });
+  await http('PUT', `/agents/busy/tasks/${id}/artifacts/report?token=${token}`, Buffer.from('A report'));
+  return { attempts, message: message.id };
 }
 
 const addAgents = (http, name, count) => times(count, (n) => http('POST', '/register', cardOf(`${name}-${n}`)));
 
 const VOTE = { question: 'Deploy?', voters: ['a-0', 'a-1'], timeout_ms: HOUR_MS };
 const THREAD = { subject: 'The outage', with: ['a-0'] };
-const cardOf = (id) => ({
+const cardOf = (id, name = 'remote') => ({
   agent_id: id,
   agent_name: id,
-  capabilities: [{ name: 'remote', description: 'Remote work', parameters: {} }],
+  capabilities: [{ name, description: 'Remote work', parameters: {} }],
 });
 
 module.exports = { addAgents, addRecords, addWork, cardOf, THREAD, VOTE };

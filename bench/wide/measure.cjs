@@ -1,7 +1,10 @@
 // Fills one installation, and measures every call on it through each interface.
 const { spawn } = require('node:child_process');
+const { mkdtempSync, rmSync } = require('node:fs');
+const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { createInterface } = require('node:readline');
+const { pathToFileURL } = require('node:url');
 const { connect } = require('../../dist/index.js');
 const { createClient } = require('../../dist/interfaces/client/index.js');
 const { findPython } = require('../../scripts/install/python-tools.cjs');
@@ -11,7 +14,6 @@ const { addAgents, addRecords, addWork } = require('./installation.cjs');
 const { Meter } = require('./meter.cjs');
 
 const ROOT = join(__dirname, '../..');
-const REPEATED_BELOW_MS = 100;
 const CALL_LIMIT_MS = 120_000;
 
 /** A process that responds to each line of JSON with one, on the descriptor `output`. */
@@ -28,11 +30,13 @@ function startResponder(program, args, env, output = 1) {
   return { pid: child.pid, ask, stop: () => child.kill('SIGKILL') };
 }
 
-const httpOf = (url, key) => async (method, path, body) => {
+const httpOf = (url, key) => async (method, path, body, headers) => {
+  const isFile = Buffer.isBuffer(body);
+  const type = isFile ? 'application/octet-stream' : 'application/json';
   const response = await fetch(url + path, {
     method,
-    headers: { authorization: `Bearer ${key}`, ...(body && { 'content-type': 'application/json' }) },
-    body: JSON.stringify(body),
+    headers: { ...headers, authorization: `Bearer ${key}`, ...(body && { 'content-type': type }) },
+    body: isFile ? body : JSON.stringify(body),
     signal: AbortSignal.timeout(CALL_LIMIT_MS),
   });
   const text = await response.text();
@@ -47,16 +51,28 @@ async function callMethod(client, [method, ...args]) {
 
 const titleOf = ([method, options]) => `${method}${options?.states ? ` (${options.states})` : ''}`;
 
-/** Resolves to a map from the name of a call to its measurement. */
-async function measureInstallation(world, settings, size) {
+/** Resolves to a map from the name of a call to its measurement. `rows` selects the names. */
+async function measureInstallation(world, given, size, rows) {
+  const blobs = mkdtempSync(join(tmpdir(), 'muster-wide-'));
+  const settings = { ...given, MUSTER_BLOBS: pathToFileURL(blobs).href };
   const meter = await Meter.open(world.redisUrl);
   const stage = world.stage();
   const client = await connect({ settings });
   const measured = new Map();
+  let api;
   const measure = async (face, { name, isWhole = false, isChange = false }, pid, call) => {
-    const first = await meter.measure(pid, call);
-    // The API reads all caps periodically, which may fall into one measurement.
-    const second = !isChange && first.cpuMs < REPEATED_BELOW_MS ? await meter.measure(pid, call) : first;
+    if (!rows.test(`${face} ${name}`)) {
+      // Later changes may depend on it.
+      if (isChange && !isWhole) await call();
+      return;
+    }
+    const once = async () => {
+      await api.ask('hold');
+      return meter.measure(pid, call).finally(() => api.ask('release'));
+    };
+    const first = await once();
+    // The first call of a kind may load scripts, and the process of a client has periodic commands too.
+    const second = !isChange && !isWhole ? await once() : first;
     measured.set(`${face} ${name}`, { ...first, isWhole, commands: Math.min(first.commands, second.commands) });
   };
   /** One process at a time, since an idle one also sends commands. */
@@ -66,19 +82,21 @@ async function measureInstallation(world, settings, size) {
     const work = await addWork(client, size);
     // Its commands would be counted too.
     await manager.stop();
-    const api = await stage.start('api', 'muster/api.cjs', settings);
+    api = await stage.start('api', 'wide/api.cjs', settings);
     const [url, apiKey] = [await api.ask('url'), await api.ask('key')];
     const http = httpOf(url, apiKey);
     const ids = { ...work, ...(await addRecords(http, size)) };
     const routes = httpCalls(ids);
     const reads = routes.filter(({ isChange }) => !isChange);
     const overHttp = async (calls) => {
-      for (const call of calls) await measure('HTTP', call, api.pid, () => http(call.method, call.url, call.body));
+      for (const call of calls)
+        await measure('HTTP', call, api.pid, () => http(call.method, call.url, call.body, call.headers));
     };
     await overHttp(reads);
 
     const { sdk, light, python } = clientCalls(ids);
     for (const call of sdk) await measure('SDK', { name: titleOf(call) }, process.pid, () => callMethod(client, call));
+    await client.close();
     const lightClient = createClient({ url, apiKey });
     for (const call of light)
       await measure('Light', { name: titleOf(call) }, api.pid, () => callMethod(lightClient, call));
@@ -124,6 +142,7 @@ async function measureInstallation(world, settings, size) {
     await client.close();
     await stage.stop();
     meter.close();
+    rmSync(blobs, { recursive: true });
   }
 }
 

@@ -1,11 +1,13 @@
 // Measures one call: Redis commands (also those in scripts), the longest command, and the CPU time and peak memory of
 // the process that serves it.
 const { readFileSync, writeFileSync } = require('node:fs');
+const { setTimeout: pause } = require('node:timers/promises');
 const { Redis } = require('ioredis');
 const { cpuOf } = require('../stage.cjs');
 
 /** The meter's own, and those that open a connection. */
 const IGNORED = /^(info|slowlog|config|client|hello|auth|ping)\b/;
+const QUIET_MS = 10;
 const LOGGED_FROM_US = 1000;
 
 class Meter {
@@ -24,13 +26,24 @@ class Meter {
     return stats.reduce((sum, [, name, calls]) => (IGNORED.test(name) ? sum : sum + Number(calls)), 0);
   }
 
+  /** Waits for what the previous call has left to do, such as storing its events. */
+  async #quietCommands() {
+    for (let before = await this.#commands(); ; ) {
+      await pause(QUIET_MS);
+      const commands = await this.#commands();
+      if (commands === before) return commands;
+      before = commands;
+    }
+  }
+
   /** `error` is set if the call has failed. CPU time and memory need Linux. */
   async measure(pid, call) {
     const isLinux = process.platform === 'linux';
     // Resets the peak of the resident memory.
     if (isLinux) writeFileSync(`/proc/${pid}/clear_refs`, '5');
+    const commands = await this.#quietCommands();
     await this.#redis.slowlog('RESET');
-    const [commands, cpuUs] = [await this.#commands(), cpuOf(pid)];
+    const cpuUs = cpuOf(pid);
     const error = await call().then(
       () => undefined,
       ({ message }) => message,
