@@ -127,7 +127,12 @@ async function addSingles(http, thread) {
   await post(`${session}/findings`, { category: 'hypothesis', content: 'An index is missing.', confidence: 0.5 });
   for (const target of ['first', 'second']) await post(`${session}/actions`, { type: 'modify', target });
   const message = await post('/collaboration/messages', { thread, text: 'Hello' });
-  await http('POST', '/register', { ...cardOf('busy', 'held'), capacity: ATTEMPTS, release: 'r1' });
+  await http('POST', '/register', {
+    ...cardOf('busy', 'held'),
+    capacity: ATTEMPTS,
+    release: 'r1',
+    request_delivery: 'claim',
+  });
   for (let n = 0; n < ATTEMPTS; n++) await post('/tasks', { capability: 'held', budget: { usd: 1 } });
   const attempts = [];
   const signal = AbortSignal.timeout(LIMIT_MS);
