@@ -1,4 +1,5 @@
 // After a deployment, a decision applies only to the question that the person saw.
+import { AsyncResource } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import { entrypoint, interrupt, Send, START, StateGraph, task } from '@langchain/langgraph';
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
@@ -77,12 +78,14 @@ describe('without a deployment', () => {
     let usd = 0;
     const { tasks } = stage.client.instance.ports;
     const observe = tasks.observe.bind(tasks);
+    // The person is outside the handler's asynchronous context, in which a decision is refused.
+    const answer = AsyncResource.bind((id: string) => stage.client.approve(id, { note: 'for 0' }));
     // The person answers before the agent has the store's reply to the call that opens the approval.
     jest.spyOn(tasks, 'observe').mockImplementation(async (observation) => {
       const observed = await observe(observation);
-      if (usd > 0 || observation.token === undefined || (await stage.client.approvals()).length === 0) return observed;
+      if (usd > 0 || !observation.approvals?.length) return observed;
       usd = 1;
-      await stage.client.approve(observation.id, { note: 'for 0' });
+      expect(await answer(observation.id)).toBe(true);
       return observe(observation);
     });
     await stage.start(
@@ -145,7 +148,11 @@ describe('a question with a part that varies', () => {
       await stage.untilSuspended(task);
       if (restarts) await deploy(2000000001, part);
       let answers = 0;
-      for (; answers < 5 && (await openQuestion(task)) !== undefined; answers++) await stage.client.approve(task.id);
+      for (; answers < 5; answers++) {
+        const question = await openQuestion(task);
+        if (question === undefined) break;
+        await stage.client.approve(task.id, { key: await stage.asked(task, question) });
+      }
       const { error } = await stage.client.outcome(task.id);
       if (part === 'nothing') expect([paid, answers, runs]).toEqual([[2000000001], 1, 3]);
       else expect([paid, answers, error?.code]).toEqual([[], 3, 'GRAPH_CHANGED']);
