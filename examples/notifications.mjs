@@ -23,6 +23,10 @@ const { type, data } = await json(request);
 response.end();
 console.log(`${type}: ${data.summary} (${data.items[0].capability})`);
 
+// A delivery is a task too, which ends when the manager has read the response.
+const [delivery] = await client.tasks({ capability: 'muster-notify' });
+await client.result(delivery.id);
+
 await client.cancel(task);
 await client.notifications.remove('ops');
 await client.close();

@@ -112,13 +112,9 @@ const LONG = [
   // Further installations, for the manual, the CLI and the dashboard.
   'access/templates.live.test.ts',
   'e2e/agent-watch.test.ts',
-  'e2e/documented-commands.test.ts',
   'e2e/first-start.test.ts',
-  'e2e/guide-examples.test.ts',
   'e2e/incident.test.ts',
   'e2e/linked-checkout.test.ts',
-  'e2e/production.test.ts',
-  'e2e/tutorial.test.ts',
   'e2e/up.test.ts',
   'interfaces/cli/agent-run.live.test.ts',
   'interfaces/cli/check-rehearse.live.test.ts',

@@ -1,12 +1,11 @@
 // What workflows and waiting handlers do with the features of Python: types, exceptions, threads and cancellation.
-import { join } from 'node:path';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
 import { chunksOf, entriesOf, outline } from '../../core/queue/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';
-import { killPythons, type PythonProcess, ROOT, runPython, startAgent } from '../support.js';
+import { killPythons, type PythonProcess, startAgent } from '../support.js';
 
 jest.setTimeout(60_000);
 
@@ -30,12 +29,6 @@ const suspended = ({ id }: { id: string }) =>
     () => client.task(id),
     (task) => task?.status === 'suspended',
   );
-
-it('runs the example of the guide', async () => {
-  expect(await runPython([join(ROOT, 'examples/python/workflows.py')], { api: http.api.url })).toBe(
-    'booked server-7\nunit passed, browser passed; #42 runs on server-7\n',
-  );
-});
 
 it('a replay gets typed results and exceptions, and does not log again', async () => {
   const flow = await client.submit('typed');

@@ -1,9 +1,8 @@
 // muster.pydantic_ai with the real library and its OpenAI model, against a model server on loopback.
-import { join } from 'node:path';
 import { applyEntries, type StreamEntry } from '../../../src/index.js';
 import { aiStepText } from '../../../src/integrations/ai/history/model-steps.js';
 import { eventually } from '../../support/eventually.js';
-import { ROOT, runPython } from '../support.js';
+import { runPython } from '../support.js';
 import { followPlan, plan, type Stage, stage } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -351,9 +350,4 @@ print(agent.run_sync("Hi").output.approvals[0].tool_name)`;
   expect(await runPython(['-c', outside])).toBe('one\n');
   const missing = "import sys; sys.modules['pydantic_ai'] = None; import muster, muster.pydantic_ai";
   await expect(runPython(['-c', missing])).rejects.toThrow(/ImportError: muster.pydantic_ai needs .* extra/);
-});
-
-it('runs the example of the manual', async () => {
-  const cwd = join(ROOT, 'examples/python');
-  expect(await runPython(['support_desk.py'], { cwd, api: s.http.api.url })).toBe('refunding the order\nRefunded.\n');
 });
