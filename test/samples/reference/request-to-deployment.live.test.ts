@@ -148,7 +148,13 @@ it('adds up the requests of two spellings of a URL, and pushes no commit that th
   let pages: string[] = [];
   for (const repo_url of urls) {
     const task = await request({ repo_url });
-    await w.client.approve((await aQuestion(w.client, 'Start a sale')).task);
+    // The mirror of the second spelling has the live commit on no branch, which makes that work untrusted.
+    const questions =
+      repo_url === urls[0] ? ['Start a sale'] : ["Run 'implement'", 'Start a sale', "Run 'deploy-site'"];
+    for (const question of questions) {
+      const { task: asking, key } = await aQuestion(w.client, question);
+      await w.client.approve(asking, { key });
+    }
     pages = Object.keys(await filesOf(await w.client.result(task))).filter((file) => file.startsWith('page-'));
   }
   expect(pages).toHaveLength(2);
