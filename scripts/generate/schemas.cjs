@@ -1,5 +1,5 @@
-// Generates schemas/*.json, docs/asyncapi.json and docs/openapi.json from dist/.
-// A test compares them with documents() of the sources, so it fails if `npm run generate` was forgotten.
+// Generates schemas/*.json, docs/asyncapi.json and docs/openapi.json from the sources.
+// A test compares them with documents(), so it fails if `npm run generate` was forgotten.
 const { mkdirSync, readdirSync, rmSync, writeFileSync } = require('node:fs');
 const { dirname, join } = require('node:path');
 
@@ -182,12 +182,13 @@ function print(value) {
 }
 
 function main() {
+  require('../../test/support/register.cjs');
   const root = join(__dirname, '../..');
   const files = documents({
-    contracts: require('../../dist/app/contracts.js'),
-    topology: require('../../dist/base/bus/topology.js'),
-    events: require('../../dist/app/catalog.js'),
-    api: require('../../dist/interfaces/api/api.js'),
+    contracts: require('../../test/contracts/published/contracts.js'),
+    topology: require('../../src/base/bus/topology.js'),
+    events: require('../../src/app/catalog.js'),
+    api: require('../../src/interfaces/api/api.js'),
     version: require('../../package.json').version,
   });
   mkdirSync(join(root, 'schemas'), { recursive: true });

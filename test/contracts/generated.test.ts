@@ -4,9 +4,9 @@ import path from 'node:path';
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import * as events from '../../src/app/catalog.js';
-import * as contracts from '../../src/app/contracts.js';
 import * as topology from '../../src/base/bus/topology.js';
 import * as api from '../../src/interfaces/api/api.js';
+import * as contracts from './published/contracts.js';
 
 const root = path.resolve(__dirname, '../..');
 const { documents } = require('../../scripts/generate/schemas.cjs') as {

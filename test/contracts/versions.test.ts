@@ -5,12 +5,12 @@ import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { report } from '../../src/core/queue/tasks/bus-only/contract.js';
 import { unaskedStart } from '../../src/core/queue/tasks/bus-only/release-0.6/unasked-start.js';
 import { type Schema, schemaChanges } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
 import { LATEST, RELEASES, readFixture } from '../upgrade/releases.js';
+import { CONTRACTS, schemaOf } from './published/contracts.js';
 
 /** Messages between the processes of an installation, which other versions read. */
 const MESSAGES = [

@@ -4,7 +4,7 @@ import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { excusingCaller } from '../../base/async/running-handlers.js';
 import { reportFailure } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
-import { within } from '../../base/bus/within.js';
+import { within } from '../../base/async/within.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';

@@ -1,9 +1,9 @@
 // Options for result(), outcome() and runOutcome(): wait until the end, for a limited time, or until a signal aborts.
 
 import { onAbort } from '../../base/async/on-abort.js';
+import { unlessLate } from '../../base/async/within.js';
 import type { Calls } from '../../base/calls.js';
 import { InvalidInput } from '../../base/errors/errors.js';
-import type { Cancel } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import { WaitTimeout } from '../../core/queue/tasks/errors.js';
@@ -67,14 +67,6 @@ async function explained(instance: Instance, id: string): Promise<string> {
 
 /** Reads the state with a short timeout, since the caller's timeout has already passed. */
 async function describeState(instance: Instance, stateOf: () => Promise<string>): Promise<string> {
-  let cancel: Cancel | undefined;
-  const unknown = new Promise<string>((resolve) => {
-    cancel = instance.ports.clock.after(STATE_TIMEOUT_MS, () => resolve('Its state could not be read in time.'));
-  });
   const state = stateOf().catch((error: Error) => `Its state could not be read: ${error.message}`);
-  try {
-    return await Promise.race([state, unknown]);
-  } finally {
-    cancel?.();
-  }
+  return unlessLate(instance.ports.clock, STATE_TIMEOUT_MS, state, () => 'Its state could not be read in time.');
 }

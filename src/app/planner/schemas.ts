@@ -1,13 +1,12 @@
 // Applies JSON Schemas to values that are known only in part, because they contain templates. Where a schema is too
 // complex to follow, everything is accepted: the agent validates its input again when the task runs.
+import { isRecord } from '../../base/is-record.js';
 import { unknownName } from '../../base/validation/closest.js';
 import type { JsonSchema } from '../../core/queue/registry/short-schema.js';
 
-const isObject = (value: unknown): value is JsonSchema =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-const asSchema = (value: unknown): JsonSchema => (isObject(value) ? value : {});
+const asSchema = (value: unknown): JsonSchema => (isRecord(value) ? value : {});
 const own = (object: unknown, key: string): unknown =>
-  isObject(object) && Object.hasOwn(object, key) ? object[key] : undefined;
+  isRecord(object) && Object.hasOwn(object, key) ? object[key] : undefined;
 
 /** With one of these keywords, a schema may declare fields outside of `properties`. */
 const OPEN = ['patternProperties', 'allOf', 'anyOf', 'oneOf', 'if', '$ref', 'dependentSchemas'];
@@ -15,7 +14,7 @@ const OPEN = ['patternProperties', 'allOf', 'anyOf', 'oneOf', 'if', '$ref', 'dep
 /** The declared fields of an object. undefined: it may have any. */
 export function fieldsOf(schema: JsonSchema): readonly string[] | undefined {
   const isOpen = Boolean(schema.additionalProperties) || OPEN.some((keyword) => keyword in schema);
-  return isOpen || !isObject(schema.properties) ? undefined : Object.keys(schema.properties);
+  return isOpen || !isRecord(schema.properties) ? undefined : Object.keys(schema.properties);
 }
 
 /** The types that a value may have, with 'integer' as 'number'. undefined: any. */
@@ -48,7 +47,7 @@ const hasTemplate = (value: unknown): boolean => JSON.stringify(value).includes(
 
 /** A schema that checks the literal parts of `value` like `given`, and accepts any result of its templates. */
 export function ignoringTemplates(given: unknown, value: unknown): unknown {
-  if (!isObject(given) || !hasTemplate(value)) return given;
+  if (!isRecord(given) || !hasTemplate(value)) return given;
   if (typeof value === 'string') return true;
   const { type, required, minItems, maxItems, $defs, definitions } = given;
   const alternatives = given.anyOf ?? given.oneOf;

@@ -1,5 +1,6 @@
 // Health checks for orchestrators: whether the process itself works, and whether the broker and Redis are available.
 
+import { unlessLate } from '../../base/async/within.js';
 import type { Bus } from '../../base/bus/port.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
@@ -32,17 +33,8 @@ export async function missingServers(ports: {
 }
 
 function refusal(tasks: TaskListing, clock: Clock): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const cancel = clock.after(STORE_MS, () => resolve(TimedOut('The Redis health check', STORE_MS).message));
-    const done = (why?: string): void => {
-      cancel();
-      resolve(why);
-    };
-    tasks.counts().then(
-      () => done(),
-      (error) => done(errorMessage(error)),
-    );
-  });
+  const answer = tasks.counts().then(() => undefined, errorMessage);
+  return unlessLate(clock, STORE_MS, answer, () => TimedOut('The Redis health check', STORE_MS).message);
 }
 
 interface Process {

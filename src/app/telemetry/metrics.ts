@@ -1,6 +1,8 @@
 // Counts events in metrics, and reads the values of gauges at each scrape. prom-client takes 20 ms to load, so it is
 // only loaded when metrics are created.
+
 import type { Counter, Gauge, Histogram } from 'prom-client';
+import { unlessLate } from '../../base/async/within.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { loadError } from '../../base/process/packages.js';
 import {
@@ -180,11 +182,8 @@ function createSourceReader(options: MetricsOptions, failed: (source: string) =>
   };
 }
 
-function withTimeout<T>(clock: Clock, readSource: () => Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(SOURCE_MS, () => reject(TimedOut('A source of gauges', SOURCE_MS)));
-    readSource().then(resolve, reject).finally(cancel);
-  });
+async function withTimeout<T>(clock: Clock, readSource: () => Promise<T>): Promise<T> {
+  return unlessLate(clock, SOURCE_MS, readSource(), () => Promise.reject(TimedOut('A source of gauges', SOURCE_MS)));
 }
 
 async function fill(spec: MetricSpec, metric: AnyMetric, rule: ReadingRule, readSource: ReadSource): Promise<void> {

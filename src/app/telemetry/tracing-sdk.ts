@@ -1,5 +1,6 @@
 // Exports spans with the OpenTelemetry SDK, by OTLP, to Jaeger or both. The SDK takes 0.3 s to load, so it is
 // loaded only when tracing is on. A collector outage causes no error, log line or delay: lost spans are only counted.
+
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
@@ -7,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { context, propagation, trace } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
 import type { Sampler, SpanExporter } from '@opentelemetry/sdk-trace-base';
+import { within } from '../../base/async/within.js';
 import { Closed } from '../../base/errors/errors.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import { fromEnvironment, wholeEnvironment } from '../../base/process/config.js';
@@ -132,7 +134,7 @@ function startExporting(
 
   // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.
   const withEach = (call: 'forceFlush' | 'shutdown'): Promise<void> =>
-    within(SHUTDOWN_MS, options.clock ?? systemClock, Promise.allSettled(spanProcessors.map((one) => one[call]())));
+    within(options.clock ?? systemClock, SHUTDOWN_MS, Promise.allSettled(spanProcessors.map((one) => one[call]())));
   let isStopped = false;
   return {
     flush: () => withEach('forceFlush'),
@@ -203,17 +205,6 @@ function samplerOf({ ratio, parent }: Sampling): Sampler {
   if (parent === 'nothing') return root;
   if (parent === 'everything') return new ParentBasedSampler({ root });
   return new ParentBasedSampler({ root, remoteParentSampled: root, localParentSampled: root });
-}
-
-function within(ms: number, clock: Clock, work: Promise<unknown>): Promise<void> {
-  return new Promise((resolve) => {
-    const cancel = clock.after(ms, resolve);
-    const done = (): void => {
-      cancel();
-      resolve();
-    };
-    work.then(done, done);
-  });
 }
 
 /** Loads the packages that every mode needs. Bundlers accept a missing package only if it is required within `try`. */

@@ -5,7 +5,7 @@
 // unknown outcome. A crash can therefore lose counts.
 import type { Redis } from 'ioredis';
 import { reportFailure } from '../../base/async/service.js';
-import { within } from '../../base/bus/within.js';
+import { within } from '../../base/async/within.js';
 import { type Command, writeAll } from '../../base/redis/commands.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';

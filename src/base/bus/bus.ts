@@ -3,6 +3,7 @@
 // Consuming takes further connections if it needs more channels than one allows (channel-supply.ts).
 
 import { waitForAll } from '../async/wait-for-all.js';
+import { within } from '../async/within.js';
 import { isBrokerLimit } from '../net/broker-reasons.js';
 import { type Cancel, type Clock, type Random, sleep, systemClock, systemRandom } from '../time/clock.js';
 import { AcceptedMessages } from './accepted-messages.js';
@@ -20,7 +21,6 @@ import type { Bus, BusState, ConsumeOptions, Delivery } from './port.js';
 import { Publisher } from './publisher.js';
 import { Sender } from './sender.js';
 import { QueueSuspensions } from './suspensions.js';
-import { within } from './within.js';
 
 export interface BusOptions extends Partial<PublishLimits> {
   /** The brokers of one cluster: amqp:// or amqps://, with user, password and virtual host. */

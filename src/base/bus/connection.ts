@@ -3,6 +3,7 @@
 
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import { exponentialMs } from '../async/backoff.js';
+import { within } from '../async/within.js';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
@@ -14,7 +15,6 @@ import { dial } from './dial.js';
 import type { BusState } from './port.js';
 import { channelMax, coalesceWrites, destroySocket, hasEnded, usedChannels, writeDirectly } from './socket.js';
 import { hideChannel } from './untraced-channel.js';
-import { within } from './within.js';
 
 const RPC_TIMEOUT_MS = 10_000;
 const CONNECT_TIMEOUT_MS = 10_000;

@@ -1,5 +1,6 @@
 // Fetches many messages of a queue with a short-lived consumer. A quorum queue logs two commands for it, and a few for
 // the acks, where basic.get needs two for each message.
+import { deferred } from '../async/deferred.js';
 import type { Clock } from '../time/clock.js';
 import type { Bus, Delivery } from './port.js';
 
@@ -21,10 +22,7 @@ export async function consumeOnce(
   count: number,
 ): Promise<Delivery[]> {
   const deliveries: Delivery[] = [];
-  let end = (): void => undefined;
-  const ended = new Promise<void>((resolve) => {
-    end = resolve;
-  });
+  const { promise: ended, resolve: end } = deferred();
   const since = clock.monotonic();
   const subscription = await bus.consume(queue, { prefetch: count }, (delivery) => {
     // A consumer that was restarted gets its prefetch again.

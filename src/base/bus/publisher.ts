@@ -8,6 +8,7 @@
 import type { ConfirmChannel, Message } from 'amqplib';
 import { exponentialMs } from '../async/backoff.js';
 import { InFlightMap } from '../async/in-flight-map.js';
+import { within } from '../async/within.js';
 import { BrokerDenied } from '../errors/denials.js';
 import {
   BrokerUnavailable,
@@ -28,7 +29,6 @@ import type { Declarer } from './declarer.js';
 import { isSame, type Pending, type PublishLimits, pendingOf } from './pending.js';
 import type { OutgoingMessage } from './port.js';
 import { STALL_MS, StallDetector } from './stall-detector.js';
-import { within } from './within.js';
 
 // Maximum messages in flight. A larger window is no faster, and leaves more outcomes unknown after an outage.
 const WINDOW = 1000;

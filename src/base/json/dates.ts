@@ -1,6 +1,8 @@
 // Restores dates in JSON. A Date is sent as a string, and converted back wherever the capability's schema has z.date().
 // Other values are unchanged.
+
 import type { z } from 'zod';
+import { isRecord } from '../is-record.js';
 
 /** 'input': what a handler takes, before validation. 'output': what it returned, after validation. */
 export type Side = 'input' | 'output';
@@ -32,8 +34,6 @@ const definitionOf = (schema: Schema): Definition => schema._zod.def as unknown 
 const ISO_TIMESTAMP = /^([+-]\d{6}|\d{4})-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 const isTimestamp = (value: unknown): value is string =>
   typeof value === 'string' && ISO_TIMESTAMP.test(value) && !Number.isNaN(Date.parse(value));
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 type Restore = (value: unknown) => unknown;
 const known = { input: new WeakMap<Schema, Restore | 'none'>(), output: new WeakMap<Schema, Restore | 'none'>() };

@@ -1,8 +1,10 @@
 // .muster/env.json: the addresses of the servers that `muster up` started.
+
 import { existsSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { InvalidConfig } from '../errors/errors.js';
 import { readFileText } from '../files/read-file.js';
+import { isRecord } from '../is-record.js';
 import { readJson } from '../json/parse.js';
 
 /** Where `muster up` writes the addresses, for other terminals in that folder or below. */
@@ -23,13 +25,11 @@ export function findSettingsFile(directory: string): string | undefined {
   }
 }
 
-const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** Throws INVALID_CONFIG. */
 export function readSettingsFile(file: string): Record<string, unknown> {
   const text = readFileText(file);
   const read = 'problem' in text ? text : readJson(text.text);
-  const problem = 'problem' in read ? read.problem : isObject(read.value) ? undefined : 'it is not an object';
+  const problem = 'problem' in read ? read.problem : isRecord(read.value) ? undefined : 'it is not an object';
   if ('problem' in read || problem !== undefined)
     throw InvalidConfig(`${file} cannot be used: ${problem}; correct it, or remove it and run 'muster up' again`);
   const { AMQP_URL, REDIS_URL, MUSTER_POSTGRES_URL, MUSTER_PREFIX } = read.value as Record<string, unknown>;

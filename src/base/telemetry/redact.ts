@@ -1,7 +1,9 @@
 // Removes secrets from logs, events and errors: credentials in URLs, and values whose name suggests a secret. It errs
 // on the side of hiding too much, since a missing word in a log line does less harm than a leaked password.
+
 import { types } from 'node:util';
 import { errorRecord } from '../errors/record.js';
+import { isRecord } from '../is-record.js';
 
 export const REDACTED = '[redacted]';
 export const VARIABLE_NAME = /^[A-Z_][A-Z0-9_]{0,127}$/;
@@ -170,9 +172,6 @@ export function redactPayload(value: unknown): unknown {
 /** The names are keys of approvals, such as 'rotate-token', and a person must be able to read what they approve. */
 const redactQuestions = (questions: object): object =>
   Object.fromEntries(Object.entries(questions).map(([key, question]) => [key, redactPayload(question)]));
-
-const isRecord = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const isLogin = (name: string, value: unknown): boolean => typeof value === 'string' && LOGIN_NAME.test(name);
 

@@ -22,6 +22,3 @@ export function newMessages(prompt: readonly Message[], hasNewInstructions: bool
 }
 
 const labelOf = ({ type, text, toolName, mediaType }: Part): unknown => text ?? `[${type} ${toolName ?? mediaType}]`;
-
-export const instructionsOf = (prompt: readonly Message[]): string =>
-  prompt.flatMap(({ role, content }) => (role === 'system' ? [content] : [])).join('\n');

@@ -3,7 +3,7 @@
 // Invariant: a turn counts as finished only if the program ended it unasked. After any other end, another turn follows.
 
 import type * as acp from '@agentclientprotocol/sdk';
-import { markHandled } from '../../base/async/mark-handled.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { type Context, isMusterError, taskOf } from '../../core/runtime/adapter/index.js';
@@ -65,7 +65,7 @@ export class Turn {
   readonly #transcript: Transcript;
   /** Rejects with the first error that ends the turn. */
   readonly #failed = deferred<never>();
-  readonly #interrupted = deferred<void>();
+  readonly #interrupted = deferred();
   #interruption: Ending | undefined;
   /** Unset until the prompt, since a program that loads a session sends its earlier updates again. */
   #isListening = false;
@@ -286,13 +286,4 @@ export class Turn {
         : 'Check that `command` starts it in its ACP mode, and that `env` and `inheritEnv` have what it needs.',
     });
   }
-}
-
-function deferred<T>() {
-  let resolve!: (value: T) => void;
-  let reject!: (error: unknown) => void;
-  const promise = new Promise<T>((...settle) => {
-    [resolve, reject] = settle;
-  });
-  return { promise: markHandled(promise), resolve, reject };
 }

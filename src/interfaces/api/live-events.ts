@@ -53,7 +53,6 @@ export const eventQuery = z.strictObject({
   agent: agentName.optional(),
   capability: name.optional(),
 });
-export type EventQuery = z.output<typeof eventQuery>;
 
 export const socketQuery = eventQuery.extend({
   every: z.coerce.number().int().min(100).max(60_000).optional().meta({

@@ -1,9 +1,11 @@
 // Timeouts for receiving a request, so that a slow client cannot hold a socket, and errors for malformed HTTP.
+
 import type { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { unlessLate } from '../../base/async/within.js';
 import { HeadersTooLarge, RequestTooSlow, UnreadableRequest } from '../../base/errors/http-errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
-import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 
 /** Applies to the headers, and again to the whole body. For a streamed upload it applies between chunks. */
 export const RECEIVE_TIMEOUT_MS = 30_000;
@@ -42,13 +44,9 @@ export function onBodyTimeout({ raw }: FastifyRequest, reply: FastifyReply, cloc
 export async function* withIdleTimeout(stream: Readable, clock: Clock): AsyncGenerator<Buffer> {
   const chunks = stream[Symbol.asyncIterator]();
   for (;;) {
-    let cancel: Cancel = () => undefined;
-    const timeout = new Promise<never>((_, reject) => {
-      cancel = clock.after(RECEIVE_TIMEOUT_MS, () =>
-        reject(RequestTooSlow('The rest of the upload', RECEIVE_TIMEOUT_MS)),
-      );
-    });
-    const next = await Promise.race([chunks.next(), timeout]).finally(cancel);
+    const next = await unlessLate(clock, RECEIVE_TIMEOUT_MS, chunks.next(), () =>
+      Promise.reject<never>(RequestTooSlow('The rest of the upload', RECEIVE_TIMEOUT_MS)),
+    );
     if (next.done === true) return;
     yield next.value as Buffer;
   }

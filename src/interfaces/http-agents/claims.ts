@@ -5,6 +5,7 @@
 import type { Instance } from '../../app/instance.js';
 import { deliverable, type HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
 import { type InputCheck, inputCheckOf } from '../../app/manager/on-behalf/input-check.js';
+import { deferred } from '../../base/async/deferred.js';
 import { reportFailure } from '../../base/async/service.js';
 import { InvalidInput, TopologyMissing } from '../../base/errors/errors.js';
 import { Forbidden, Overloaded } from '../../base/errors/http-errors.js';
@@ -157,10 +158,7 @@ export class HttpClaims {
   async #enter(agentId: string, replace: () => void): Promise<() => void> {
     const before = this.#open.get(agentId);
     if (before === undefined && this.#open.size >= MAX_POLLS) throw Overloaded('claims', MAX_POLLS);
-    let leave = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      leave = resolve;
-    });
+    const { promise: ended, resolve: leave } = deferred();
     const own = { replace, ended };
     this.#open.set(agentId, own);
     before?.replace();

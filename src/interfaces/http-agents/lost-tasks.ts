@@ -1,6 +1,7 @@
 // Finds the tasks that an HTTP agent has lost or must resume, and lets its heartbeat wait for the next one.
 
 import type { Instance } from '../../app/instance.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { cachedBy } from '../../core/queue/tasks/attempts/cached.js';
 
@@ -40,10 +41,7 @@ export async function taskNews(
   if (waitMs === 0) return read();
 
   const noticed = { cancel: new Set<string>(), recall: new Set<string>() };
-  let wake = (): void => undefined;
-  const woken = new Promise<void>((resolve) => {
-    wake = resolve;
-  });
+  const { promise: woken, resolve: wake } = deferred();
   // Subscribes before it reads, so that no notice falls between the two.
   const unsubscribe = await tasks.onNotice(holder, (notice) => {
     if (notice.kind !== 'cancel' && notice.kind !== 'recall') return;

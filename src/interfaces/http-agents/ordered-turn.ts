@@ -1,7 +1,9 @@
 // The turn of one claim in an ordered subscription, among the claims at all API servers and the SDK's subscribers.
 //
 // Invariant: the turn lasts until the claimed event is settled, so no later event passes one whose agent has died.
+
 import type { Instance } from '../../app/instance.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { reportFailure } from '../../base/async/service.js';
 import { Leader } from '../../core/queue/subscriptions/leader.js';
@@ -14,10 +16,7 @@ export async function takeTurn(
   { waitMs, signal }: PollOptions,
 ): Promise<(() => void) | undefined> {
   const { ports, emitter, ending } = instance;
-  let decide = (_hasTurn: boolean): void => undefined;
-  const decided = new Promise<boolean>((resolve) => {
-    decide = resolve;
-  });
+  const { promise: decided, resolve: decide } = deferred<boolean>();
   const giveUp = (): void => decide(false);
   const leader = new Leader(instance, name, {
     wants: () => true,

@@ -1,6 +1,7 @@
 // Long polls for the messages that an HTTP agent has not read, and the votes in which it has not voted.
 
 import type { Instance } from '../../app/instance.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { toMessageId } from '../../base/names.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -53,10 +54,7 @@ async function readOrWait<T>(
   subscribe: (wake: () => void) => Promise<Cancel>,
   read: () => Promise<T[]>,
 ): Promise<T[]> {
-  let wake = (_isNotified: boolean): void => undefined;
-  const woken = new Promise<boolean>((resolve) => {
-    wake = resolve;
-  });
+  const { promise: woken, resolve: wake } = deferred<boolean>();
   const end = (): void => wake(false);
   const unsubscribe = await subscribe(() => wake(true));
   const cleanUps = [unsubscribe, ports.clock.after(waitMs, end), onAbort(signal, end), onAbort(ending, end)];

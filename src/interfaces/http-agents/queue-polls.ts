@@ -2,6 +2,7 @@
 // number is limited to bound the channels and connections of the process.
 
 import type { Instance } from '../../app/instance.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { Overloaded } from '../../base/errors/http-errors.js';
@@ -58,10 +59,7 @@ export class QueuePolls {
   async #receive(queue: string, { max, waitMs, signal }: PollOptions): Promise<Delivery[]> {
     const { bus, clock } = this.#instance.ports;
     const deliveries: Delivery[] = [];
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = deferred();
     const consumer = await bus.consume(queue, { prefetch: max }, (delivery) => {
       deliveries.push(delivery);
       end();

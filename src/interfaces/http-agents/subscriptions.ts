@@ -1,6 +1,5 @@
 // Durable topic subscriptions of HTTP agents, which claim their events and then acknowledge them.
 
-import { eventRecord } from '../../app/contracts.js';
 import type { Instance } from '../../app/instance.js';
 import { inBackground } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
@@ -19,6 +18,7 @@ import { CLAIM_EVERY_MS } from '../../core/queue/subscriptions/operate.js';
 import { keyOf, mayRepeat } from '../../core/queue/subscriptions/repeats.js';
 import { EventScreen, type Taker } from '../../core/queue/subscriptions/screen.js';
 import { declareSubscription, SubscriptionQueue } from '../../core/queue/subscriptions/subscription-queue.js';
+import { eventRecord } from './event-record.js';
 import type { HeldDeliveries } from './held-deliveries.js';
 import { takeTurn } from './ordered-turn.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';

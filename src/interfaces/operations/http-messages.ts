@@ -2,7 +2,6 @@
 // requests; see docs/integrations/http-agents.md. Requests are claimed in api/routes/claim-requests.ts.
 
 import { z } from 'zod';
-import { eventRecord } from '../../app/contracts.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
@@ -23,6 +22,7 @@ import { traceExtras } from '../../core/queue/tasks/contract.js';
 import { originOfParent, ownersOfParent } from '../../core/queue/tasks/parent.js';
 import { message } from '../../modules/collaboration/threads/contract.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
+import { eventRecord } from '../http-agents/event-record.js';
 import { awaitMessages, awaitVotes } from '../http-agents/pending.js';
 import { respond, returnAddressOf } from '../http-agents/request-relay.js';
 import { operation } from './operation.js';

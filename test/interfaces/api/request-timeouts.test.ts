@@ -1,9 +1,9 @@
 // Requests that arrive slowly, too slowly, or are not HTTP. Runs in memory on a manual clock.
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
-import { RECORDS } from '../../../src/app/contracts-of-records.js';
 import { RECEIVE_TIMEOUT_MS } from '../../../src/interfaces/api/request-timeouts.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
+import { RECORDS } from '../../contracts/published/records.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { MusterError } from '../../../src/base/errors/muster-error.js';
 import { createProgram } from '../../../src/interfaces/cli/main.js';
-import { commandReference, exitReference } from '../../../src/interfaces/cli/program/command-reference.js';
 import { EXITS, exitOf } from '../../../src/interfaces/cli/program/exits.js';
 import { generated } from '../../support/generated.js';
+import { commandReference, exitReference } from './command-reference.js';
 
 const page = path.resolve(__dirname, '../../../docs/reference/cli.md');
 

@@ -53,7 +53,6 @@ export const voteSpec = z
     path: ['threshold'],
     error: "it applies only to the quorum 'threshold'",
   });
-export type VoteSpec = z.input<typeof voteSpec>;
 
 export const ballotSpec = z.strictObject({
   /** The voter's answer. */
@@ -104,41 +103,6 @@ export const vote = z.strictObject({
   untrusted: untrusted.optional(),
 });
 export type Vote = z.infer<typeof vote>;
-
-const AT = '2026-01-02T03:04:05.678Z';
-const OPEN = {
-  id: '1ma3wz910000zv8vzbvq',
-  question: 'Merge #42?',
-  voters: ['ann', 'bob', 'cy'],
-  quorum: 'majority',
-  opened_by: 'ann',
-  opened_at: AT,
-  closes_at: '2026-01-02T03:09:05.678Z',
-};
-
-/** The entry for app/contracts.ts. */
-export const voteContract = {
-  title: 'Vote',
-  description: 'A question with its voters and decision. Ballots are hidden until the vote has ended.',
-  schema: vote,
-  io: 'output' as const,
-  examples: [
-    OPEN,
-    {
-      ...OPEN,
-      decision: 'approved',
-      ended_at: AT,
-      yes: 2,
-      no: 0,
-      abstain: 0,
-      silent: 1,
-      ballots: [
-        { voter: 'ann', choice: 'yes', confidence: 0.9, reason: 'the tests pass', at: AT },
-        { voter: 'bob', choice: 'yes', at: AT },
-      ],
-    },
-  ],
-};
 
 export interface VoteOptions {
   /**

@@ -92,7 +92,7 @@ export const limit = z.strictObject({
 });
 export type Limit = z.infer<typeof limit>;
 
-/** The entry of app/contracts.ts. */
+/** The entry of test/contracts/published/contracts.ts. */
 export const limitContract = {
   title: 'Limit',
   description: 'A fleet-wide concurrency limit or rate limit, with its usage and waiting tasks.',

@@ -3,8 +3,8 @@
 // Invariant: a handler gets no event that is meant for another release, and no event of an erased tenant. Only the latter
 // is acknowledged without a handler.
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
-import { within } from '../../../base/bus/within.js';
 import { decompressed, fieldsOfBody } from '../../../base/json/body.js';
 import type { CoreInstance } from '../../instance.js';
 import { tenantPassedOn } from '../events/topics.js';

@@ -1,11 +1,11 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
 
 import { inBackground } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
 import { eventKey, hasTooManyHashes } from '../../../base/bus/names.js';
 import type { Delivery, Topology } from '../../../base/bus/port.js';
 import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
-import { within } from '../../../base/bus/within.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { RoleRequired } from '../../../base/errors/http-errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';

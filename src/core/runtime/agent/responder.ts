@@ -4,11 +4,11 @@
 
 import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { isDirectReply, replyExchange } from '../../../base/bus/names.js';
 import { Packer } from '../../../base/bus/packer.js';
 import type { Bus, IncomingMessage } from '../../../base/bus/port.js';
 import { exchangeName } from '../../../base/bus/topology.js';
-import { within } from '../../../base/bus/within.js';
 import { Closed, NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord, propertyOf, withoutStack } from '../../../base/errors/record.js';
 import { adviceOf } from '../../../base/errors/retry-advice.js';

@@ -139,31 +139,5 @@ export const workflowStep = z.strictObject({
 });
 export type WorkflowStep = z.infer<typeof workflowStep>;
 
-const AT = '2026-01-02T03:04:05.678Z';
-
-/** The entry for app/contracts.ts. */
-export const workflowContract = {
-  title: 'Workflow',
-  description: 'The state of a workflow.',
-  schema: workflow,
-  io: 'output' as const,
-  examples: [
-    {
-      workflow_id: '1ma3wz910000zv8vzbvq',
-      type: 'ship',
-      status: 'paused',
-      paused: false,
-      current_step: 'release',
-      doing: [{ name: 'release', since: AT, waits_for: 'approval' as const }],
-      state: { risk: 0.4 },
-      version: 1,
-      agents: ['ops', 'reviewer'],
-      steps: 3,
-      started_at: AT,
-      updated_at: AT,
-    },
-  ],
-};
-
 /** 'tool': the code, the task or the approval of a tool call. 'bookkeeping': another step of a library, without an effect. */
 export type StepRole = 'application' | 'model' | 'tool' | 'bookkeeping';

@@ -1,4 +1,5 @@
 // Applies the chunks of the AI SDK's UI message stream to a message, as version 7 of its client does.
+import { isRecord } from '../../../base/is-record.js';
 import { partialJson } from './partial-json.js';
 
 export interface UiChunk {
@@ -42,11 +43,8 @@ export const toolNameOf = (part: UiPart): string =>
 export const compact = <Fields extends object>(fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Fields;
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 function merged(base: unknown, added: unknown): unknown {
-  if (!isObject(base) || !isObject(added)) return added;
+  if (!isRecord(base) || !isRecord(added)) return added;
   const result = { ...base };
   for (const [name, value] of Object.entries(added))
     if (value !== undefined && !['__proto__', 'constructor', 'prototype'].includes(name))

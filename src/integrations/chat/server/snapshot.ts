@@ -1,5 +1,6 @@
 // A conversation as its page shows it.
 
+import { deferred } from '../../../base/async/deferred.js';
 import { onAbort } from '../../../base/async/on-abort.js';
 import type { Emitter } from '../../../core/emitter.js';
 import { messageForUser } from '../../../core/queue/output/projections.js';
@@ -59,10 +60,7 @@ export async function waitForChange(visit: Visit, revision: number, signal: Abor
   const { deps, conversation } = visit;
   const { conversations, clock, emitter } = deps;
   if (!wakeups.has(emitter)) wakeups.set(emitter, new Wakeups(conversations, clock, emitter));
-  let wake = (): void => undefined;
-  const woken = new Promise<void>((resolve) => {
-    wake = resolve;
-  });
+  const { promise: woken, resolve: wake } = deferred();
   const offs = [
     await wakeups.get(emitter)!.listen(conversation.id, (isPoll) => isPoll || wake()),
     clock.after(WAIT_MS, wake, 'poll'),

@@ -1,6 +1,8 @@
 // Converts between the parts of A2A messages and the JSON values of tasks.
+
 import type { Part } from '@a2a-js/sdk';
 import { ContentTypeNotSupportedError } from '@a2a-js/sdk/errors';
+import { isRecord } from '../../../base/is-record.js';
 import { intendedAtTop } from '../../../base/json/intended-schema.js';
 import { readJson, unsafeKeyIn } from '../../../base/json/parse.js';
 
@@ -14,13 +16,11 @@ interface Shape {
   readonly oneOf?: readonly Shape[];
 }
 
-const isObject = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const hasType = (shape: Shape | undefined, type: string): boolean => [shapeOf(shape).type].flat().includes(type);
 
 /** A union has the types of its members, if each has one. */
 function shapeOf(schema: unknown): Shape {
-  const shape: Shape = isObject(schema) ? intendedAtTop(schema) : {};
+  const shape: Shape = isRecord(schema) ? intendedAtTop(schema) : {};
   const members = shape.anyOf ?? shape.oneOf;
   if (shape.type !== undefined || !Array.isArray(members)) return shape;
   const types = members.flatMap((member) => shapeOf(member).type);
@@ -88,9 +88,9 @@ export function valueFrom(parts: readonly Part[], schema: unknown): unknown {
     // Clients that only send text can still fill in any schema.
     const parsed = parseJson(text);
     if (!hasType(shape, 'object')) return parsed === undefined ? text : parsed;
-    if (isObject(parsed) && fitsFields(parsed, shape)) return parsed;
+    if (isRecord(parsed) && fitsFields(parsed, shape)) return parsed;
   }
-  if (!data.every(isObject) || !takesFields(shape))
+  if (!data.every(isRecord) || !takesFields(shape))
     throw new ContentTypeNotSupportedError('These parts cannot be combined into one value. Send a single data part.');
   const entries = data.flatMap(Object.entries);
   const fields: Record<string, unknown> = Object.fromEntries(entries);

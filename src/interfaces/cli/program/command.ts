@@ -3,12 +3,10 @@ import type { Command } from 'commander';
 import { Output } from '../output/output.js';
 
 export type Options = Readonly<Record<string, string | boolean | string[] | undefined>>;
-/** Runs a command. `words`: its arguments in order. Resolves to the exit code; undefined means 0. */
-export type Action = (
-  output: Output,
-  words: readonly (string | undefined)[],
-  options: Options,
-) => Promise<number | undefined>;
+/** The arguments of a command, in order. */
+export type Args = readonly (string | undefined)[];
+/** Runs a command. Resolves to the exit code, or to nothing if that is 0. */
+export type Action = (output: Output, words: Args, options: Options) => Promise<number | undefined> | Promise<void>;
 
 const exits = new WeakMap<Command, number>();
 

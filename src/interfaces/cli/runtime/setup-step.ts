@@ -9,6 +9,6 @@ export const setupStep =
   (action: Action): Action =>
   (output, words, options) => {
     output.belongsToLog();
-    const run = () => action(output, words, options);
+    const run = async () => (await action(output, words, options)) ?? undefined;
     return waitsToStart() ? waitToStart({ config: loadConfig(), component: 'setup', metricsPort: 0 }, run) : run();
   };

@@ -85,21 +85,3 @@ export const pattern = z.strictObject({
   output: json.optional().meta({ description: 'The result of the pattern. Default: the result of the last step.' }),
 });
 export type Pattern = z.output<typeof pattern>;
-
-/** The entry for app/contracts.ts. */
-export const patternContract = {
-  title: 'Pattern',
-  description: 'A multi-agent workflow. Strings may contain templates such as ${steps.review.approved}.',
-  schema: pattern,
-  io: 'input' as const,
-  examples: [
-    {
-      pattern: 'two_opinions',
-      input: { question: 'str', agents: 'list' },
-      steps: {
-        ask: { task: 'answer', each: '${input.agents}', agent: '${item}', input: { question: '${input.question}' } },
-        both: { merge: 'union', of: '${steps.ask}' },
-      },
-    },
-  ],
-};

@@ -1,5 +1,7 @@
 // Merges several results into one.
+
 import { isDeepStrictEqual } from 'node:util';
+import { isRecord } from '../../../base/is-record.js';
 import type { Merge } from './contract.js';
 
 /**
@@ -66,9 +68,6 @@ function intersection(results: readonly unknown[]): unknown {
 
 const itemsOf = (value: unknown): readonly unknown[] =>
   Array.isArray(value) ? value : value === undefined || value === null ? [] : [value];
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Equal values have equal keys, regardless of field order. */
 const keyOf = (value: unknown): string =>

@@ -9,11 +9,11 @@
 
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { ownHeaders } from '../../../base/bus/codec.js';
 import { messageMemory } from '../../../base/bus/message-memory.js';
 import { EXPIRES_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../../base/bus/port.js';
-import { within } from '../../../base/bus/within.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { defaultCapacity } from '../../../base/process/memory-budget.js';
 import { sleep } from '../../../base/time/clock.js';

@@ -38,7 +38,6 @@ export const threadSpec = z.strictObject({
   type: name.optional().meta({ description: 'The type of the thread, such as `review`.' }),
   metadata,
 });
-export type ThreadSpec = z.infer<typeof threadSpec>;
 
 export const messageSpec = z.strictObject({
   thread: runId.meta({ description: 'The thread of the message.' }),
@@ -47,7 +46,6 @@ export const messageSpec = z.strictObject({
   type: name.default('message').meta({ description: 'The type of the message, such as `question`.' }),
   metadata,
 });
-export type MessageSpec = z.infer<typeof messageSpec>;
 
 /** A thread as the API and CLI return it. */
 export const thread = z.strictObject({
@@ -110,45 +108,3 @@ export interface MessageRecord extends Omit<z.infer<typeof message>, 'metadata'>
   /** Machine-readable JSON. */
   readonly metadata?: Readonly<Record<string, Json>>;
 }
-
-const AT = '2026-01-02T03:04:05.678Z';
-
-/** The entries for app/contracts.ts. */
-export const threadContract = {
-  title: 'Thread',
-  description: 'A conversation between agents or people.',
-  schema: thread,
-  io: 'output' as const,
-  examples: [
-    {
-      id: '1ma3wz910000zv8vzbvq',
-      subject: 'Release 42',
-      status: 'open',
-      participants: ['planner', 'reviewer'],
-      ticket: 'OPS-42',
-      sent: 1,
-      opened_by: 'planner',
-      opened_at: AT,
-      last_message_at: AT,
-    },
-  ],
-};
-export const messageContract = {
-  title: 'Message',
-  description: 'A message of a thread, with its read receipts.',
-  schema: message,
-  io: 'output' as const,
-  examples: [
-    {
-      id: '1ma3wz910000zv8vzbvq.1',
-      thread: '1ma3wz910000zv8vzbvq',
-      from: 'planner',
-      to: 'reviewer',
-      type: 'question',
-      text: 'Are the tests green?',
-      metadata: { commit: 'c0ffee' },
-      sent_at: AT,
-      read_by: [{ by: 'reviewer', at: AT }],
-    },
-  ],
-};

@@ -26,7 +26,6 @@ const origin = z.strictObject({
   /** Rows of releases up to 0.6.0 have it. */
   defaults: storedLevel.optional(),
 });
-export type RowOrigin = z.infer<typeof origin>;
 
 /** Where the outcome goes. */
 export const replyFields = z.object({ reply_to: shortString.optional(), correlation_id: shortString.optional() });

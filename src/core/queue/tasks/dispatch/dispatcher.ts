@@ -7,6 +7,7 @@
 import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../../base/async/service.js';
+import { within } from '../../../../base/async/within.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
 import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
 import {
@@ -17,7 +18,6 @@ import {
   taskKey,
   taskQueue,
 } from '../../../../base/bus/topology.js';
-import { within } from '../../../../base/bus/within.js';
 import { BrokerRefused } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId } from '../../../../base/names.js';

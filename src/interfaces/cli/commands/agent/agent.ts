@@ -13,14 +13,11 @@ import { perform } from '../../../operations/operation.js';
 import { drainAgent, undrainAgent } from '../../../operations/registry.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function agentList(output: Output, _words: Args, options: Options): Promise<number> {
+export async function agentList(output: Output, _words: Args, options: Options): Promise<void> {
   const capabilities = ((options.capability as string[] | undefined) ?? []).map((name) =>
     readName(name, '--capability'),
   );
@@ -46,7 +43,6 @@ export async function agentList(output: Output, _words: Args, options: Options):
             ...(stuck === undefined ? [] : ['', `${stuck}.`]),
           ],
     );
-    return EXITS.ok.code;
   });
 }
 
@@ -61,13 +57,12 @@ function row(agent: AgentRecord, nowMs: number): string[] {
   ];
 }
 
-export async function agentShow(output: Output, [word]: Args): Promise<number> {
+export async function agentShow(output: Output, [word]: Args): Promise<void> {
   const id = readName(word ?? '', 'The agent id');
   return withStores(async ({ agents }) => {
     const agent = (await agents.all()).find((record) => record.agent_id === id);
     if (agent === undefined) throw AgentNotFound(id);
     output.result(agent, () => agentText(agent));
-    return EXITS.ok.code;
   });
 }
 
@@ -104,7 +99,7 @@ function exposedText({ capabilities }: AgentRecord): string | undefined {
   return exposed.length === 0 ? undefined : exposed.join(', ');
 }
 
-export async function agentDrain(output: Output, [word]: Args, options: Options): Promise<number> {
+export async function agentDrain(output: Output, [word]: Args, options: Options): Promise<void> {
   const id = readName(word ?? '', 'The agent id');
   const draining = options.undo !== true;
   return withClient(async (client) => {
@@ -115,6 +110,5 @@ export async function agentDrain(output: Output, [word]: Args, options: Options)
         ? `${id} is draining and receives no new tasks; ${inFlight} still running. A restart or --undo ends the drain`
         : `${id} receives tasks again`,
     );
-    return EXITS.ok.code;
   });
 }

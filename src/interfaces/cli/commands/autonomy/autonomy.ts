@@ -4,15 +4,13 @@ import { showAutonomy } from '../../../operations/autonomy.js';
 import { checked } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
-export async function autonomy(output: Output, _words: unknown, options: Options): Promise<number> {
+export async function autonomy(output: Output, _words: unknown, options: Options): Promise<void> {
   const days = text(options, 'days');
   const given = checked(showAutonomy, days === undefined ? {} : { days }, 'The input');
   const seen = await withStores((stores) => showAutonomy.run(stores, given));
   output.result(seen, () => linesOf(seen));
-  return EXITS.ok.code;
 }
 
 function linesOf({ target, tasks, runs, capabilities, workflows }: Autonomy): string | string[] {

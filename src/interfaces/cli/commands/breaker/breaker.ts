@@ -12,15 +12,13 @@ import { closeBreaker, openBreaker } from '../../../operations/breakers.js';
 import { perform } from '../../../operations/operation.js';
 import { readAs, readDuration } from '../../input/option-values.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 
-type Args = readonly (string | undefined)[];
 const MAX_REASON = 500;
 
-export async function breakerList(output: Output, _: Args, options: Options): Promise<number> {
+export async function breakerList(output: Output, _: Args, options: Options): Promise<void> {
   return withStores(async ({ breakers }) => {
     const all = await breakers.list();
     const shown = options.all === true ? all : all.filter(({ state }) => state?.state !== 'closed');
@@ -30,7 +28,6 @@ export async function breakerList(output: Output, _: Args, options: Options): Pr
         ? 'All breakers are closed.'
         : `All breakers are closed. ${all.length} were open within the last day: --all shows them.`;
     });
-    return EXITS.ok.code;
   });
 }
 
@@ -58,7 +55,7 @@ function causeOf({ reason, error, by }: BreakerState): string {
   return error === undefined ? '' : describeError(error).replace(/\s+/g, ' ').slice(0, 100);
 }
 
-export async function breakerShow(output: Output, [word]: Args): Promise<number> {
+export async function breakerShow(output: Output, [word]: Args): Promise<void> {
   const name = readAs(breakerName, word ?? '', 'The breaker');
   return withStores(async ({ breakers }) => {
     const found = (await breakers.list()).find((breaker) => breaker.name === name);
@@ -80,11 +77,10 @@ export async function breakerShow(output: Output, [word]: Args): Promise<number>
         ['stays open', `${span(openMs)}, doubling with each consecutive trip up to ${span(maxOpenMs)}`],
       ]),
     );
-    return EXITS.ok.code;
   });
 }
 
-export async function breakerOpen(output: Output, [word]: Args, options: Options): Promise<number> {
+export async function breakerOpen(output: Output, [word]: Args, options: Options): Promise<void> {
   const name = readAs(breakerName, word ?? '', 'The breaker');
   const reason = reasonOf(options);
   const during = text(options, 'for');
@@ -94,11 +90,10 @@ export async function breakerOpen(output: Output, [word]: Args, options: Options
     const answer = await perform(openBreaker, cliCaller(client), given);
     const until = forMs === undefined ? `until 'muster breaker close ${name}'` : `for ${formatDuration(forMs)}`;
     output.result(answer, () => `'${name}' is open ${until}: calls are blocked`);
-    return EXITS.ok.code;
   });
 }
 
-export async function breakerClose(output: Output, [word]: Args, options: Options): Promise<number> {
+export async function breakerClose(output: Output, [word]: Args, options: Options): Promise<void> {
   const name = readAs(breakerName, word ?? '', 'The breaker');
   const reason = reasonOf(options);
   return withClient(async (client) => {
@@ -108,7 +103,6 @@ export async function breakerClose(output: Output, [word]: Args, options: Option
     );
     if (answer.changed === undefined) output.note(`'${name}' was already closed.`);
     output.result(toBreaker(answer), () => `'${name}' is closed: calls are allowed again`);
-    return EXITS.ok.code;
   });
 }
 

@@ -4,11 +4,10 @@ import { checked, perform } from '../../../operations/operation.js';
 import { readAmounts } from '../../input/budget-options.js';
 import type { Output } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 
-export async function budgetRaise(output: Output, words: readonly unknown[], options: Options): Promise<number> {
+export async function budgetRaise(output: Output, words: readonly unknown[], options: Options): Promise<void> {
   const [root, ...amounts] = words.flat() as string[];
   const limits = readAmounts(amounts, 'The new budget');
   const given = checked(raiseBudget, { root, limits, replay: options.replay === true }, 'The budget');
@@ -21,6 +20,5 @@ export async function budgetRaise(output: Output, words: readonly unknown[], opt
       const still = budget.status === 'available' ? '' : '; it is still spent';
       return `${budget.root}: ${units.join(' and ')} spent${still}${given.replay ? `; ${budget.replayed} replayed` : ''}`;
     });
-    return EXITS.ok.code;
   });
 }

@@ -4,18 +4,15 @@ import { deleteConversation, listConversations, showConversation } from '../../.
 import { checked, perform } from '../../../operations/operation.js';
 import { ask } from '../../input/ask.js';
 import { type Output, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 import { transcriptLines } from './transcript.js';
 
-type Args = readonly (string | undefined)[];
-
 const picked = (options: Options, ...names: string[]) =>
   Object.fromEntries(names.map((name) => [name, text(options, name)]));
 
-export async function conversationList(output: Output, _: Args, options: Options): Promise<number> {
+export async function conversationList(output: Output, _: Args, options: Options): Promise<void> {
   const given = checked(listConversations, picked(options, 'chat', 'tenant', 'owner', 'cursor', 'limit'), 'The query');
   return withClient(async (client) => {
     const page = await perform(listConversations, cliCaller(client), given);
@@ -36,28 +33,25 @@ export async function conversationList(output: Output, _: Args, options: Options
           ),
     );
     if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-    return EXITS.ok.code;
   });
 }
 
-export async function conversationShow(output: Output, [id]: Args, options: Options): Promise<number> {
+export async function conversationShow(output: Output, [id]: Args, options: Options): Promise<void> {
   const given = checked(showConversation, { id, ...picked(options, 'before', 'limit') }, 'The query');
   return withClient(async (client) => {
     const transcript = await perform(showConversation, cliCaller(client), given);
     output.redactedResult(transcript, transcriptLines);
     const first = transcript.items[0]?.number ?? 1;
     if (first > 1 && !output.json) output.note(`There are earlier turns: --before ${first}`);
-    return EXITS.ok.code;
   });
 }
 
-export async function conversationDelete(output: Output, [id]: Args, options: Options): Promise<number> {
+export async function conversationDelete(output: Output, [id]: Args, options: Options): Promise<void> {
   const given = checked(deleteConversation, { id }, 'The conversation');
   if (options.yes !== true) await confirm(given.id);
   return withClient(async (client) => {
     await perform(deleteConversation, cliCaller(client), given);
     output.result({ id, deleted: true }, () => `${id} deleted`);
-    return EXITS.ok.code;
   });
 }
 

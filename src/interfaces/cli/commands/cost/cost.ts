@@ -10,10 +10,9 @@ import { checked } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
-export async function cost(output: Output, _words: unknown, options: Options): Promise<number> {
+export async function cost(output: Output, _words: unknown, options: Options): Promise<void> {
   const { by, root, label, tenant, limit } = options;
   const typed = { by, root, label, tenant, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
   // Validate before connecting, so that invalid options fail immediately.
@@ -25,7 +24,6 @@ export async function cost(output: Output, _words: unknown, options: Options): P
       `Another ${costText(report.uncertain)} may match the filter. Those days had too many label values to record them all.`,
     );
   }
-  return EXITS.ok.code;
 }
 
 /** Anything but a duration is passed through for the schema to check. */

@@ -245,7 +245,7 @@ function importText({ imported, known, corrected, refused, bad, stopped }: Impor
   return [...left, ...rest, ...ended, counts, ...edited, ...again];
 }
 
-export async function dlqRebuild(output: Output, _: Args, options: Options): Promise<number> {
+export async function dlqRebuild(output: Output, _: Args, options: Options): Promise<void> {
   const given = options.capability;
   const capabilities = (Array.isArray(given) ? given : []).map((name) => readName(name, '--capability'));
   return withClient(async ({ instance }) => {
@@ -259,6 +259,5 @@ export async function dlqRebuild(output: Output, _: Args, options: Options): Pro
           `${queue}: ${seen} dead letters; ${indexed} added to the index, ${taken} already handled and removed${incomplete ? '. Another program read the queue at the same time. Next: run this again' : ''}`,
       ),
     );
-    return EXITS.ok.code;
   });
 }

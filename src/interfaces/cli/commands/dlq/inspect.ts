@@ -22,14 +22,12 @@ import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 import { filterOf, warnIfIncomplete } from './options.js';
 
 const MAX_MESSAGES = 5;
-
-type Args = readonly (string | undefined)[];
 
 export async function dlqList(output: Output, _: Args, options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
@@ -143,7 +141,7 @@ export async function dlqStats(output: Output, _: Args, options: Options): Promi
   });
 }
 
-export async function dlqShow(output: Output, [id = '']: Args): Promise<number> {
+export async function dlqShow(output: Output, [id = '']: Args): Promise<void> {
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
     const opened = await deadLetters.show(id).catch(async (error) => {
@@ -176,7 +174,6 @@ export async function dlqShow(output: Output, [id = '']: Args): Promise<number> 
       ),
       ...lastLinesText(logs),
     ]);
-    return EXITS.ok.code;
   });
 }
 

@@ -1,8 +1,8 @@
 // Does for `muster doctor` what Muster needs of RabbitMQ: passes a confirmed message through a new exchange and quorum
 // queue, and deletes both.
 import type { ChannelModel, ConfirmChannel } from 'amqplib';
+import { within } from '../../../../base/async/within.js';
 import { capabilityTopology } from '../../../../base/bus/topology.js';
-import { within } from '../../../../base/bus/within.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { systemClock, systemNames } from '../../../../base/time/clock.js';
 import type { Finding } from './findings.js';

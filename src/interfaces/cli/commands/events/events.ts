@@ -9,7 +9,6 @@ import { feedSelector } from '../../../../modules/views/tree/feed-selector.js';
 import { readAs, readCount, readTaskId } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 
 type Shown = Readonly<Record<string, unknown>>;
@@ -18,11 +17,7 @@ interface Filter {
   readonly root: string | undefined;
 }
 
-export async function events(
-  output: Output,
-  [word]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function events(output: Output, [word]: readonly (string | undefined)[], options: Options): Promise<void> {
   const root = text(options, 'root');
   const filter = { pattern: word ?? '#', root: root === undefined ? undefined : readTaskId(root) };
   const given = text(options, 'count');
@@ -31,7 +26,6 @@ export async function events(
   return withClient(async (client) => {
     if (after === undefined) await printNew(client, output, filter, max);
     else await printStored(client, output, filter, max, readAs(eventId, after, '--after'));
-    return EXITS.ok.code;
   });
 }
 

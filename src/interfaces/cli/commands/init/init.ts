@@ -5,7 +5,6 @@ import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { paint, pairs } from '../../output/output.js';
 import type { Action } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { INSTALLATION, packInstallation, shippedFiles } from './installation.js';
 
 /** The contents of files, by their paths in the project. */
@@ -38,7 +37,6 @@ export const init: Action = async (output, [template = 'chat', given]) => {
     '',
     `Next: ${paint.bold(next)}`,
   ]);
-  return EXITS.ok.code;
 };
 
 async function filesOf(template: string, name: string): Promise<Files> {

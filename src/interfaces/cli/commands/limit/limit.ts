@@ -6,15 +6,12 @@ import { clearLimit, listLimits, pauseLimit, resumeLimit, setLimit, showLimit } 
 import { checked, perform } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function limitSet(output: Output, words: Args, options: Options): Promise<number> {
+export async function limitSet(output: Output, words: Args, options: Options): Promise<void> {
   const [concurrency, burst] = [text(options, 'concurrency'), text(options, 'burst')].map((given) =>
     given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
   );
@@ -27,11 +24,10 @@ export async function limitSet(output: Output, words: Args, options: Options): P
     // At the other levels, the client has logged it.
     const isQuiet = ['silent', 'error'].includes(client.instance.config.MUSTER_LOG_LEVEL);
     if (limit.warning !== undefined && isQuiet) output.note(limit.warning);
-    return EXITS.ok.code;
   });
 }
 
-export async function limitList(output: Output): Promise<number> {
+export async function limitList(output: Output): Promise<void> {
   return withStores(async (stores) => {
     const { items: all } = await listLimits.run(stores, WHOLE_LIST);
     output.result(all, () =>
@@ -55,11 +51,10 @@ export async function limitList(output: Output): Promise<number> {
             ]),
           ),
     );
-    return EXITS.ok.code;
   });
 }
 
-export async function limitShow(output: Output, words: Args): Promise<number> {
+export async function limitShow(output: Output, words: Args): Promise<void> {
   const given = checked(showLimit, { key: words[0] }, 'The limit');
   const { key } = given;
   return withStores(async (stores) => {
@@ -86,34 +81,30 @@ export async function limitShow(output: Output, words: Args): Promise<number> {
             ]),
           )),
     ]);
-    return EXITS.ok.code;
   });
 }
 
-export async function limitClear(output: Output, words: Args): Promise<number> {
+export async function limitClear(output: Output, words: Args): Promise<void> {
   const given = checked(clearLimit, { key: words[0] }, 'The limit');
   const { key } = given;
   return withClient(async (client) => {
     await perform(clearLimit, cliCaller(client), given);
     output.result({ key, cleared: true }, () => `${key} cleared; managers will release all waiting tasks`);
-    return EXITS.ok.code;
   });
 }
 
-export async function limitPause(output: Output, [key, duration = '']: Args): Promise<number> {
+export async function limitPause(output: Output, [key, duration = '']: Args): Promise<void> {
   const given = checked(pauseLimit, { key, for_seconds: readDuration(duration, 'The pause') / 1000 }, 'The pause');
   return withClient(async (client) => {
     const pause = await perform(pauseLimit, cliCaller(client), given);
     output.result(pause, () => `${key} paused for ${formatDuration(pause.paused_ms)}; running tasks continue`);
-    return EXITS.ok.code;
   });
 }
 
-export async function limitResume(output: Output, [key]: Args): Promise<number> {
+export async function limitResume(output: Output, [key]: Args): Promise<void> {
   const given = checked(resumeLimit, { key }, 'The limit');
   return withClient(async (client) => {
     output.result(await perform(resumeLimit, cliCaller(client), given), () => `${key} is not paused`);
-    return EXITS.ok.code;
   });
 }
 

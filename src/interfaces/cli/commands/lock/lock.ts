@@ -5,14 +5,11 @@ import type { Lock } from '../../../../core/queue/locks/contract.js';
 import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function lockList(output: Output, _words: Args, options: Options): Promise<number> {
+export async function lockList(output: Output, _words: Args, options: Options): Promise<void> {
   const [type, agent, task, limit] = ['type', 'agent', 'task', 'limit'].map((name) => text(options, name));
   const filter = Object.entries({ resource_type: type, agent, task, limit }).filter(([, value]) => value !== undefined);
   const given = checked(listLocks, Object.fromEntries(filter), 'The filter');
@@ -29,11 +26,10 @@ export async function lockList(output: Output, _words: Args, options: Options): 
           ),
     );
     if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
-    return EXITS.ok.code;
   });
 }
 
-export async function lockShow(output: Output, [name]: Args): Promise<number> {
+export async function lockShow(output: Output, [name]: Args): Promise<void> {
   const given = checked(showLock, { lock: name }, 'The lock');
   return withStores(async (stores) => {
     const lock = await showLock.run(stores, given);
@@ -59,11 +55,10 @@ export async function lockShow(output: Output, [name]: Args): Promise<number> {
         ],
       ),
     ]);
-    return EXITS.ok.code;
   });
 }
 
-export async function lockFree(output: Output, [name]: Args, options: Options): Promise<number> {
+export async function lockFree(output: Output, [name]: Args, options: Options): Promise<void> {
   const [agent, task, reason] = ['agent', 'task', 'reason'].map((option) => text(options, option));
   if ([name, agent, task].filter((one) => one !== undefined).length !== 1)
     throw InvalidInput('The command', 'name a lock, or give --agent or --task');
@@ -74,7 +69,6 @@ export async function lockFree(output: Output, [name]: Args, options: Options): 
     const caller = cliCaller(client);
     const freed = one === undefined ? await perform(freeLocksOf, caller, all!) : await perform(freeLock, caller, one);
     output.result(freed, () => `freed ${freed.locks.join(', ')}`);
-    return EXITS.ok.code;
   });
 }
 

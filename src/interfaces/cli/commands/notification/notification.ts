@@ -3,15 +3,13 @@ import { listNotificationRules, setNotificationRule, testNotificationRule } from
 import { checked, perform } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function notificationSet(output: Output, [name]: Args, options: Options): Promise<number> {
+export async function notificationSet(output: Output, [name]: Args, options: Options): Promise<void> {
   const list = (option: string) => text(options, option)?.split(/\s*,\s*/);
   const group = text(options, 'group');
   const spec = {
@@ -32,11 +30,10 @@ export async function notificationSet(output: Output, [name]: Args, options: Opt
       `${rule.name} reports ${rule.on.join(', ')} to the URL in ${rule.url_env}`,
       `Check it with 'muster notification test ${rule.name}'.`,
     ]);
-    return EXITS.ok.code;
   });
 }
 
-export async function notificationList(output: Output): Promise<number> {
+export async function notificationList(output: Output): Promise<void> {
   const { items: all } = await withStores((stores) => listNotificationRules.run(stores, WHOLE_LIST));
   output.result(all, () =>
     all.length === 0
@@ -53,7 +50,6 @@ export async function notificationList(output: Output): Promise<number> {
           ]),
         ),
   );
-  return EXITS.ok.code;
 }
 
 export async function notificationTest(output: Output, [name]: Args): Promise<number> {

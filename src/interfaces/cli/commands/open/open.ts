@@ -6,18 +6,16 @@ import { readTaskId } from '../../input/option-values.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import type { Output } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 
 const TIMEOUT_MS = 3000;
 
-export async function open(output: Output, [word]: readonly (string | undefined)[], options: Options): Promise<number> {
+export async function open(output: Output, [word]: readonly (string | undefined)[], options: Options): Promise<void> {
   const api = knownApi();
   const url = dashboardUrl(api, word === undefined ? undefined : readTaskId(word));
   if (options.print !== true) await checkApi(api);
   output.result({ url }, () => url);
   if (options.print !== true && !(await startBrowser(url)))
     output.note('Could not start a browser. Open this URL manually.');
-  return EXITS.ok.code;
 }
 
 /** Rejects if no API responds, with a more useful message than a browser's connection error. */

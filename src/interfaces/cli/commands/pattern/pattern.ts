@@ -40,7 +40,7 @@ function readWithText(
   return { pattern: content, written };
 }
 
-export async function patternList(output: Output): Promise<number> {
+export async function patternList(output: Output): Promise<void> {
   const all = patternNames().map(patternOf);
   output.result(all, () => [
     ...table(
@@ -50,13 +50,11 @@ export async function patternList(output: Output): Promise<number> {
     '',
     "'muster pattern show NAME' prints a pattern with its input, for use as a template.",
   ]);
-  return EXITS.ok.code;
 }
 
-export async function patternShow(output: Output, [given = '']: readonly (string | undefined)[]): Promise<number> {
+export async function patternShow(output: Output, [given = '']: readonly (string | undefined)[]): Promise<void> {
   const { pattern, written } = readWithText(output, given);
   output.result(pattern, () => written.trimEnd());
-  return EXITS.ok.code;
 }
 
 const stepsOf = ({ steps }: Pattern): PatternStep[] =>
@@ -70,7 +68,7 @@ const capabilitiesOf = (pattern: Pattern): string[] =>
 const agentsOf = (pattern: Pattern): string[] =>
   stepsOf(pattern).flatMap(({ agent }) => agentName.safeParse(agent).data ?? []);
 
-export async function patternCheck(output: Output, [given = '']: readonly (string | undefined)[]): Promise<number> {
+export async function patternCheck(output: Output, [given = '']: readonly (string | undefined)[]): Promise<void> {
   const { pattern } = readWithText(output, given);
   const steps = Object.keys(pattern.steps);
   output.result({ ok: true, pattern: pattern.pattern, steps, capabilities: capabilitiesOf(pattern) }, () =>
@@ -78,7 +76,6 @@ export async function patternCheck(output: Output, [given = '']: readonly (strin
       `${pattern.pattern} is valid: ${steps.length} steps, no cycles, and every result is available before it is read.`,
     ].join(''),
   );
-  return EXITS.ok.code;
 }
 
 export async function patternRun(

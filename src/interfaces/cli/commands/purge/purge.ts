@@ -3,7 +3,6 @@ import type { PurgeReport } from '../../../../core/ports/retention/contract.js';
 import { purgeAs } from '../../../operations/purge.js';
 import { type Output, pairs } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 
@@ -21,7 +20,7 @@ const NAMES: Readonly<Record<string, string>> = { tasks: 'tasks and workflows', 
 
 const digits = (count: number): string => count.toLocaleString('en-US');
 
-export async function purge(output: Output, _: readonly unknown[], options: Options): Promise<number> {
+export async function purge(output: Output, _: readonly unknown[], options: Options): Promise<void> {
   const given = { before: text(options, 'before')!, dry_run: options.dryRun === true };
   return withClient(async (client) => {
     const report = await purgeAs(cliCaller(client), given, {
@@ -31,7 +30,6 @@ export async function purge(output: Output, _: readonly unknown[], options: Opti
         output.progress(`purge: ${digits(deleted.tasks)} tasks and ${digits(deleted.events)} events so far`),
     });
     output.result(report, () => reportText(report));
-    return EXITS.ok.code;
   });
 }
 

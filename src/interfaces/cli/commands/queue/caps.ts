@@ -5,30 +5,26 @@ import { describeTotals } from '../../../../core/queue/backlog/waitlist/store.js
 import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';
-import { EXITS } from '../../program/exits.js';
+import type { Args } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function queueCap(output: Output, [name, max = '']: Args): Promise<number> {
+export async function queueCap(output: Output, [name, max = '']: Args): Promise<void> {
   const given = checked(setCap, { name, max: /^\d+$/.test(max) ? Number(max) : max }, 'The cap');
   const cap = await withClient((client) => perform(setCap, cliCaller(client), given));
   output.result(
     cap,
     () => `${cap.name} refuses new work from ${count(cap.max, 'waiting task')}, and has ${cap.waiting} now`,
   );
-  return EXITS.ok.code;
 }
 
-export async function queueUncap(output: Output, [name]: Args): Promise<number> {
+export async function queueUncap(output: Output, [name]: Args): Promise<void> {
   const given = checked(removeCap, { name }, 'The cap');
   const removed = await withClient((client) => perform(removeCap, cliCaller(client), given));
   output.result(removed, () => (removed.existed ? `${name} no longer has a cap` : `${name} had no cap`));
-  return EXITS.ok.code;
 }
 
-export async function queueCaps(output: Output): Promise<number> {
+export async function queueCaps(output: Output): Promise<void> {
   const caps = await withStores(({ tasks }) => readCaps(tasks));
   const rows = caps.map(({ name, max, waiting, waitlisted: tasks = 0, waitlisted_runs: runs = 0 }) => [
     name,
@@ -43,5 +39,4 @@ export async function queueCaps(output: Output): Promise<number> {
       ? "No backlog has a cap. Set one with 'muster queue cap tenant:NAME 10000'."
       : table(['name', 'waiting', 'cap', ''], rows),
   );
-  return EXITS.ok.code;
 }

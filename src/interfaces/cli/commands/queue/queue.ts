@@ -10,15 +10,13 @@ import { listQueues, pauseQueue, resumeQueue } from '../../../operations/queues.
 import { readName } from '../../input/option-values.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, painted, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function queueList(output: Output): Promise<number> {
+export async function queueList(output: Output): Promise<void> {
   return withClient(async (client) => {
     const listed = listQueues.run(cliCaller(client), WHOLE_LIST);
     const [{ items: rows }, nowMs] = await Promise.all([listed, client.instance.ports.schedules.now()]);
@@ -27,7 +25,6 @@ export async function queueList(output: Output): Promise<number> {
         ? 'There are no queues: no agent has joined yet, and no tasks are waiting.'
         : queueText(rows, nowMs),
     );
-    return EXITS.ok.code;
   });
 }
 

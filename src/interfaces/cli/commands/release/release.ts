@@ -24,17 +24,15 @@ import {
   showRelease,
 } from '../../../operations/releases.js';
 import { type Output, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { findFile } from '../agent/find-file.js';
 
-type Args = readonly (string | undefined)[];
-
 const MAX_GROUPS = 20;
 
-export function releaseList(output: Output): Promise<number> {
+export function releaseList(output: Output): Promise<void> {
   return withStores(async (stores) => {
     const [answer, nowMs] = await Promise.all([listReleases.run(stores, {}), stores.now()]);
     const rows = answer.items
@@ -52,11 +50,10 @@ export function releaseList(output: Output): Promise<number> {
         ? 'There are no releases. Start an agent with MUSTER_RELEASE, such as its commit.'
         : table(['release', 'status', 'agents', 'pinned tasks', 'first seen', ''], rows),
     );
-    return EXITS.ok.code;
   });
 }
 
-export function releaseShow(output: Output, [release]: Args): Promise<number> {
+export function releaseShow(output: Output, [release]: Args): Promise<void> {
   const given = checked(showRelease, { release }, 'The release');
   return withStores(async (stores) => {
     const shown = await showRelease.run(stores, given);
@@ -76,7 +73,6 @@ export function releaseShow(output: Output, [release]: Args): Promise<number> {
         ? ['', ...comparisonLines(shown.name, shown.comparisons)]
         : []),
     ]);
-    return EXITS.ok.code;
   });
 }
 

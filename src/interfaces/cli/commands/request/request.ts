@@ -4,14 +4,9 @@ import { STRATEGIES } from '../../../../core/queue/requests/rules.js';
 import { readAs, readDuration, readInputOnce, readName } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStartingClient } from '../../runtime/starting.js';
 
-export async function request(
-  output: Output,
-  words: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function request(output: Output, words: readonly (string | undefined)[], options: Options): Promise<void> {
   const target = readName(words[0] ?? '', 'The target');
   const action = readName(words[1] ?? '', 'The action');
   const timeoutMs = readDuration(text(options, 'timeout') ?? '60s', '--timeout');
@@ -23,6 +18,5 @@ export async function request(
     output.result(reply ?? null, () =>
       typeof reply === 'string' ? reply : JSON.stringify(reply ?? null, undefined, 2),
     );
-    return EXITS.ok.code;
   });
 }

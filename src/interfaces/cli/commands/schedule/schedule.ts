@@ -30,17 +30,16 @@ import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
 
-type Args = readonly (string | undefined)[];
 const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
 
-export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<number> {
+export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<void> {
   // Validate before connecting, so that invalid options fail immediately.
   const spec = readSchedule(nameOf(words), options);
   return withClient(async (client) => {
@@ -52,7 +51,6 @@ export async function scheduleAdd(output: Output, words: Args, options: Options)
       () =>
         `${added.name} stored; ${added.paused ? 'it is paused, and submits tasks once it is resumed' : `its next task is submitted at ${added.next_at}`}`,
     );
-    return EXITS.ok.code;
   });
 }
 
@@ -99,7 +97,7 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
   throw InvalidInput('--catch-up', `${quote(given)} is not valid; use none, last, all, or a number such as all:20`);
 }
 
-export async function scheduleList(output: Output, _: Args, options: Options): Promise<number> {
+export async function scheduleList(output: Output, _: Args, options: Options): Promise<void> {
   const tenant = readTenant(text(options, 'tenant'));
   return withStores(async (stores) => {
     const { items: all } = await listSchedules.run(stores, { ...WHOLE_LIST, tenant });
@@ -120,7 +118,6 @@ export async function scheduleList(output: Output, _: Args, options: Options): P
             ]),
           ),
     );
-    return EXITS.ok.code;
   });
 }
 
@@ -129,13 +126,12 @@ function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
   return `${cron} ${time_zone ?? 'UTC'}`;
 }
 
-export async function scheduleShow(output: Output, words: Args, options: Options): Promise<number> {
+export async function scheduleShow(output: Output, words: Args, options: Options): Promise<void> {
   const name = nameOf(words);
   const count = readCount(text(options, 'next') ?? '5', '--next', 100);
   return withStores(async (stores) => {
     const schedule = await showSchedule.run(stores, { name, next: count });
     output.redactedResult(schedule, (shown) => scheduleText(shown, schedule.next));
-    return EXITS.ok.code;
   });
 }
 
@@ -183,21 +179,19 @@ async function change(output: Output, words: Args, what: 'pause' | 'resume'): Pr
   });
 }
 
-export async function scheduleRun(output: Output, words: Args, options: Options): Promise<number> {
+export async function scheduleRun(output: Output, words: Args, options: Options): Promise<void> {
   const name = nameOf(words);
   const idempotencyKey = text(options, 'idempotencyKey');
   return withClient(async (client) => {
     const { id } = await perform(runSchedule, { ...cliCaller(client), idempotencyKey }, { name });
     output.result({ id }, () => id);
-    return EXITS.ok.code;
   });
 }
 
-export async function scheduleRemove(output: Output, words: Args): Promise<number> {
+export async function scheduleRemove(output: Output, words: Args): Promise<void> {
   const name = nameOf(words);
   return withClient(async (client) => {
     await perform(removeSchedule, cliCaller(client), { name });
     output.result({ name, removed: true }, () => `${name} removed; tasks already submitted are kept`);
-    return EXITS.ok.code;
   });
 }

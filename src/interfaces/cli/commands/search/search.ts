@@ -10,11 +10,10 @@ import { listExecutions } from '../../../operations/search.js';
 import { readCount, readTenant } from '../../input/option-values.js';
 import { type Output, painted, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 import { collectPages } from '../../runtime/pages.js';
 
-export async function search(output: Output, [terms]: readonly unknown[], options: Options): Promise<number> {
+export async function search(output: Output, [terms]: readonly unknown[], options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 200);
   const tenant = readTenant(text(options, 'tenant'));
   const given = { ...queryOf(terms as string[]), ...(tenant !== undefined && { tenant }) };
@@ -23,7 +22,6 @@ export async function search(output: Output, [terms]: readonly unknown[], option
     const { items } = await collectPages(limit, (at) => listExecutions.run(stores, { ...query, ...at }));
     const titles = ['id', 'name', 'state', 'duration', 'cost', 'submitted', 'labels', 'error'];
     output.result({ items }, () => (items.length === 0 ? 'No execution matches.' : table(titles, items.map(row))));
-    return EXITS.ok.code;
   });
 }
 

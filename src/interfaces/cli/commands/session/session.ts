@@ -6,16 +6,13 @@ import { checked } from '../../../operations/operation.js';
 import { listFindings, listSessions, showSession } from '../../../operations/sessions.js';
 import { readCount } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
-
-type Args = readonly (string | undefined)[];
 
 /** How many of the latest findings and actions `muster session show` prints. */
 const MAX_SHOWN = 10;
 
-export async function sessionList(output: Output, _: Args, options: Options): Promise<number> {
+export async function sessionList(output: Output, _: Args, options: Options): Promise<void> {
   const given = checked(listSessions, pageOf(options, 1000), 'The query');
   return withStores(async (stores) => {
     const page = await listSessions.run(stores, given);
@@ -35,11 +32,10 @@ export async function sessionList(output: Output, _: Args, options: Options): Pr
           ),
     );
     if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-    return EXITS.ok.code;
   });
 }
 
-export async function sessionShow(output: Output, words: Args): Promise<number> {
+export async function sessionShow(output: Output, words: Args): Promise<void> {
   const { session_id: id } = checked(showSession, { session_id: words[0] }, 'The session');
   return withStores(async (stores) => {
     const session = await showSession.run(stores, { session_id: id });
@@ -52,11 +48,10 @@ export async function sessionShow(output: Output, words: Args): Promise<number> 
       ...findingLines(latest.findings),
       ...actionLines(id, latest.actions),
     ]);
-    return EXITS.ok.code;
   });
 }
 
-export async function sessionFindings(output: Output, words: Args, options: Options): Promise<number> {
+export async function sessionFindings(output: Output, words: Args, options: Options): Promise<void> {
   const given = checked(
     listFindings,
     {
@@ -70,7 +65,6 @@ export async function sessionFindings(output: Output, words: Args, options: Opti
     const page = await listFindings.run(stores, given);
     output.redactedResult(page, ({ items }) => (items.length === 0 ? 'No findings.' : findingLines(items)));
     if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
-    return EXITS.ok.code;
   });
 }
 

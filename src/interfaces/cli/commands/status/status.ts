@@ -8,14 +8,12 @@ import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 import { subscriptionTable } from '../subscription/table.js';
 
-export async function status(output: Output): Promise<number> {
+export async function status(output: Output): Promise<void> {
   const seen = await withStores((stores) => showOverview.run(stores, {}));
   output.result(seen, () => linesOf(seen));
-  return EXITS.ok.code;
 }
 
 function linesOf(seen: Overview): string[] {

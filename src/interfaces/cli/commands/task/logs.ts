@@ -8,14 +8,13 @@ import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
 export async function taskLogs(
   output: Output,
   [word]: readonly (string | undefined)[],
   options: Options,
-): Promise<number> {
+): Promise<void> {
   const id = readTaskId(word ?? '');
   const level = readAs(logLevel, text(options, 'level') ?? 'debug', '--level');
   return withStores(async (stores) => {
@@ -29,6 +28,5 @@ export async function taskLogs(
       isEmpty = false;
     }
     if (isEmpty && !output.json) output.note(`No log lines.${tree ? '' : ' Add --tree to include descendants.'}`);
-    return EXITS.ok.code;
   });
 }

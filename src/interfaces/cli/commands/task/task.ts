@@ -43,17 +43,16 @@ import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
 import { readSelection } from './selection.js';
 
-type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;
 
-export async function taskList(output: Output, _words: Args, options: Options): Promise<number> {
+export async function taskList(output: Output, _words: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 10_000);
   const selectionAt = readSelection(options);
   return withStores(async ({ tasks, now }) => {
@@ -71,11 +70,10 @@ export async function taskList(output: Output, _words: Args, options: Options): 
           ),
     );
     if (matching.length > limit) output.note('More tasks match. Raise --limit, or add a filter.');
-    return EXITS.ok.code;
   });
 }
 
-export async function taskReady(output: Output, _words: Args, options: Options): Promise<number> {
+export async function taskReady(output: Output, _words: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_READY);
   return withStores(async (stores) => {
     const { items: found } = await getReadyTasks.run(stores, { limit, label: options.label as string[] | undefined });
@@ -93,7 +91,6 @@ export async function taskReady(output: Output, _words: Args, options: Options):
             shown.map(({ path }) => path),
           ),
     );
-    return EXITS.ok.code;
   });
 }
 
@@ -289,12 +286,11 @@ export async function cancelById(output: Output, word: string, options: Options)
   });
 }
 
-export async function taskPriority(output: Output, [word, priority]: Args): Promise<number> {
+export async function taskPriority(output: Output, [word, priority]: Args): Promise<void> {
   const given = checked(setTaskPriority, { task_id: readTaskId(word ?? ''), priority }, 'The change');
   return withClient(async (client) => {
     const answer = await perform(setTaskPriority, cliCaller(client), given);
     output.result(answer, () => `${answer.id} is ${answer.priority}; it was ${answer.previous}`);
-    return EXITS.ok.code;
   });
 }
 

@@ -4,7 +4,6 @@ import { showTaskTree } from '../../../operations/task-trees.js';
 import { readTaskId } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 import { treeText } from './tree-text.js';
 
@@ -12,12 +11,11 @@ export async function taskTree(
   output: Output,
   [word]: readonly (string | undefined)[],
   options: Options,
-): Promise<number> {
+): Promise<void> {
   const id = readTaskId(word ?? '');
   const given = { task_id: id, all: options.all === true || output.json };
   const tree = await withStores((stores) =>
     pendingTasksOf(stores).orRelayed(id, () => showTaskTree.run(stores, given)),
   );
   output.redactedResult(tree, (shown) => treeText(shown, id));
-  return EXITS.ok.code;
 }

@@ -9,13 +9,11 @@ import { createTenant, listTenants, setTenant, showTenant } from '../../../opera
 import { readAmounts } from '../../input/budget-options.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { FIRST_KEY } from '../access/keys.js';
-
-type Args = readonly (string | undefined)[];
 
 export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<undefined> {
   const expires = text(options, 'expires');

@@ -4,7 +4,6 @@ import { missingPackage } from '../../../../base/process/packages.js';
 import { controlWorlds } from '../../../testing/server/control.js';
 import { write } from '../../output/output.js';
 import type { Action } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 
 export const testServer: Action = async (output) => {
   const missing = missingPackage('The HTTP API');
@@ -14,5 +13,4 @@ export const testServer: Action = async (output) => {
     respond: (response) => write(1, `${JSON.stringify(response)}\n`),
     onFailure: (message) => output.note(message),
   });
-  return EXITS.ok.code;
 };

@@ -13,26 +13,22 @@ import {
 } from '../../../operations/threads.js';
 import { readInput } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { withStartingClient } from '../../runtime/starting.js';
 
-type Args = readonly (string | undefined)[];
-
-export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<number> {
+export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<void> {
   const about = { task: text(options, 'task'), ticket: text(options, 'ticket') };
   const given = checked(openThread, { subject, with: options.with, ...about }, 'The thread');
   return withStartingClient(output, options, async (client) => {
     const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
     const thread = await perform(openThread, caller, given);
     output.result(thread, () => thread.id);
-    return EXITS.ok.code;
   });
 }
 
-export async function threadSend(output: Output, [thread, words]: Args, options: Options): Promise<number> {
+export async function threadSend(output: Output, [thread, words]: Args, options: Options): Promise<void> {
   const metadata = text(options, 'metadata');
   const given = checked(
     sendMessage,
@@ -49,11 +45,10 @@ export async function threadSend(output: Output, [thread, words]: Args, options:
     const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
     const message = await perform(sendMessage, caller, given);
     output.result(message, () => message.id);
-    return EXITS.ok.code;
   });
 }
 
-export async function threadList(output: Output, _: Args, options: Options): Promise<number> {
+export async function threadList(output: Output, _: Args, options: Options): Promise<void> {
   const named = ['agent', 'task', 'ticket', 'status', 'limit'].map((name) => [name, text(options, name)]);
   const given = checked(listThreads, Object.fromEntries(named), 'The query');
   return withStores(async (stores) => {
@@ -72,20 +67,18 @@ export async function threadList(output: Output, _: Args, options: Options): Pro
             ]),
           ),
     );
-    return EXITS.ok.code;
   });
 }
 
-export async function threadShow(output: Output, [id]: Args, options: Options): Promise<number> {
+export async function threadShow(output: Output, [id]: Args, options: Options): Promise<void> {
   const page = { limit: text(options, 'limit'), cursor: text(options, 'cursor') };
   const given = checked(listMessages, { id, ...page }, 'The thread');
   return withStores(async (stores) => {
     show(output, await listMessages.run(stores, given), 'No messages yet.');
-    return EXITS.ok.code;
   });
 }
 
-export async function threadUnread(output: Output, _: Args, options: Options): Promise<number> {
+export async function threadUnread(output: Output, _: Args, options: Options): Promise<void> {
   const given = checked(
     unreadMessages,
     { limit: text(options, 'limit'), cursor: text(options, 'cursor') },
@@ -93,25 +86,22 @@ export async function threadUnread(output: Output, _: Args, options: Options): P
   );
   return withClient(async (client) => {
     show(output, await unreadMessages.run(cliCaller(client), given), 'No unread messages.');
-    return EXITS.ok.code;
   });
 }
 
-export async function threadRead(output: Output, [id]: Args): Promise<number> {
+export async function threadRead(output: Output, [id]: Args): Promise<void> {
   const given = checked(readMessage, { id }, 'The message');
   return withClient(async (client) => {
     await perform(readMessage, cliCaller(client), given);
     output.result({ id, read: true }, () => `${id} read by ${client.identity}`);
-    return EXITS.ok.code;
   });
 }
 
-export async function threadClose(output: Output, [id]: Args): Promise<number> {
+export async function threadClose(output: Output, [id]: Args): Promise<void> {
   const given = checked(closeThread, { id }, 'The thread');
   return withClient(async (client) => {
     const thread = await perform(closeThread, cliCaller(client), given);
     output.result(thread, () => `${thread.id} ${thread.status}`);
-    return EXITS.ok.code;
   });
 }
 

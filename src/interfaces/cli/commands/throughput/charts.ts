@@ -6,14 +6,12 @@ import { checked } from '../../../operations/operation.js';
 import { showCharts } from '../../../operations/throughput.js';
 import { type Output, table } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
-export async function charts(output: Output, _words: unknown, { range, by, only }: Options): Promise<number> {
+export async function charts(output: Output, _words: unknown, { range, by, only }: Options): Promise<void> {
   const query = checked(showCharts, { range, by, only }, 'The input');
   const seen = await withStores((stores) => showCharts.run(stores, query));
   output.result(seen, () => linesOf(seen, query.by ?? 'group'));
-  return EXITS.ok.code;
 }
 
 function linesOf({ total, groups, other }: Charts, by: string): string | string[] {

@@ -7,14 +7,13 @@ import { showThroughput } from '../../../operations/throughput.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
 /** Columns of a chart. */
 const WIDTH = 30;
 const BARS = '▁▂▃▄▅▆▇█';
 
-export async function throughput(output: Output, _words: unknown, options: Options): Promise<number> {
+export async function throughput(output: Output, _words: unknown, options: Options): Promise<void> {
   const spanMs = readDuration(text(options, 'since') ?? '1h', '--since');
   const { capability } = options;
   const seen = await withStores(async (stores) => {
@@ -25,7 +24,6 @@ export async function throughput(output: Output, _words: unknown, options: Optio
     );
   });
   output.result(seen, () => linesOf(seen));
-  return EXITS.ok.code;
 }
 
 function linesOf({ total, capabilities }: Throughput): string | string[] {

@@ -15,14 +15,11 @@ import { readUnique } from '../../input/unique-options.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
-
-type Args = readonly (string | undefined)[];
 
 /** The options that select a kind of trigger, each with the options that only some kinds take. */
 const KINDS = {
@@ -33,7 +30,7 @@ const KINDS = {
   queue: ['match', 'id', 'unmatched'],
 } as const;
 
-export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<number> {
+export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<void> {
   const priority = text(options, 'priority');
   const [capability, pattern, input, send] = ['capability', 'pattern', 'input', 'send'].map((one) =>
     text(options, one),
@@ -73,7 +70,6 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     const receives = 'queue' in trigger.when ? 'no messages yet' : 'no events until a manager runs';
     if (trigger.problem !== undefined) output.note(`It receives ${receives}: ${trigger.problem}.`);
     output.redactedResult(withUrl(trigger), (shown) => `${shown.name} ${action(shown)} when ${when(shown)}`);
-    return EXITS.ok.code;
   });
 }
 
@@ -124,7 +120,7 @@ function count(options: Options, option: string): number | string | undefined {
   return typed !== undefined && /^\d+(\.\d+)?$/.test(typed) ? Number(typed) : typed;
 }
 
-export async function triggerList(output: Output): Promise<number> {
+export async function triggerList(output: Output): Promise<void> {
   const all = (await withStores((stores) => listTriggers.run(stores, WHOLE_LIST))).items.map(withUrl);
   output.redactedResult(all, (shown) =>
     all.length === 0
@@ -142,10 +138,9 @@ export async function triggerList(output: Output): Promise<number> {
           ]),
         ),
   );
-  return EXITS.ok.code;
 }
 
-export async function triggerShow(output: Output, [word = '']: Args): Promise<number> {
+export async function triggerShow(output: Output, [word = '']: Args): Promise<void> {
   const name = readName(word, 'The trigger');
   const trigger = await withStores((stores) => showTrigger.run(stores, { name }));
   output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
@@ -188,10 +183,9 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
           ),
         ]),
   ]);
-  return EXITS.ok.code;
 }
 
-export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<number> {
+export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<void> {
   const name = readName(word, 'The trigger');
   const event = readInput(file === '-' ? file : `@${file}`);
   const rest = text(options, 'delivery');
@@ -203,7 +197,6 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
     const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
     return [`${name} would ${verb}:`, JSON.stringify(what, null, 2)];
   });
-  return EXITS.ok.code;
 }
 
 type Shown = Trigger & { readonly url?: string };

@@ -6,13 +6,11 @@ import { checked, perform } from '../../../operations/operation.js';
 import { castBallot, listVotes, openVote, showVote } from '../../../operations/votes.js';
 import { readCount, readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { withStartingClient } from '../../runtime/starting.js';
-
-type Args = readonly (string | undefined)[];
 
 export async function voteOpen(output: Output, words: Args, options: Options): Promise<number> {
   const [threshold, timeout] = [text(options, 'threshold'), text(options, 'timeout')];
@@ -41,7 +39,7 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
   });
 }
 
-export async function voteCast(output: Output, words: Args, options: Options): Promise<number> {
+export async function voteCast(output: Output, words: Args, options: Options): Promise<void> {
   const [id, choice] = words;
   const confidence = text(options, 'confidence');
   const ballot = {
@@ -53,31 +51,27 @@ export async function voteCast(output: Output, words: Args, options: Options): P
   return withClient(async (client) => {
     await perform(castBallot, cliCaller(client), given);
     output.result({ vote: id, voter: client.identity, choice }, () => `${client.identity}: ${choice}`);
-    return EXITS.ok.code;
   });
 }
 
-export async function voteList(output: Output, _: Args, options: Options): Promise<number> {
+export async function voteList(output: Output, _: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 1000);
   return withStores(async (stores) => {
     const { items } = await listVotes.run(stores, { open: options.open === true || undefined, limit });
     list(output, items);
-    return EXITS.ok.code;
   });
 }
 
-export async function voteWaiting(output: Output): Promise<number> {
+export async function voteWaiting(output: Output): Promise<void> {
   return withClient(async (client) => {
     list(output, await client.votes.waiting());
-    return EXITS.ok.code;
   });
 }
 
-export async function voteShow(output: Output, words: Args): Promise<number> {
+export async function voteShow(output: Output, words: Args): Promise<void> {
   const given = checked(showVote, { vote_id: words[0] }, 'The vote');
   return withStores(async (stores) => {
     show(output, await showVote.run(stores, given));
-    return EXITS.ok.code;
   });
 }
 

@@ -27,15 +27,13 @@ import { reportCancelled } from '../../output/cancelled.js';
 import { namedTable } from '../../output/named-table.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 import { stepLines } from './step-lines.js';
-
-type Args = readonly (string | undefined)[];
 
 const PROGRESS_MS = 500;
 /** How many of the latest steps `muster workflow show` prints. */
@@ -96,7 +94,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
   return outcome.status === 'completed' ? EXITS.ok.code : EXITS.failed.code;
 }
 
-export async function workflowList(output: Output, _: Args, options: Options): Promise<number> {
+export async function workflowList(output: Output, _: Args, options: Options): Promise<void> {
   const filter = Object.fromEntries(
     ['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]),
   );
@@ -145,11 +143,10 @@ export async function workflowList(output: Output, _: Args, options: Options): P
           ),
     );
     noteMore(output, page.next);
-    return EXITS.ok.code;
   });
 }
 
-export async function workflowShow(output: Output, [word]: Args): Promise<number> {
+export async function workflowShow(output: Output, [word]: Args): Promise<void> {
   const { workflow_id: id } = checked(showWorkflow, { workflow_id: word }, 'The workflow');
   return withStores(async (stores) => {
     // The text does not load a result from the blob store, where it may be large or lost. Lists do not load it.
@@ -171,11 +168,10 @@ export async function workflowShow(output: Output, [word]: Args): Promise<number
       '',
       ...stepLines({ workflow: shown, steps, isLastPage: true }),
     ]);
-    return EXITS.ok.code;
   });
 }
 
-export async function workflowSteps(output: Output, [word]: Args, options: Options): Promise<number> {
+export async function workflowSteps(output: Output, [word]: Args, options: Options): Promise<void> {
   const given = checked(listWorkflowSteps, { workflow_id: word, ...pageOf(options, 1000) }, 'The query');
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, { ...given, interrupted: output.json ? 'last' : 'all' });
@@ -190,7 +186,6 @@ export async function workflowSteps(output: Output, [word]: Args, options: Optio
       }),
     );
     noteMore(output, page.next);
-    return EXITS.ok.code;
   });
 }
 
@@ -210,7 +205,7 @@ export async function workflowSend(output: Output, [id, event, argument]: Args, 
   });
 }
 
-export async function workflowRestore(output: Output, [id, step = '']: Args): Promise<number> {
+export async function workflowRestore(output: Output, [id, step = '']: Args): Promise<void> {
   const given = checked(restoreWorkflow, { workflow_id: id, step: readStep(step) }, 'The step');
   return withClient(async (client) => {
     const state = await perform(restoreWorkflow, cliCaller(client), given);
@@ -219,7 +214,6 @@ export async function workflowRestore(output: Output, [id, step = '']: Args): Pr
         ? `Workflow ${id} restarts from the beginning.`
         : `Workflow ${id} was restored to its state after '${step}'. Later steps run again; their effects were not undone.`,
     );
-    return EXITS.ok.code;
   });
 }
 

@@ -1,32 +1,19 @@
 // Every contract with other programs: its schema, direction and samples. `npm run generate` builds schemas/*.json and
 // docs/asyncapi.json from this list, and a test compares the samples, zod schemas and generated files.
+
 import { z } from 'zod';
-import { voteContract } from '../core/ports/votes/contract.js';
-import { limitContract } from '../core/queue/limits/contract.js';
-import { agentCard, capabilityRecord } from '../core/queue/registry/contract.js';
-import { requestEvent, responseEvent } from '../core/queue/requests/contract.js';
-import { scheduleSpec } from '../core/queue/schedules/contract.js';
-import { report, reportResponse, runResponse, startRequest } from '../core/queue/tasks/bus-only/contract.js';
-import { publishedTask, runSpec, taskOutcome } from '../core/queue/tasks/contract.js';
-import { taskReply } from '../core/queue/tasks/replies/contract.js';
-import { workflowContract } from '../core/runtime/workflows/contract.js';
-import { patternContract } from '../modules/automation/patterns/contract.js';
-import { messageContract, threadContract } from '../modules/collaboration/threads/contract.js';
-import { AT, type Contract, capabilityExample, cardExample, PARAMETERS, RECORDS } from './contracts-of-records.js';
+import { limitContract } from '../../../src/core/queue/limits/contract.js';
+import { agentCard, capabilityRecord } from '../../../src/core/queue/registry/contract.js';
+import { requestEvent, responseEvent } from '../../../src/core/queue/requests/contract.js';
+import { scheduleSpec } from '../../../src/core/queue/schedules/contract.js';
+import { report, reportResponse, runResponse, startRequest } from '../../../src/core/queue/tasks/bus-only/contract.js';
+import { publishedTask, runSpec, taskOutcome } from '../../../src/core/queue/tasks/contract.js';
+import { taskReply } from '../../../src/core/queue/tasks/replies/contract.js';
+import { eventRecord } from '../../../src/interfaces/http-agents/event-record.js';
+import { FEATURES } from './features.js';
+import { AT, type Contract, capabilityExample, cardExample, PARAMETERS, RECORDS } from './records.js';
 
 export const SCHEMA_BASE = 'https://muster.example/schemas/';
-
-/**
- * The fields common to every event on `muster.event`. docs/reference/events.md lists the fields of each built-in event.
- */
-export const eventRecord = z.looseObject({
-  event: z
-    .string()
-    .regex(/^[a-z0-9_-]+(\.[a-z0-9_-]+)*$/)
-    .meta({ description: "The topic: a built-in event, or a client event, whose fields are under 'data'." }),
-  at: z.iso.datetime(),
-  source: z.string().meta({ description: 'The instance that published the event.' }),
-});
 
 /** By file name: schemas/<name>.json. */
 export const CONTRACTS: Readonly<Record<string, Contract>> = {
@@ -254,11 +241,7 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
     ],
   },
   limit: limitContract,
-  vote: voteContract,
-  workflow: workflowContract,
-  pattern: patternContract,
-  thread: threadContract,
-  message: messageContract,
+  ...FEATURES,
   ...RECORDS,
 };
 

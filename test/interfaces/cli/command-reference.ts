@@ -1,8 +1,8 @@
 // Generates the command reference and exit code table in docs/reference/cli.md. test/interfaces/cli/reference.test.ts checks that
 // they are current.
 import type { Command } from 'commander';
-import { errorTable } from '../../../app/catalog.js';
-import { EXITS, exitNameOf } from './exits.js';
+import { errorTable } from '../../../src/app/catalog.js';
+import { EXITS, exitNameOf } from '../../../src/interfaces/cli/program/exits.js';
 
 export function commandReference(program: Command): string {
   return leaves(program)

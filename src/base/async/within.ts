@@ -1,0 +1,27 @@
+// Waits with a timeout, for responses that may never come.
+import type { Clock } from '../time/clock.js';
+
+/** Resolves when `promise` settles, either way, or after `ms`. Clears its timer, which would keep the process alive. */
+export function within(clock: Clock, ms: number, promise: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const cancel = clock.after(ms, resolve);
+    const settled = () => {
+      cancel();
+      resolve();
+    };
+    promise.then(settled, settled);
+  });
+}
+
+/** Settles like `promise`, or after `ms` like `onLate()`. The work of `promise` continues. */
+export function unlessLate<T, Late>(
+  clock: Clock,
+  ms: number,
+  promise: Promise<T>,
+  onLate: () => Late | Promise<Late>,
+): Promise<T | Late> {
+  return new Promise((resolve, reject) => {
+    const cancel = clock.after(ms, () => resolve(onLate()));
+    promise.finally(cancel).then(resolve, reject);
+  });
+}
