@@ -14,6 +14,9 @@ const { addAgents, addRecords, addWork } = require('./installation.cjs');
 const { Meter } = require('./meter.cjs');
 
 const ROOT = join(__dirname, '../..');
+const QUIET_MS = 5;
+/** Longer, because a change is measured only once. */
+const QUIET_BEFORE_CHANGE_MS = 120;
 const CALL_LIMIT_MS = 120_000;
 
 /** A process that responds to each line of JSON with one, on the descriptor `output`. */
@@ -68,7 +71,7 @@ async function measureInstallation(world, given, size, rows) {
     }
     const once = async () => {
       await api.ask('hold');
-      return meter.measure(pid, call).finally(() => api.ask('release'));
+      return meter.measure(pid, call, isChange ? QUIET_BEFORE_CHANGE_MS : QUIET_MS).finally(() => api.ask('release'));
     };
     const first = await once();
     // The first call of a kind may load scripts, and the process of a client has periodic commands too.

@@ -7,7 +7,6 @@ const { cpuOf } = require('../stage.cjs');
 
 /** The meter's own, and those that open a connection. */
 const IGNORED = /^(info|slowlog|config|client|hello|auth|ping)\b/;
-const QUIET_MS = 10;
 const LOGGED_FROM_US = 1000;
 
 class Meter {
@@ -27,9 +26,9 @@ class Meter {
   }
 
   /** Waits for what the previous call has left to do, such as storing its events. */
-  async #quietCommands() {
+  async #quietCommands(quietMs) {
     for (let before = await this.#commands(); ; ) {
-      await pause(QUIET_MS);
+      await pause(quietMs);
       const commands = await this.#commands();
       if (commands === before) return commands;
       before = commands;
@@ -37,11 +36,11 @@ class Meter {
   }
 
   /** `error` is set if the call has failed. CPU time and memory need Linux. */
-  async measure(pid, call) {
+  async measure(pid, call, quietMs) {
     const isLinux = process.platform === 'linux';
     // Resets the peak of the resident memory.
     if (isLinux) writeFileSync(`/proc/${pid}/clear_refs`, '5');
-    const commands = await this.#quietCommands();
+    const commands = await this.#quietCommands(quietMs);
     await this.#redis.slowlog('RESET');
     const cpuUs = cpuOf(pid);
     const error = await call().then(
