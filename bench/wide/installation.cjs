@@ -105,8 +105,9 @@ async function addRecords(http, size) {
   const trigger = (n) => ({ name: `t-${n}`, when: { topic: `orders.${n}` }, task });
   await Promise.all(Array.from({ length: size / 10 }, (_, n) => http('PUT', `/api/v1/triggers/t-${n}`, trigger(n))));
   await addAgents(http, 'a', 2);
+  // An agent receives them in pages of 100.
   const votes = await each(
-    some,
+    size / 2,
     'POST',
     () => '/collaboration/votes',
     () => VOTE,
