@@ -116,11 +116,11 @@ it('asks again if its agent is killed during an approval, and withdraws the firs
   const task = await w.client.submit(implementContract, { repo: await aRepository({ a: '' }), request: 'Add b' });
   const first = await aQuestion(w.client, 'publish');
   worker!.kill('SIGKILL');
-  await eventually(
+  const [key] = await eventually(
     async () => (await w.client.approvals()).flatMap(({ questions }) => Object.keys(questions ?? {})),
     (keys) => keys.length === 1 && keys[0] !== first.key,
   );
-  await w.client.approve(task);
+  await w.client.approve(task, { key: key! });
   expect((await filesOf(await w.client.result(task)))['b.txt']).toBe('b');
   expect(seen('ran')).toEqual(['publish']);
 });
