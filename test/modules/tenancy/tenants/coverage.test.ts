@@ -9,10 +9,10 @@ const words = (...lines: string[]): string[] => lines.flatMap((line) => line.spl
 const REDIS = {
   erased: words(
     'task body outcome open after dependents fallen once handoffs history reviving run members watchers kept waiters',
-    'runs tree label tenantRuns indexed underway endings retention burying cancelled sweeps uniques windows merges mergeChecks',
+    'runs tree label tenantRuns deadRuns indexed underway endings retention burying cancelled sweeps uniques windows merges mergeChecks',
     'schedule schedules tenants breakers breakerWindow breakerReporters letters letter edited letterTenants tenantLetters refusals',
     'letterEntries letterIndex causes causeCounts causeMessages letterNames linkedRuns',
-    'sessions session sessionMembers sessionFindings sessionCategory sessionActions sessionQuestions sessionAsking',
+    'sessions decidedSessions session sessionMembers sessionFindings sessionCategory sessionActions sessionQuestions sessionAsking',
     'vote ballots votes openVotes votesDue voteTimes',
     'thread threadLog threadReads threadSends threads threadsBy threadsUnread unread threadTimes',
     'conversation currentTurns openTurns conversations openConversations conversationTimes',
