@@ -38,6 +38,7 @@ const BARE_ERRORS = [
   // Caught two lines later.
   'base/redis/client.ts',
   // An unknown name in a script, which lua-fields.test.ts catches.
+  'base/redis/hooks.ts',
   'base/redis/script-keys.ts',
   'base/redis/script-text.ts',
   // The error that destroys a dead socket, and an exporter's result. Libraries read these, not callers.
@@ -53,6 +54,8 @@ const BARE_ERRORS = [
   'integrations/ai/stand-ins.ts',
   'integrations/ai/tool-calls.ts',
   'integrations/ai/tools.ts',
+  // A mistake in the order of imports.
+  'core/queue/policy.ts',
   // The reason of an aborted signal.
   'app/agent/agent.ts',
   'core/runtime/agent/durable/late-message.ts',

@@ -1,6 +1,8 @@
 // Collects the errors, events, metrics and Redis keys that the features declare. Register a new feature here, its store
 // in stores.ts, and its operations in operations/catalog.ts.
 
+import { ownErrorCodes } from '../base/errors/muster-error.js';
+import '../core/policies/keys.js';
 import * as generalErrors from '../base/errors/errors.js';
 import * as httpErrors from '../base/errors/http-errors.js';
 import type { ErrorTraits } from '../base/errors/muster-error.js';
@@ -10,6 +12,7 @@ import type { MetricSpec } from '../base/telemetry/define-metric.js';
 import { telemetryKeys } from '../base/telemetry/keys.js';
 import type * as generalMetrics from '../base/telemetry/metrics.js';
 import { CORE_EVENTS, CORE_KEYS, type EventData } from '../core/catalog.js';
+import { POLICIES } from '../core/policies/index.js';
 import * as archiveErrors from '../core/ports/archive/errors.js';
 import * as recoveryErrors from '../core/ports/recovery/errors.js';
 import * as accessErrors from '../core/queue/access/errors.js';
@@ -25,6 +28,7 @@ import type * as limitMetrics from '../core/queue/limits/metrics.js';
 import * as lockErrors from '../core/queue/locks/errors.js';
 import type * as lockMetrics from '../core/queue/locks/metrics.js';
 import * as outputErrors from '../core/queue/output/errors.js';
+import { attachPolicies } from '../core/queue/policy.js';
 import * as registryErrors from '../core/queue/registry/errors.js';
 import type * as registryMetrics from '../core/queue/registry/metrics.js';
 import * as requestErrors from '../core/queue/requests/errors.js';
@@ -131,10 +135,14 @@ const errors = [
   recoveryErrors,
 ];
 
+attachPolicies(POLICIES);
+
 /** The HTTP status and retryability of every error code. docs/errors.md is generated from it. */
 export const errorTable: ReadonlyMap<string, ErrorTraits> = new Map(
   errors.flatMap((some) => Object.values(some)).map(({ code, traits }) => [code, traits]),
 );
+
+for (const code of errorTable.keys()) ownErrorCodes.add(code);
 
 /** Every kind of Redis key and channel: the source of docs/reference/redis-keys.md. */
 export const KEYS = defineKeys({

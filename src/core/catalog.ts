@@ -3,6 +3,8 @@
 import type { NamesOf } from '../base/redis/keys.js';
 import type { EventKind } from '../base/telemetry/define-event.js';
 import { generalEvents } from '../base/telemetry/events.js';
+import { routingKeys } from './policies/routing/keys.js';
+import { suspectKeys } from './policies/suspects/keys.js';
 import { retentionKeys } from './ports/retention/keys.js';
 import { tenantKeys } from './ports/tenants/keys.js';
 import { accessKeys } from './queue/access/keys.js';
@@ -47,6 +49,8 @@ import { workflowKeys } from './runtime/workflows/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,
+  ...routingKeys,
+  ...suspectKeys,
   ...retentionKeys,
   ...limitKeys,
   ...scheduleKeys,

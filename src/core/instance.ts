@@ -34,7 +34,6 @@ import { releaseOf } from './queue/releases/rules.js';
 import { RequestBreakers } from './queue/requests/breakers.js';
 import { Mailbox } from './queue/requests/mailbox.js';
 import { Requests } from './queue/requests/requests.js';
-import { TaskCommands } from './queue/tasks/commands.js';
 import { ArrivalOrder } from './queue/tasks/dispatch/arrival-order.js';
 import { AssignedSender } from './queue/tasks/dispatch/assigned/sender.js';
 import { Dispatcher } from './queue/tasks/dispatch/dispatcher.js';
@@ -49,6 +48,7 @@ import { recordAlarms } from './runtime/outages/alarms.js';
 import type { WorkflowBackup } from './runtime/workflows/backup.js';
 import { historyRecorder } from './runtime/workflows/outside.js';
 import type { CoreStores } from './stores.js';
+import { TaskCommands } from './tasks/commands.js';
 
 /** The address of Redis, for threads that open their own connection. */
 export interface RedisPlace {
@@ -213,6 +213,7 @@ export abstract class CoreInstance {
       watermark: this.watermark,
       storeTime: () => ports.schedules.now(),
       bus,
+      stores: ports,
       budgets: ports.budgets,
       charges: ports.charges,
       journal: ports.journal,

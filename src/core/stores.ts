@@ -4,11 +4,15 @@ import type { QueueState } from '../base/bus/port.js';
 import type { ExpiringStore } from '../base/expiring.js';
 import type { Config } from '../base/process/config.js';
 import type { MemoryUse } from '../base/redis/memory.js';
+import type { GateStore } from './policies/breakers/gate-store.js';
+import type { PinStore } from './policies/releases/pin-store.js';
+import type { RoutingStore } from './policies/routing/store.js';
 import type { Turns } from './ports/modules.js';
 import type { Database, Recovery, RecoveryStore } from './ports/recovery/store.js';
 import type { RetentionStore } from './ports/retention/store.js';
 import type { TenantStore } from './ports/tenants/store.js';
 import type { KeyStore, StreamTokenStore } from './queue/access/store.js';
+import type { BacklogStore } from './queue/backlog/store.js';
 import type { BlobIndex, BlobStore } from './queue/blobs/store.js';
 import type { BreakerStore } from './queue/breakers/store.js';
 import type { BudgetStore } from './queue/budgets/store.js';
@@ -26,12 +30,28 @@ import type { RelayStore } from './queue/relays/store.js';
 import type { ReleaseStore } from './queue/releases/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
 import type { SubscriptionStore } from './queue/subscriptions/store.js';
-import type { TaskStore } from './queue/tasks/store.js';
+import type { TaskRepair } from './queue/tasks/recovery/repair-store.js';
+import type { QueueStore } from './queue/tasks/store.js';
 import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
 import type { Alarms } from './runtime/outages/alarms.js';
 import type { OutageWaits } from './runtime/outages/waits.js';
 import type { WorkflowStore } from './runtime/workflows/store.js';
+import type { TaskControlStore } from './tasks/control/store.js';
+import type { EffectStore } from './tasks/effects/store.js';
+import type { TaskListing } from './tasks/queries/store.js';
+
+/** The kernel's store, with the parts of the policies and of core/tasks/. One object, because all change the same records. */
+export interface TaskStore
+  extends QueueStore,
+    EffectStore,
+    TaskControlStore,
+    TaskListing,
+    TaskRepair,
+    BacklogStore,
+    GateStore,
+    PinStore,
+    RoutingStore {}
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {

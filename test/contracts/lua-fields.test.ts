@@ -2,7 +2,7 @@
 // catches a wrong name before a script runs.
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { TASK } from '../../src/core/queue/tasks/keys.js';
+import { TASK } from '../../src/core/policies/keys.js';
 import '../../src/app/catalog.js';
 import { hashArguments, hashes, readHash } from '../../src/base/redis/fields.js';
 import { withFields } from '../../src/base/redis/script-text.js';

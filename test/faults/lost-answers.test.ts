@@ -10,8 +10,8 @@ import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 import type { AgentStore } from '../../src/core/queue/registry/store.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import { takeStoreDown } from '../support/embedded.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'lost' }, '/');

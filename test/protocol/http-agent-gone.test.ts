@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { Client } from '../../src/app/client/client.js';
 import { configOf, openPorts } from '../../src/app/client/connect.js';
 import { Instance } from '../../src/app/instance.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { HttpAgent } from '../support/http-agent.js';

@@ -1,8 +1,8 @@
 // Ways to plant a bug in a simulation.
 import '../../src/app/catalog.js';
 import { withFields } from '../../src/base/redis/script-text.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
-import type { NewTask } from '../../src/core/queue/tasks/store-types.js';
+import type { NewTask } from '../../src/core/queue/submit/store.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 
 /**

@@ -4,14 +4,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import { type WorkKind, workIndexes } from '../../src/core/queue/pending-work/indexes.js';
-import { scripts } from '../../src/core/queue/tasks/redis/scripts.js';
-import type { StoreNotice } from '../../src/core/queue/tasks/store-types.js';
+import type { StoreNotice } from '../../src/core/queue/waits/store.js';
 import { eventually } from './eventually.js';
 import { inTurns } from './in-turns.js';
 import { type LiveTasks, liveTasks } from './live-tasks.js';
 import { type Command, carryOut, RETENTION_MS } from './store-commands.js';
 import { Chance, HOLDERS, OWNERS, randomStep, resolve, type Step, WATCHERS } from './task-commands.js';
 import { type EmbeddedTasks, embeddedTasks, type TaskModel } from './task-model.js';
+import { taskScripts } from './task-scripts.js';
 
 const STEPS = 250;
 const INSTANCES = [...new Set([...HOLDERS, ...OWNERS, ...WATCHERS])];
@@ -44,7 +44,7 @@ export async function play(source: Source, offers: Offers = []): Promise<{ about
   const embedded = await embeddedTasks({ retentionMs: RETENTION_MS, keys: live.keys });
   try {
     // A call whose script Redis does not have yet is repeated, and would change places with a concurrent one.
-    loading ??= Promise.all(Object.values(scripts).map(({ source }) => live.redis.script('LOAD', source)));
+    loading ??= Promise.all(taskScripts.map(({ source }) => live.redis.script('LOAD', source)));
     await loading;
     const heardLive = await prepare(live, offers);
     const heardEmbedded = await prepare(embedded, offers);

@@ -2,7 +2,8 @@
 // rarely builds the backlogs in which windows, side lines, the order of classes and lent slots matter.
 
 import type { PriorityClass } from '../../src/base/priority.js';
-import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
+import type { Verdict } from '../../src/core/queue/attempt/store.js';
+import type { NewTask } from '../../src/core/queue/submit/store.js';
 import { backlogCommand } from './backlog-commands.js';
 import type { Command } from './store-commands.js';
 import type { Chance, Step } from './task-commands.js';

@@ -8,7 +8,7 @@ import { RedisLimitStore } from '../../src/core/queue/limits/redis-store.js';
 import { RedisLockStore } from '../../src/core/queue/locks/redis-store.js';
 import { RedisScheduleStore } from '../../src/core/queue/schedules/redis-store.js';
 import { redisTaskStore } from '../../src/core/queue/tasks/redis/store.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import { deleteKeys } from './delete-keys.js';
 import { openStoreRedis } from './store-server.js';
 import { testKeys } from './test-keys.js';

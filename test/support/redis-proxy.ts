@@ -1,7 +1,8 @@
 // A Redis proxy that parses RESP 2 and 3 and matches replies to commands, so that a script's reply can be dropped after
 // the script has run.
+
 import type { Script } from '../../src/base/redis/script.js';
-import { scripts } from '../../src/core/queue/tasks/redis/scripts.js';
+import { taskScriptNamed } from './task-scripts.js';
 import { type Protocol, type Splitter, type Way, WireProxy } from './wire-proxy.js';
 
 export interface RedisUnit {
@@ -103,7 +104,7 @@ export class RedisProxy extends WireProxy<RedisUnit> {
 
 /** The script of src/core/queue/tasks/ by this name. */
 export function taskScript(name: string): Script {
-  const script = Object.values(scripts).find((one) => one.name === name);
+  const script = taskScriptNamed(name);
   if (script === undefined) throw new Error(`No script of the task store is called '${name}'.`);
   return script;
 }

@@ -1,15 +1,17 @@
 // The calls of the stores of tasks, limits and schedules as data, so that sequences of them can be generated, repeated
 // on two servers and shrunk.
+
 import { type Reply, runScript } from '../../src/base/redis/script.js';
 import type { Reviewed } from '../../src/core/ports/retention/contract.js';
+import type { Settlement } from '../../src/core/queue/attempt/store.js';
 import type { LimitStore } from '../../src/core/queue/limits/store.js';
 import type { ScheduleStep, ScheduleStore } from '../../src/core/queue/schedules/store.js';
+import type { NewRun, NewTask, SubmitContext } from '../../src/core/queue/submit/store.js';
 import { chunkRun, runHead } from '../../src/core/queue/tasks/redis/arguments.js';
 import { readyTasks } from '../../src/core/queue/tasks/redis/replies.js';
-import { scripts } from '../../src/core/queue/tasks/redis/scripts.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
-import type { NewRun, NewTask, Settlement, SubmitContext } from '../../src/core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import type { LiveTasks } from './live-tasks.js';
+import { taskScriptNamed } from './task-scripts.js';
 
 export const RETENTION_MS = 3_600_000;
 
@@ -144,6 +146,6 @@ export const carryOut = async (tasks: LiveTasks, given: Command): Promise<unknow
 async function submitPart({ redis, keys, clock }: LiveTasks, run: NewRun, context: SubmitContext, part: RunPart) {
   const head = runHead(run, context, { mode: part.first ? 'new' : 'more', last: part.last, total: part.total });
   const args = [keys.prefix, clock.now(), RETENTION_MS, ...head, ...chunkRun(run.tasks)[0]!];
-  const [outcome, detail] = (await runScript(redis, scripts.submitRun, args)) as Reply[];
+  const [outcome, detail] = (await runScript(redis, taskScriptNamed('submit-run')!, args)) as Reply[];
   return outcome === 'accepted' ? { outcome, ready: readyTasks(detail!) } : { outcome, detail };
 }

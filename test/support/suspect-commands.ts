@@ -1,7 +1,8 @@
 // Random commands that lose agents often and keep several locks contended, for the comparison of the embedded server
 // with Redis. The general generator rarely makes a suspect or a reservation, and its agents offer nothing.
 import type { PriorityClass } from '../../src/base/priority.js';
-import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
+import type { Verdict } from '../../src/core/queue/attempt/store.js';
+import type { NewTask } from '../../src/core/queue/submit/store.js';
 import type { Command } from './store-commands.js';
 import type { Chance, Step } from './task-commands.js';
 import type { TaskModel } from './task-model.js';

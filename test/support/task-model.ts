@@ -5,7 +5,8 @@ import { PRIORITY_CLASSES, type PriorityClass } from '../../src/base/priority.js
 import { EmbeddedConnection } from '../../src/base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../../src/base/redis/embedded/server.js';
 import { systemClock } from '../../src/base/time/clock.js';
-import { EPOCH, RUN } from '../../src/core/queue/tasks/keys.js';
+import { RUN } from '../../src/core/policies/keys.js';
+import { EPOCH } from '../../src/core/queue/tasks/keys.js';
 import { toDependency } from '../../src/core/queue/tasks/records.js';
 import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';

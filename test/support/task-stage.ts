@@ -1,17 +1,12 @@
 // Helpers for task store tests: shorthand for tasks and runs, agents that claim and settle, and recorded notices. A
 // stage is one fresh store per test, in memory or on Redis.
+
+import type { Verdict } from '../../src/core/queue/attempt/store.js';
+import type { NewTask, SubmitAnswer, SubmitContext, SubmitRunAnswer } from '../../src/core/queue/submit/store.js';
 import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
-import type {
-  Grant,
-  NewTask,
-  SettleAnswer,
-  StoreNotice,
-  SubmitAnswer,
-  SubmitContext,
-  SubmitRunAnswer,
-  Verdict,
-} from '../../src/core/queue/tasks/store-types.js';
+import type { Grant, SettleAnswer } from '../../src/core/queue/tasks/store-types.js';
+import type { StoreNotice } from '../../src/core/queue/waits/store.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import { eventually } from './eventually.js';
 
 export interface TaskStoreWorld {

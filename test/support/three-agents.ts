@@ -18,8 +18,8 @@ import { reportedAdvice } from '../../src/base/errors/reported-advice.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 import type { ReportResponse } from '../../src/core/queue/tasks/bus-only/contract.js';
-import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { TaskStore } from '../../src/core/stores.js';
 import { httpAgentsOf } from '../../src/interfaces/http-agents/agents.js';
 import { forwarded } from './amqp-agent.js';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import type { Client, Task, WorkflowState, WorkflowStep } from 'muster';
-import { rootOfTask } from '../../src/core/queue/tasks/records.js';
+import { rootOfTask } from '../../src/core/queue/tasks/lineage.js';
 import { exportedRecords } from '../../src/core/runtime/workflows/file-records.js';
 import { storedRecords } from '../../src/core/runtime/workflows/stored-records.js';
 import { recordsOf } from '../core/runtime/workflows/recorded.js';

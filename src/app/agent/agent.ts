@@ -15,12 +15,12 @@ import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
+import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
 import { KeptBroadcasts } from '../../core/queue/requests/kept-broadcasts.js';
 import { whileJoining } from '../../core/queue/tasks/dispatch/agent-queues.js';
 import { TaskCancelled } from '../../core/queue/tasks/errors.js';
-import { rescueAll } from '../../core/queue/tasks/recovery/rescuer.js';
 import { type AgentOptions, cardOf } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import { Draining } from '../../core/runtime/agent/draining.js';
@@ -114,7 +114,7 @@ export class RunningAgent {
         release,
         tasks: ports.tasks,
         outcomes: instance.outcomes,
-        limitStore: ports.limits,
+        stores: ports,
         taskCommands: instance.taskCommands,
         clock: ports.clock,
         random: ports.random,

@@ -48,9 +48,9 @@ import {
 import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
 import type { Origin } from '../../core/queue/tasks/origin.js';
 import { failureOfOutcome } from '../../core/queue/tasks/results/read.js';
-import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import type { LabelFilter, TaskListOptions } from '../../core/queue/tasks/views/list.js';
 import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
+import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { Stored } from '../../core/runtime/agent/durable/values.js';
 import type { Artifacts } from '../../core/runtime/artifacts/client.js';
 import type { Workflows } from '../../core/runtime/workflows/client.js';

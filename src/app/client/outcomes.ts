@@ -4,8 +4,8 @@ import { refusalBehind, refusedOutcome } from '../../core/queue/dead-letters/ref
 import type { TaskHandle } from '../../core/queue/tasks/client.js';
 import type { TaskOutcome } from '../../core/queue/tasks/contract.js';
 import { outcomeOf } from '../../core/queue/tasks/results/read.js';
-import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import { markOfResult } from '../../core/queue/tasks/untrusted/contract.js';
+import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { Scope } from './scope.js';
 import { waitWith } from './wait-options.js';
 

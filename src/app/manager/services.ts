@@ -1,6 +1,7 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
 import { repeat, type Service } from '../../base/async/service.js';
+import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { overflowCounter } from '../../core/queue/backlog/overflow.js';
 import { blobSweeper } from '../../core/queue/blobs/sweeper.js';
 import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
@@ -17,13 +18,14 @@ import { reaper } from '../../core/queue/registry/reaper.js';
 import { scheduler } from '../../core/queue/schedules/scheduler.js';
 import { abandonedSubscriptions } from '../../core/queue/subscriptions/abandoned.js';
 import { approvalEventWorker } from '../../core/queue/tasks/approvals/by-event.js';
-import { settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { settleFor, settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { treeSweeper } from '../../core/queue/tasks/cancellation/sweeper.js';
 import { deadlockDetector } from '../../core/queue/tasks/deadlocks/detector.js';
 import { agentQueues } from '../../core/queue/tasks/dispatch/agent-queues.js';
+import { DeferredChecks } from '../../core/queue/tasks/dispatch/deferred-checks.js';
 import { taskIndexer } from '../../core/queue/tasks/recovery/indexer.js';
 import { leftInboxes } from '../../core/queue/tasks/recovery/left-inboxes.js';
-import { rescueAll, rescuer } from '../../core/queue/tasks/recovery/rescuer.js';
+import { timerServices } from '../../core/queue/tasks/recovery/rescuer.js';
 import { rewindWatch } from '../../core/queue/tasks/recovery/rewind.js';
 import { replySender } from '../../core/queue/tasks/replies/sender.js';
 import { versionWatch } from '../../core/runtime/mismatches/version-watch.js';
@@ -75,9 +77,12 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...configurationKeeper(instance),
     ...ledgerKeeper(instance),
     letterIndexer(instance),
-    instance.dispatcher.relay(instance.ports.pendingWork),
+    instance.dispatcher.relay(new DeferredChecks(instance.ports), instance.ports.pendingWork),
     rewindWatch(instance),
-    ...rescuer(settling, instance.ports.pendingWork),
+    ...timerServices(
+      { ...settling, settle: (attempt, end) => settleFor(settling, attempt, end) },
+      instance.ports.pendingWork,
+    ),
     ...retentionSweepers(instance),
     treeSweeper(instance),
     scheduler(instance),

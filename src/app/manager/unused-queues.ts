@@ -25,7 +25,7 @@ import {
 } from '../../core/queue/tasks/dispatch/agent-queues.js';
 import { withoutEnded } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../core/stores.js';
 import type { Instance } from '../instance.js';
 import { capabilitiesWithQueues } from './known-queues.js';
 

@@ -5,7 +5,7 @@ import type { Bus } from '../../base/bus/port.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { TaskListing } from '../../core/queue/tasks/store.js';
+import type { TaskListing } from '../../core/tasks/queries/store.js';
 import type { Probes } from './prometheus.js';
 
 /** A required server that is unavailable. */

@@ -69,3 +69,6 @@ export function defineError<A extends readonly unknown[]>(
 function isOptions(value: unknown): value is Options {
   return typeof value === 'object' && value !== null;
 }
+
+/** The codes of all of Muster's own errors. Complete once app/catalog.ts is loaded. */
+export const ownErrorCodes = new Set<string>();

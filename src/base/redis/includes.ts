@@ -1,9 +1,11 @@
 // Assembles a Lua script from its files. Each directive is replaced where it stands:
-//   -- @include PATH   by the file, unless this scope or an outer one already has it
-//   -- @lazy PATH      by a function that runs the file and returns its value, as `lazy.<file name>`: see link.ts
+//   -- @include PATH       by the file, unless this scope or an outer one already has it
+//   -- @lazy PATH          by a function that runs the file and returns its value, as `lazy.<file name>`: see link.ts
+//   -- @hook, @policies    by code of the policies: see hooks.ts
 // PATH has no extension. It names a file in the same folder or, if it has a slash, is relative to src/.
+import { type HookFile, hookFiles, hookFunction, parseHooks } from './hooks.js';
 
-const DIRECTIVE = /^-- @(include|lazy) (\S+)$/;
+const DIRECTIVE = /^-- @(include|lazy|hook|policies) (.+)$/;
 
 /** A line of an assembled script, and where it was written. */
 export interface SourceLine {
@@ -17,37 +19,47 @@ export interface SourceLine {
 export const resolveLua = (folder: string, name: string): string => (name.includes('/') ? name : `${folder}/${name}`);
 
 /** The lines of the script that begins in the file `entry`, without shebangs and empty lines. */
-export function assemble(entry: string, read: (path: string) => string): SourceLine[] {
+export function assemble(entry: string, read: (path: string) => string, ofHooks = hookFiles): SourceLine[] {
   const lines: SourceLine[] = [];
+  const linesOf = (path: string): SourceLine[] =>
+    read(path)
+      .split(/\r?\n/)
+      .map((text, index) => ({ text, path, number: index + 1 }));
+  let parsed: HookFile[] | undefined;
+  const policies = (): HookFile[] => (parsed ??= ofHooks.map((path) => parseHooks(linesOf(path))));
 
-  function addFile(path: string, included: Set<string>): void {
-    included.add(path);
-    const folder = path.slice(0, path.lastIndexOf('/'));
-    for (const [index, text] of read(path).split(/\r?\n/).entries()) {
-      const line = { text, path, number: index + 1 };
-      const [, directive, name] = DIRECTIVE.exec(text) ?? [];
-      if (name === undefined) {
-        if (text !== '' && !text.startsWith('#!')) lines.push(line);
-        continue;
-      }
-      const target = resolveLua(folder, name);
-      if (included.has(target)) continue;
-      if (directive === 'include') {
-        addFile(target, included);
-      } else {
-        included.add(target);
-        const first = lines.length;
-        // What the module includes is local to its function.
-        addFile(target, new Set(included));
-        lines.push({ ...line, text: 'end' });
-        const module = { name: moduleName(target), length: lines.length - first + 1 };
-        lines.splice(first, 0, { ...line, text: `function lazy.${module.name}()`, module });
-      }
-    }
+  function addLine(line: SourceLine, included: Set<string>): void {
+    const [, directive, argument = ''] = DIRECTIVE.exec(line.text) ?? [];
+    const addAll = (more: readonly SourceLine[]): void => {
+      for (const each of more) addLine(each, included);
+    };
+    if (directive === 'hook') addAll(hookFunction(argument, line, policies()));
+    else if (directive === 'policies') addAll(policies().flatMap((file) => file[argument as 'shared' | 'modules']));
+    else if (directive !== undefined) addFile(directive, argument, line, included);
+    else if (line.text.trim() !== '' && !line.text.startsWith('#!')) lines.push(withLocalNames(line));
   }
 
-  addFile(entry, new Set());
+  function addFile(directive: string, name: string, line: SourceLine, included: Set<string>): void {
+    const target = resolveLua(line.path.slice(0, line.path.lastIndexOf('/')), name);
+    if (included.has(target)) return;
+    included.add(target);
+    const first = lines.length;
+    // What a module includes is local to its function.
+    const scope = directive === 'lazy' ? new Set(included) : included;
+    for (const each of linesOf(target)) addLine(each, scope);
+    if (directive !== 'lazy') return;
+    lines.push({ ...line, text: 'end' });
+    const module = { name: moduleName(target), length: lines.length - first + 1 };
+    lines.splice(first, 0, { ...line, text: `function lazy.${module.name}()`, module });
+  }
+
+  const included = new Set([entry]);
+  for (const line of linesOf(entry)) addLine(line, included);
   return lines;
 }
 
 const moduleName = (path: string): string => path.slice(path.lastIndexOf('/') + 1).replaceAll('-', '_');
+
+/** A local function costs Redis less than a field of a table, and link.ts can omit it. */
+const withLocalNames = (line: SourceLine): SourceLine =>
+  line.text.includes('policies.') ? { ...line, text: line.text.replace(/\bpolicies\.(?=\w+\()/g, 'policies_') } : line;

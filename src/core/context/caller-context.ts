@@ -2,8 +2,8 @@
 // They come from the origin that the client was made for, or else from the running work.
 
 import { NotSupported } from '../../base/errors/errors.js';
+import type { TaskLookup } from '../queue/task/lookup.js';
 import type { Carried, Origin } from '../queue/tasks/origin.js';
-import type { TaskLookup } from '../queue/tasks/store.js';
 import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
 import { strictest, type Untrusted } from '../queue/tasks/untrusted/contract.js';
 import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';

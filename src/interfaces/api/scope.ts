@@ -17,12 +17,13 @@ import {
 import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import { findRefusal, taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
+import type { TaskLookup } from '../../core/queue/task/lookup.js';
 import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
 import { findBySourceId } from '../../core/queue/tasks/source-id.js';
-import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
 import { findRoot } from '../../core/queue/tasks/views/list.js';
 import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
 import { ownersOfWorkflow } from '../../core/runtime/workflows/owners.js';
+import type { TaskListing } from '../../core/tasks/queries/store.js';
 import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
 import { listExposed } from '../../modules/tenancy/exposure/exposed.js';
 import { NO_WORK, type Scoping, SHARED_BY_AGENTS, type Work } from '../operations/scoping.js';

@@ -4,8 +4,9 @@ import type { Clock } from '../../base/time/clock.js';
 import type { Scope } from '../../core/queue/access/contract.js';
 import { GAP } from '../../core/queue/events/rules.js';
 import type { FeedEntry } from '../../core/queue/events/store.js';
+import type { TaskLookup } from '../../core/queue/task/lookup.js';
 import { isInScope } from '../../core/queue/tasks/scope.js';
-import type { TaskListing, TaskLookup } from '../../core/queue/tasks/store.js';
+import type { TaskListing } from '../../core/tasks/queries/store.js';
 
 /** The events that are about one task, run or workflow and name no other work, except its ancestors. */
 const OF_ONE_SUBJECT = /^(task|run|workflow|tree|budget|cost|model|approval|person)\./;

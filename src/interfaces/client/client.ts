@@ -20,7 +20,7 @@ import { TaskHandle } from '../../core/queue/tasks/handle.js';
 import { toFields } from '../../core/queue/tasks/option-fields.js';
 import { WaitTimeout } from '../../core/queue/tasks/results/errors.js';
 import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results/read.js';
-import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
+import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import { readStream } from './stream.js';

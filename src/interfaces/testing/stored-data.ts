@@ -9,7 +9,7 @@ import { Hash, Members } from '../../base/redis/embedded/types/dictionary.js';
 import { List } from '../../base/redis/embedded/types/list.js';
 import { type Entry, SortedSet } from '../../base/redis/embedded/types/sorted-set.js';
 import { type Field, readHash, type Values } from '../../base/redis/fields.js';
-import { TASK } from '../../core/queue/tasks/keys.js';
+import { TASK } from '../../core/policies/keys.js';
 
 export type StoredTask = Values<typeof TASK>;
 

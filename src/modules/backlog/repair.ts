@@ -9,17 +9,14 @@ import type { CoreInstance } from '../../core/instance.js';
 import type { Admitted } from '../../core/queue/backlog/waitlist/entry.js';
 import { HeldWaitlists, type Waitlisted } from '../../core/queue/backlog/waitlist/held.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
+import type { AsSelected } from '../../core/queue/tasks/cancellation/store.js';
 import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
-import { isWantedTask, rootOfTask } from '../../core/queue/tasks/records.js';
+import { rootOfTask } from '../../core/queue/tasks/lineage.js';
+import { isWantedTask } from '../../core/queue/tasks/records.js';
 import { stateName } from '../../core/queue/tasks/rules/state-names.js';
-import {
-  type AsSelected,
-  PAGE_BYTES,
-  type PagedTask,
-  type PageFilter,
-  type ReadyTask,
-} from '../../core/queue/tasks/store-types.js';
+import type { ReadyTask } from '../../core/queue/tasks/store-types.js';
 import { eachTask } from '../../core/queue/tasks/views/list.js';
+import { PAGE_BYTES, type PagedTask, type PageFilter } from '../../core/tasks/queries/store.js';
 import type { RepairReport } from './contract.js';
 import { Tally, type TallyOptions, type Verdict } from './tally.js';
 import { countOverflow, waitForIngest } from './unstored.js';

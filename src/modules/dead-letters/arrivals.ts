@@ -8,7 +8,7 @@ import { splitTaskId } from '../../base/names.js';
 import { sleep } from '../../base/time/clock.js';
 import type { AgentStore } from '../../core/queue/registry/store.js';
 import { messagesIn } from '../../core/queue/tasks/attempts/dead-letter.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../core/stores.js';
 import { attributeLetters } from './release-0.1/attribute.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { ScanDeps } from './scan-queue.js';

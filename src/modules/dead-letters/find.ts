@@ -11,11 +11,11 @@ import { type DeadLetterStore, type EditedBody, keyOf, type LetterRange } from '
 import type { Journal, NewJournalEntry } from '../../core/queue/journal/store.js';
 import type { AgentStore } from '../../core/queue/registry/store.js';
 import type { Reports } from '../../core/queue/tasks/bus-only/reports.js';
-import type { TaskCommands } from '../../core/queue/tasks/commands.js';
 import { MAX_EXAMINED } from '../../core/queue/tasks/dispatch/read-message.js';
 import type { Outcomes } from '../../core/queue/tasks/outcomes.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
 import type { Values } from '../../core/queue/values/values.js';
+import type { TaskStore } from '../../core/stores.js';
+import type { TaskCommands } from '../../core/tasks/commands.js';
 import type { EventEnds } from './canary.js';
 import { containsText, type LetterFilter, matches, namesOf } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';

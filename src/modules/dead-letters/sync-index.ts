@@ -7,7 +7,7 @@ import { repeat, type Service } from '../../base/async/service.js';
 import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { keyOf, type LetterKey } from '../../core/queue/dead-letters/store.js';
-import type { TaskStore } from '../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../core/stores.js';
 import { attributeLetters } from './release-0.1/attribute.js';
 import { nameOf, type ScanDeps, scanQueue } from './scan-queue.js';
 

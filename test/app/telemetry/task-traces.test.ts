@@ -9,8 +9,8 @@ import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
 import { isTracing } from '../../../src/base/telemetry/tracing.js';
+import { rescueAll } from '../../../src/core/queue/attempt/rescue.js';
 import { MIN_CACHED_ENTRIES } from '../../../src/core/queue/tasks/attempts/cached.js';
-import { rescueAll } from '../../../src/core/queue/tasks/recovery/rescuer.js';
 import { agent, type Client, capability, workflow } from '../../../src/index.js';
 import { VirtualFleet } from '../../support/virtual-fleet.js';
 

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { keysFor } from '../../../src/app/catalog.js';
-import { TASK } from '../../../src/core/queue/tasks/keys.js';
+import { TASK } from '../../../src/core/policies/keys.js';
 import { setPaused } from '../../../src/core/queue/tasks/views/queues.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import type { Need } from '../../../src/modules/views/overview/contract.js';

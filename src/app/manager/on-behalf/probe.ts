@@ -2,9 +2,9 @@
 // another process, so the probe stays reserved for as long as the agent holds the task.
 
 import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
+import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
 import { isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
 import { breakerOwner } from '../../../core/queue/registry/breaker-owner.js';
-import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
 import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
 import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';

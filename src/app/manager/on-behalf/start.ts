@@ -17,15 +17,10 @@ import type { Delivery, HeaderValue, IncomingMessage } from '../../../base/bus/p
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { sleep } from '../../../base/time/clock.js';
+import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
 import { agentBreaker } from '../../../core/queue/breakers/rules.js';
 import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import {
-  announceStart,
-  type ClaimedTask,
-  type Claimer,
-  claimTask,
-  readTask,
-} from '../../../core/queue/tasks/attempts/claim.js';
+import { announceStart, type Claimer, claimTask, readTask } from '../../../core/queue/tasks/attempts/claim.js';
 import type { ReportedDelivery, ReportResponse } from '../../../core/queue/tasks/bus-only/contract.js';
 import { refused } from '../../../core/queue/tasks/bus-only/reports.js';
 import { decodeTask } from '../../../core/queue/tasks/dispatch/read-message.js';

@@ -4,8 +4,8 @@
 import { errorRecord } from '../../../base/errors/record.js';
 import { LimitsSpread, partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
+import type { ClaimedTask } from '../attempt/claimed.js';
 import { budgetsOf } from '../budgets/tenant.js';
-import type { ClaimedTask } from '../tasks/attempts/claim.js';
 import { unstarted } from '../tasks/attempts/settle.js';
 import { admitUnderBudget } from '../tasks/budget/gate.js';
 import { isUnderBudget } from '../tasks/lineage.js';

@@ -18,7 +18,8 @@ local function join_uses(own, declared)
 end
 
 -- Brings a task up to date with the declaration. It must hold no slot, invitation or position at a limit.
-local function apply_declared(id, task)
+-- `unsaved`: for a task that is being submitted, the fields and values that are stored afterwards.
+local function apply_declared(id, task, unsaved)
   local key, own = KEY.task(id), task.own_limit or not task.declared and task.limit or nil
   task.declared = declaration_of(task.capability, task.tenant)
   task.own_limit = task.declared and own
@@ -28,6 +29,9 @@ local function apply_declared(id, task)
   if task.declared then redis.call('HSET', key, TASK.declared, task.declared) end
   if task.own_limit then redis.call('HSET', key, TASK.own_limit, own) end
   if task.limit then redis.call('HSET', key, TASK.limit, task.limit) end
+  for n = 1, unsaved and #unsaved or 0, 2 do
+    if unsaved[n] == TASK.limit then unsaved[n + 1] = task.limit end
+  end
   -- A task without a state is being submitted, and borrows when it arrives at its limits.
   if task.limit and task.parent and task.state then borrow(id, task) end
 end

@@ -252,7 +252,7 @@ local function release_suspects(budget, ready)
     if budget <= 0 then return budget end
     local id, task = waiting.id, waiting.task
     local needs = table.concat({
-      task.state and route_for(id, task) or task.capability or '',
+      task.state and policies.route(id, task) or task.capability or '',
       task.assigned_to or '',
       task.parent or '',
       task.lost_attempts or '',

@@ -1,7 +1,7 @@
--- A cancelled task keeps its locks and its order key while its handler may still be running: until its agent reports
--- the end, or the grace period is over. limits.lua does the same for slots. A lazy module.
+-- A cancelled task keeps its order key, and what policies have given it, while its handler may still be running: until
+-- its agent reports the end, or the grace period is over. A lazy module.
 --
--- Retention and purges wait for the end of the period, because a new task with the same id would inherit the tickets.
+-- Retention and purges wait for the end of the period, because a new task with the same id would inherit all that.
 -- An entry includes the order key, because the task may still be archived or erased.
 
 -- @include core/queue/tasks/redis/lua/common
@@ -12,18 +12,22 @@ local GRACE_MS = 30000
 local function entry_of(id, order_key) return encode_task_entry(id, order_key or '') end
 local function is_stopping(id, order_key) return redis.call('ZSCORE', KEY.stopping, entry_of(id, order_key)) ~= false end
 
--- As place_of in task-locks.lua, without the locks that a task keeps for its grace period.
-local function lock_place(id, task)
-  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then
-    return 'none'
-  end
-  return lazy.task_locks.place_of(id, task.locks)
-end
+-- The grace period of a task begins, and lasts for `ms`. If that is nil, the handler has returned.
+-- @hook grace(id, task, ms)
 
--- Call before end_task ends a running task. -> whether it keeps locks or its order key
+-- Whether a policy that times the period itself still keeps something for the task.
+-- @hook is_in_grace(id, task)
+
+-- Whether the task holds something that a policy keeps until `grace_ended`.
+-- @hook is_holding(id, task)
+
+-- That period is over. The record of the task may be gone.
+-- @hook grace_ended(id)
+
+-- Call before end_task ends a running task. -> whether it keeps anything until `finish`
 local function begin(id, task)
-  if task.limit then lazy.limits.begin_grace(id, task.limit, GRACE_MS) end
-  if not task.order_key and lock_place(id, task) == 'none' then return false end
+  policies.grace(id, task, GRACE_MS)
+  if not task.order_key and not policies.is_holding(id, task) then return false end
   redis.call('ZADD', KEY.stopping, now + GRACE_MS, entry_of(id, task.order_key))
   if task.order_key then lazy.order.keep_turn(id, task.order_key) end
   return true
@@ -32,7 +36,7 @@ end
 -- Whether the task keeps anything for a handler that may still be running.
 local function lasts(id, task)
   if (tonumber(redis.call('ZSCORE', KEY.stopping, entry_of(id, task.order_key))) or 0) > now then return true end
-  return task.limit and lazy.limits.is_in_grace(id, task.limit)
+  return policies.is_in_grace(id, task)
 end
 
 -- -> the set of the tasks in their grace period, and of their runs
@@ -47,13 +51,13 @@ end
 
 -- The handler has returned. A manager passes on what it had.
 local function cut_short(id, task)
-  if task.limit then lazy.limits.end_grace(id, task.limit) end
+  policies.grace(id, task, nil)
   redis.call('ZADD', KEY.stopping, 'XX', NOW, entry_of(id, task.order_key))
 end
 
--- The handler is still running, and the next holder of its locks must not start beside it.
-local function keep_locks(id, task, ends)
-  if not (task.locks or task.owns_tickets) or lazy.task_locks.place_of(id, task.locks) == 'none' then return end
+-- The handler is still running, and the next holder of what it has must not start beside it.
+local function prolong(id, task, ends)
+  if not policies.is_holding(id, task) then return end
   redis.call('ZADD', KEY.stopping, 'XX', 'GT', digits(ends), entry_of(id, task.order_key))
 end
 
@@ -63,7 +67,7 @@ local function finish(id, order_key)
   -- The id belongs to a new task.
   if task.state and not task.finished_at then return end
   if order_key then lazy.order.leave(id, order_key) end
-  lazy.task_locks.leave_remaining(id)
+  policies.grace_ended(id)
 end
 
 local function finish_due(max)
@@ -75,12 +79,11 @@ end
 
 return {
   is_stopping = is_stopping,
-  lock_place = lock_place,
   begin = begin,
   lasts = lasts,
   tasks_and_runs = tasks_and_runs,
   cut_short = cut_short,
-  keep_locks = keep_locks,
+  prolong = prolong,
   finish = finish,
   finish_due = finish_due,
 }

@@ -1,6 +1,7 @@
 // How long an attempt that has timed out or was cancelled excludes other tasks while its handler is still running.
+
+import type { AttemptStore } from '../attempt/store.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
-import type { AttemptStore } from '../tasks/store.js';
 import type { Grant } from '../tasks/store-types.js';
 
 export const GRACE_MS = 30_000;

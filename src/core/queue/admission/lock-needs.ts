@@ -1,12 +1,12 @@
 // Finds the tasks that must run before a lock can become free, and the capacity that they lack. A handler that waits for
 // the lock must not keep that capacity: an agent with the SDK lends it, and an HTTP agent's wait is refused.
 import { joinTaskId } from '../../../base/names.js';
+import type { TaskStore } from '../../stores.js';
 import type { LimitStore } from '../limits/store.js';
 import type { LockStore } from '../locks/store.js';
 import { membersOf } from '../tasks/cancellation/members.js';
 import { isFinal, type Task } from '../tasks/contract.js';
-import { rootOfTask } from '../tasks/records.js';
-import type { TaskStore } from '../tasks/store.js';
+import { rootOfTask } from '../tasks/lineage.js';
 
 /** Further tasks are found when these have ended. */
 const MAX_TASKS = 100;

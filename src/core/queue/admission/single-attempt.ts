@@ -5,13 +5,13 @@
 // token under BEGUN. Whatever allows another run deletes it: a wait, a rate-limit response, a handoff or a replay.
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
+import type { TaskStore } from '../../stores.js';
+import type { ClaimedTask } from '../attempt/claimed.js';
 import type { CapabilityRecord } from '../registry/contract.js';
-import type { ClaimedTask } from '../tasks/attempts/claim.js';
 import { Interrupted, LeaseLost } from '../tasks/errors.js';
 import { WORKFLOW_TAG } from '../tasks/rules/of-workflow.js';
 import { BEGUN } from '../tasks/rules/reserved-keys.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
-import type { TaskStore } from '../tasks/store.js';
 
 export type Offered = Pick<CapabilityRecord, 'retry' | 'tags'>;
 

@@ -10,41 +10,41 @@ local is_delivered = {}
 -- By record: the cached workflows that continue under their token (resume-cached.lua).
 local keeps_token = {}
 
--- What keeps a task from starting now.
--- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks'
---   | 'refused', and the reason from agents.lua | nil
+-- What keeps a task from starting now. The hook must change nothing. `instance`: nil if no agent is chosen yet.
+-- -> nil | 'refused' if another agent must take it, and whether that should be a free one | a name of the policy's own
+-- @hook obstacle(id, task, instance)
+
+-- -> as the hook, or 'ended': a manager ends it soon
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if is_late(task.start_by) and lazy.can_expire(task) then return 'ended' end
-  if has_outdated_limits(task) then return 'outdated' end
-  if task.withheld_by or has_gates() and lazy.gates.blocking_start(id, task) then return 'gate' end
-  local via = is_delivered[task] and 'message' or 'request'
-  local refusal = instance and lazy.agents.refusal(instance, id, task, via)
-  if refusal then return 'refused', refusal end
-  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then return 'gate' end
-  if task.limit and not lazy.limits.has_room(id, task) then return 'limit' end
-  if task.locks and not lazy.task_locks.has_all(id, task.locks) then return 'locks' end
+  return policies.obstacle(id, task, instance)
 end
 
+-- Chooses an agent with a free slot, and adds the task to its running ones: in `held`, or in Redis if that is nil.
+-- -> its instance | nil
+-- @hook free_agent(id, task, held)
+
+-- A task starts. A policy may raise `token`, set `unsaved` to more fields and values of the record, and append to `note`,
+-- which the agent gets with the grant.
+-- @hook started(id, task, holder, token, unsaved, note) return token, unsaved, note
+
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
---   then '@' and its TASK.defaults if it has that, then ';' and its limits if its capability declares some, then its
+--   then '@' and its TASK.defaults if it has that, then the note of the policies, which starts with ';', then its
 --   mark if it is untrusted.
 -- Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
 local function begin_attempt(id, task, holder, unsaved)
   local key = KEY.task(id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
   local token = keeps_token[task] and tonumber(task.token) or math.max((tonumber(task.token) or 0) + 1, now_us)
-  if task.locks then token = lazy.task_locks.hold(id, task.locks, holder, token, keeps_token[task]) end
+  local note
+  token, unsaved, note = policies.started(id, task, holder, token, unsaved, '')
   if task.cached and not keeps_token[task] then lazy.forget_targets(id, task) end
   local attempt = digits(next_attempt(task))
   task.token, task.ready_at = digits(token), task.ready_at or NOW
   -- See tasks/rules/level.ts.
   if attempt == '1' and not task.defaults then
     task.defaults, unsaved = '1', { TASK.defaults, '1', unpack(unsaved or {}) }
-  end
-  if has_releases() then unsaved = { TASK.ran_on, lazy.pins.started(id, task, holder), unpack(unsaved or {}) } end
-  if (task.counted_in or is_loaded('backlog')) and lazy.backlog.started(id, task) then
-    unsaved = { TASK.counted_in, '', unpack(unsaved or {}) }
   end
   redis.call(
     'HSET',
@@ -84,7 +84,7 @@ local function begin_attempt(id, task, holder, unsaved)
     .. (task.deadline_at or '0')
     .. (task.emitted and ' 1' or '')
     .. (task.defaults and '@' .. task.defaults or '')
-    .. (task.declared and ';' .. task.limit or '')
+    .. note
     .. (task.untrusted or '')
 end
 
@@ -94,15 +94,10 @@ end
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
 local function try_start(id, task, instance, batch, unsaved)
-  local obstacle, refusal = obstacle_of(id, task, instance)
-  if obstacle then return nil, obstacle, refusal end
+  local obstacle, is_diverted = obstacle_of(id, task, instance)
+  if obstacle then return nil, obstacle, is_diverted end
   if not instance then
-    -- Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
-    if task.declared or is_suspect(task) then return nil, 'agents' end
-    -- In the buffer of an agent, a task would hold a slot of its limit without running, could be lost a second time, or
-    -- could start after its message has expired.
-    local may_buffer = not task.limit and not task.lost_attempts and not task.start_by
-    instance = lazy.free_agents.assign(id, task, batch and batch.held, may_buffer)
+    instance = policies.free_agent(id, task, batch and batch.held)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, KEY.held(instance), id)
@@ -118,52 +113,29 @@ local function try_start(id, task, instance, batch, unsaved)
       redis.call('ZREM', index, id)
     end
   end
-  if task.limit then lazy.limits.charge(id, task) end
-  -- Also without limits, since a move or a changed declaration may have removed those that refused it.
-  if task.refusals then redis.call('HDEL', KEY.task(id), TASK.refusals) end
-  if task.withheld_by then lazy.gates.forget(id, task) end
-  if has_gates() then lazy.gates.started(id, task) end
-  if is_suspect(task) then lazy.suspects.started(id, task, instance) end
   return begin_attempt(id, task, instance, unsaved), instance
 end
 
--- Removes the obstacle that try_start has found, or makes the task wait at it. -> as for start_or_wait
-local function meet_obstacle(id, task, holder, ready, obstacle, refusal)
-  local grant
-  if obstacle == 'outdated' then
-    if task.limit then lazy.limits.give_back(id, task) end
-    lazy.limits.apply_declared(id, task)
-    grant, obstacle, refusal = try_start(id, task, holder)
-  end
-  if grant or obstacle == 'ended' then return grant end
-  if obstacle == 'gate' then
-    return lazy.gates.withhold(id, task, lazy.gates.blocking_start(id, task) or task.withheld_by or SUSPECTS)
-  end
-  if obstacle == 'refused' then
-    release_reservation(id, task)
-    -- A retry that avoids this agent goes to the inbox of a free one. After any other refusal, the task takes its usual
-    -- queue or route, and may reach this agent again.
-    local is_diverted = refusal == 'failed'
-    place_ready(id, task, ready, is_diverted)
-    return nil, obstacle
-  end
-  if
-    obstacle == 'locks' and lazy.task_locks.take_or_wait(id, task) or task.limit and lazy.limits.step_back(id, task)
-  then
-    grant = try_start(id, task, holder)
-    return grant
-  end
-  if task.withheld_by then lazy.gates.forget(id, task) end
+-- For the policies: a ready task has lost its message, and waits until a policy makes it ready again.
+local function become_limited(id, task)
   task.state = 'limited'
   store_waiting(id, 'limited')
   redis.call('ZREM', KEY.ready(task.priority), id)
   release_reservation(id, task)
 end
 
+-- A task has met an obstacle, and its message is used up. The policy that has named the obstacle makes the task wait, or
+-- removes the obstacle and calls try_start. -> the grant | nil
+-- @hook obstructed(id, task, holder, obstacle)
+
 -- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent may not take is added to
 -- `ready`. -> the grant | nil and the obstacle
 local function start_or_wait(id, task, holder, ready, batch)
-  local grant, obstacle, refusal = try_start(id, task, holder, batch)
-  if grant then return grant end
-  return lazy.meet_obstacle(id, task, holder, ready, obstacle, refusal)
+  local grant, obstacle, is_diverted = try_start(id, task, holder, batch)
+  if grant or obstacle == 'ended' then return grant end
+  if obstacle ~= 'refused' then return (lazy.policies.obstructed(id, task, holder, obstacle)) end
+  lazy.release_reservation(id, task)
+  -- Unless it is diverted, the task takes its usual queue or route, and may reach this agent again.
+  lazy.place_ready(id, task, ready, is_diverted)
+  return nil, obstacle
 end

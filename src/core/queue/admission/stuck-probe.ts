@@ -2,8 +2,8 @@
 import { reportFailure } from '../../../base/async/service.js';
 import type { CoreInstance } from '../../instance.js';
 import { openOf } from '../breakers/capability.js';
+import type { TreeTask } from '../task/lookup.js';
 import { membersOf } from '../tasks/cancellation/members.js';
-import type { TreeTask } from '../tasks/store-types.js';
 
 export interface ProbingAttempt {
   readonly id: string;

@@ -1,7 +1,7 @@
 -- Runs suspects apart, so that a task that crashes its process takes no other task with it to the limit of losses. A lazy
 -- module, used as lazy.suspects.
 --
--- A suspect has lost several agents (is_suspect in common.lua). It starts only in a process in which no other suspect has
+-- A suspect has lost several agents (is_suspect in hooks.lua). It starts only in a process in which no other suspect has
 -- its turn. Its own running ancestors do not count, since they may be waiting for it. A turn lasts for a limited time, so
 -- that neither a long task nor a wait that the store cannot see blocks the others.
 --
@@ -215,10 +215,27 @@ local function forgive_company(id, task)
   end
 end
 
+-- The suspects among the tasks that this call reclaims, from before it has counted a loss.
+local blamed
+
+-- -> for a task that dies of this loss: advice for its error | nil
+local function record_lost(id, task, ids, lost, is_last)
+  blamed = blamed or among(ids)
+  if not is_suspect(task) then record_company(id, task, blamed) end
+  task.lost_attempts = lost
+  record_loss(id, task)
+  if not is_last then return nil end
+  forgive_company(id, task)
+  if (task.lost_alone or 0) == 0 then return nil end
+  return ' In '
+    .. task.lost_alone
+    .. ' of these attempts it was the only suspect on its agent, so it probably causes '
+    .. 'the crashes. Check the log and the memory limit of that agent, and fix the handler or the input before a replay.'
+end
+
 -- Withholds a suspect that was lost or declined, so that the gate decides when it goes next. -> whether it did
 local function put_back(id, task)
   if not is_suspect(task) then return false end
-  if task.limit then lazy.limits.free_slots(id, task.limit) end
   task.ready_at = NOW
   lazy.gates.withhold(id, task, SUSPECTS)
   return true
@@ -248,10 +265,7 @@ return {
   invite = invite,
   may_start = may_start,
   started = started,
-  record_loss = record_loss,
-  among = among,
-  record_company = record_company,
-  forgive_company = forgive_company,
+  record_lost = record_lost,
   put_back = put_back,
   review = review,
   has_seats = function() return redis.call('EXISTS', KEY.seats) == 1 end,

@@ -79,14 +79,7 @@ local function started(id, task)
   return true
 end
 
--- Call before deleting a task that has not ended.
-local function discard(id)
-  redis.call('HDEL', KEY.task(id), TASK.state)
-  update(id)
-end
-
 return {
-  discard = discard,
   enter = enter,
   update = update,
   write_starts = write_starts,

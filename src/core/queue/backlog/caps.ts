@@ -22,15 +22,9 @@ export interface CapSubject {
   readonly tenant?: string | undefined;
 }
 
-/** Nothing was stored. */
-export interface Capped {
-  readonly outcome: 'capped';
-  readonly cap: Cap;
-}
-
 const RETRY_AFTER_SECONDS = 5;
 
-export const backlogFull = ({ cap: { name, max } }: Capped): Error =>
+export const backlogFull = ({ name, max }: Cap): Error =>
   BacklogFull(name, max, { details: { cap: name, max, retry_after_seconds: RETRY_AFTER_SECONDS } });
 
 /** The names of the caps that would apply to a task. */

@@ -2,7 +2,7 @@
 -- Finds a cap that would refuse new tasks.
 --
 -- ARGV[4]: JSON of their distinct [capability] or [capability, tenant]
--- Reply: {"capped", name, maximum} | 0
+-- Reply: {"refused", "backlog", name, maximum} | 0
 
 -- @include core/queue/tasks/redis/lua/common
 -- @lazy caps

@@ -1,4 +1,5 @@
 // The Redis keys of the backlog index. They are named like `waiters`, so that existing Redis users may access them.
+import { text } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 
 export const backlogKeys = {
@@ -24,4 +25,9 @@ export const backlogKeys = {
     'waiters:#caps',
     'hash; capability:<name> or tenant:<name> -> the maximum of its backlog; until an operator removes it',
   ),
+};
+
+/** Its fields of a task. */
+export const backlogFields = {
+  counted_in: text('bk', 'its group in the backlog index, or empty'),
 };

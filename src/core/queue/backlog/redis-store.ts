@@ -6,9 +6,10 @@ import { loadReader, loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { releaseOfBreaker } from '../breakers/rules.js';
 import { chosenRelease } from '../routes/names.js';
+import { refusedAnswer } from '../submit/answers.js';
 import { subjectsOf } from '../tasks/redis/arguments.js';
 import type { TaskConnection } from '../tasks/redis/connection.js';
-import { cappedAnswer } from '../tasks/redis/replies.js';
+import { taskScript } from '../tasks/redis/scripts.js';
 import { type Cap, subjectOf } from './caps.js';
 import { type Backlog, joinGroups, MAX_GROUPS, type QueuedTasks, readGroup, tasksIn } from './groups.js';
 import type { BacklogStore } from './store.js';
@@ -16,6 +17,7 @@ import { redisWaitlists } from './waitlist/redis-store.js';
 
 const FOLDER = 'core/queue/backlog';
 const scripts = {
+  restoreChecks: taskScript('restore-checks'),
   read: loadReader(FOLDER, 'read'),
   queued: loadReader(FOLDER, 'queued'),
   repair: loadScript(FOLDER, 'repair'),
@@ -78,6 +80,7 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
 
   return {
     ...redisWaitlists(connection),
+    restoreChecks: (...args) => execute(scripts.restoreChecks, args) as Promise<number>,
     backlog: () => read(MAX_SAMPLED),
     waitingIn: (group, limit) =>
       withStoreErrors(() => redis.zrange(keys.backlogGroup(group), 0, String(limit - 1)), 'backlog'),
@@ -108,7 +111,7 @@ export function redisBacklog(connection: TaskConnection): BacklogStore {
 
     async fullCap(tasks) {
       const reply = await execute(scripts.fullCap, [subjectsOf(tasks)]);
-      return Array.isArray(reply) ? cappedAnswer(reply) : undefined;
+      return Array.isArray(reply) ? refusedAnswer(reply) : undefined;
     },
 
     setCap: (name, max) => setField(keys.backlogCaps, name, max),

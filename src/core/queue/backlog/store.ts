@@ -1,7 +1,8 @@
 // The methods of TaskStore for the backlog index.
 
 import type { NameRange } from '../../../base/name-range.js';
-import type { Cap, Capped, CapState, CapSubject } from './caps.js';
+import type { Refused } from '../submit/store.js';
+import type { Cap, CapState, CapSubject } from './caps.js';
 import type { Backlog, QueueAround } from './groups.js';
 import type { WaitlistStore } from './waitlist/store.js';
 
@@ -14,12 +15,17 @@ export interface BacklogStore extends WaitlistStore {
   waitingIn(group: string, limit: number): Promise<readonly string[]>;
   /** Checks every entry, ready task and timer in small batches, if the index is out of date or `isForced`. */
   repairBacklog(signal: AbortSignal, isForced: boolean): Promise<void>;
+  /**
+   * Ends the deferral (rules/outbox.ts) of the checks of confirmed messages among `limit` tasks of a group of the
+   * backlog index, from the position `from`. Resolves to their number.
+   */
+  restoreChecks(group: string, from: number, limit: number): Promise<number>;
   /** Sorted by name. */
   caps(only?: string): Promise<readonly Cap[]>;
   /** Of one cap, or of a range. */
   capStates(which?: string | NameRange): Promise<readonly CapState[]>;
   /** The cap that would refuse these tasks of one run now. */
-  fullCap(tasks: readonly CapSubject[]): Promise<Capped | undefined>;
+  fullCap(tasks: readonly CapSubject[]): Promise<Refused | undefined>;
   /** By capability: about how many published tasks a cap has left in their task queues, and on no waitlist. */
   overflows(): Promise<ReadonlyMap<string, number>>;
   /** Counts one more. */

@@ -1,8 +1,8 @@
 // Decides which failures count toward circuit breakers. A breaker blocks all callers, so a failure caused by a single
 // task or run must never open it.
 
-import { errorTable } from '../../../app/catalog.js';
 import * as httpErrors from '../../../base/errors/http-errors.js';
+import { ownErrorCodes } from '../../../base/errors/muster-error.js';
 import { overrulingMeaning } from '../../../base/errors/provider-faults.js';
 import { type ErrorRecord, isNamedIn, propertyOf } from '../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
@@ -36,7 +36,7 @@ export type CountedResult = readonly [result: ProbeResult, error?: ErrorRecord];
  */
 export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): boolean {
   for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) {
-    if (at.code === AGENT_LOST || (errorTable.has(at.code) && !CAPABILITY_FAULTS.has(at.code))) return false;
+    if (at.code === AGENT_LOST || (ownErrorCodes.has(at.code) && !CAPABILITY_FAULTS.has(at.code))) return false;
     if (at.errors?.length && !at.errors.some((inner) => isCounted(inner, ignore))) return false;
   }
   return !isNamedIn(ignore, error);

@@ -13,9 +13,3 @@ export const BudgetReserved = defineError(
   (owner: string, reason: string) =>
     `The rest of the budget of ${owner} is reserved, and ${reason}. Settle or release each reservation before waiting for another one, a lock, a task or a response.`,
 );
-export const TooManyDescendants = defineError(
-  'TOO_MANY_DESCENDANTS',
-  { status: 409, retryable: false },
-  (root: string, limit: number) =>
-    `${limit} tasks were already submitted on behalf of '${root}', which is the limit, so nothing was submitted. Check its handlers for an endless loop, or raise MUSTER_MAX_DESCENDANTS.`,
-);

@@ -1,4 +1,5 @@
 // Redis keys of budgets.
+import { flag } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 
 export const budgetKeys = {
@@ -15,3 +16,12 @@ export const budgetKeys = {
     'hash per root; id -> JSON of an open reservation: its attempt and amounts; until the last one ends, or 60 days after the last request for one',
   ),
 };
+
+/** Its fields of a task. */
+export const budgetTaskFields = {
+  budgeted: flag('bg', '1: its root has a budget'),
+  awaits_budget: flag('ab', '1: it is suspended until its budget is raised, and then counts towards its rates again'),
+};
+
+/** Its fields of a run. */
+export const budgetRunFields = { budgeted: flag('bg', '1: it was submitted with a budget') };

@@ -16,14 +16,14 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { whenPending } from '../pending-work/indexes.js';
+import type { TaskLookup } from '../task/lookup.js';
 import { type DeadTask, deadLetterIdOf, deadLetterMessage } from '../tasks/attempts/dead-letter.js';
 import type { Task } from '../tasks/contract.js';
-import type { DeadTaskStore, TaskLookup } from '../tasks/store.js';
-import type { TaskDeath } from '../tasks/store-types.js';
 import type { DeadLetter } from './contract.js';
 import { deathEventMessage } from './death-event.js';
 import { readLetter } from './letter.js';
 import type { DeadLetterStore } from './store.js';
+import type { DeadTaskStore, TaskDeath } from './task-store.js';
 
 export interface DeadLetterPublisherDeps {
   readonly bus: Bus;

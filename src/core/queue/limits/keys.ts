@@ -79,3 +79,23 @@ export const LIMIT = defineHash('LIMIT', {
   ),
   last_turn: number('c', 'followed by a class, 0 to 3: the last turn served in that class'),
 });
+
+/** Its fields of a task. */
+export const limitFields = {
+  limit: text('lk', "keys of its limits, with weights other than 1: 'customer:Acme,openai=1200'"),
+  declared: text('lld', 'its capability and the limits declared on it, if `limit` includes those'),
+  own_limit: text('llo', 'with `declared`: the limits that it was submitted with'),
+  lane: text('lln', 'while it waits for several limits, or a limit and locks: its lane'),
+  limited_at: number(
+    'llt',
+    'its age in wait queues, if later than its submission: ms when it first could have started',
+  ),
+  resumes: number('llr', '1 if it continues after a suspension, and needs no tokens'),
+  rescued_at: number('llx', 'when a task with limits was last reclaimed from a lost agent'),
+  refusals: number('llf', 'claims that its limits refused since it last started'),
+  lends: text('lls', 'keys of its limits that its descendants or awaited tasks need too'),
+  lender: text('llb', 'running task that shares a limit with it and may wait for it'),
+  lends_in: number('lli', 'token of the attempt whose handler waits for other tasks, and has lent those slots'),
+  waits_at: text('llw', "as the head of its lane: the limit at which it waits, or '#locks'"),
+  moves: number('llm', 'as the head of its lane: how often it has moved to another limit or to its locks'),
+};

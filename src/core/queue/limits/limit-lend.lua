@@ -15,7 +15,7 @@ if task.state == 'running' and task.token == token and task.limit then
   else
     is_done = lazy.limits.take_back(id, task)
   end
-  admit_freed(BUDGET, ready)
+  policies.admit(BUDGET, ready)
   flush_notices()
 end
 return { is_done and 1 or 0, ready }

@@ -82,3 +82,9 @@ export const RECOVERY = defineHash('RECOVERY', {
   revoked: number('v', 'increases whenever a task-owned ticket is force-released'),
   seen_at: time('s', 'ms when locks were last accessed, to the second'),
 });
+
+/** Its fields of a task. */
+export const lockFields = {
+  locks: text('lo', 'names of the locks it needs, one per line'),
+  owns_tickets: flag('lt', '1: it has requested locks that it owns across attempts'),
+};

@@ -3,12 +3,12 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { partitionOf } from '../../../base/partitions.js';
+import type { TaskStore } from '../../stores.js';
+import type { TreeTask } from '../task/lookup.js';
 import { membersOf } from '../tasks/cancellation/members.js';
 import { isFinal } from '../tasks/contract.js';
 import { TaskNotFound } from '../tasks/errors.js';
 import { orSurvivor } from '../tasks/merged.js';
-import type { TaskStore } from '../tasks/store.js';
-import type { TreeTask } from '../tasks/store-types.js';
 import { findRoot } from '../tasks/views/list.js';
 import type { EndEntry } from './contract.js';
 import { isUnder } from './rules.js';

@@ -8,7 +8,7 @@ import { type Argument, loadScript, runScript } from '../../../base/redis/script
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
-import { TASK } from '../tasks/keys.js';
+import { TASK } from '../../policies/keys.js';
 import { OUTPUT } from './keys.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, runsOf, sizeOf } from './rules.js';
 import {

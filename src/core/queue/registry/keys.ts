@@ -55,10 +55,6 @@ export const registryKeys = {
   health: key('health', 'hash; agent id -> health status'),
   paused: key('paused', 'set; capabilities whose queues are paused'),
   // Named like `waiters`, so that existing Redis users may access it.
-  gates: key(
-    'waiters:#gates',
-    'zset; paused:<capability>, suspects, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
-  ),
   stalled: key('waiters:#stalled', 'hash; instance -> ms since when its event loop has been blocked'),
   pauses: key('pauses', 'hash; capability -> JSON of the reason, actor and start of its pause; until it is resumed'),
   instanceChannel: key(

@@ -109,7 +109,7 @@ local function reserve(capability, id, is_lost)
   if task.reserved_agent then give_up_reservation(id, task, unanswered_by) end
   -- Already claimed or finished, so the slot would never be released.
   if task.state and task.state ~= 'ready' then return { 'none', 'all_full' } end
-  local route = task.state and route_for(id, task)
+  local route = task.state and policies.route(id, task)
   local best = not (route and is_behind(route, task)) and not is_closed(task.capability) and find_agent(id, task)
   -- The agent may be stalled, and the others only briefly full. The list is dispatched again within a second.
   local is_repeated = best and has_just_expired and lazy.agents.is_unanswered(best.name, task)

@@ -1,4 +1,5 @@
 // Redis keys of releases and routes. They are named like `waiters`, so that existing Redis users may access them.
+import { flag, text } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 
 export const releaseKeys = {
@@ -27,4 +28,19 @@ export const releaseKeys = {
     'waiters:#routes',
     'zset; route -> ms when a manager dispatches the first task of its pick list; routes whose tasks wait for a fitting agent',
   ),
+};
+
+/** Its fields of a task. */
+export const releaseFields = {
+  release: text('re', 'release that it is pinned to'),
+  ran_on: text('rn', 'release of the agent of its latest attempt, or empty'),
+  first_release: text('rf', 'release of its first attempt, if a later one ran on another'),
+  waits_for_release: flag('rw', '1: it waits while the release of its run has no agent'),
+  version: text('ve', 'for a workflow that has begun: the version of its code, percent-encoded'),
+  rejected_by: text('rj', "releases that do not accept its input: ',a,b,'"),
+};
+
+/** Its fields of a run. */
+export const releaseRunFields = {
+  releases: text('re', '"<capability>=<release>" for each service on which it has begun, separated by spaces'),
 };

@@ -81,7 +81,7 @@ local function make_first_due(route)
     local task = read_task(id)
     local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
     if is_waiting then redis.call('ZADD', KEY.ready(task.priority), 'XX', NOW, id) end
-    if is_waiting and route_for(id, task) == route then return true end
+    if is_waiting and policies.route(id, task) == route then return true end
     if task.listed_in == route then
       unlist(id, task)
     else

@@ -6,9 +6,9 @@ import { listTenant } from '../../../base/paging.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import type { CoreInstance } from '../../instance.js';
-import { backlogFull } from '../backlog/caps.js';
 import type { RecordChange } from '../journal/changes.js';
 import { mayAccess, requireAccess } from '../permissions/permissions.js';
+import { refusalError } from '../policy.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import type { Origin } from '../tasks/origin.js';
@@ -157,7 +157,7 @@ export class Schedules {
       const budget = scheduledBudget(spec);
       const answer = await schedules.fire(step, task, context, digest, budget);
       if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-      if (answer.outcome === 'capped') throw backlogFull(answer);
+      if (answer.outcome === 'refused') throw refusalError(answer);
       const isRepeat = answer.outcome === 'fired_before' && key !== undefined;
       // The schedule was changed between the two calls: read it again.
       if (answer.outcome !== 'fired' && !isRepeat) continue;

@@ -9,10 +9,10 @@ import { type Argument, loadScript, type Reply, runScript } from '../../../base/
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import type { BudgetTerms } from '../budgets/contract.js';
+import { fullAnswer, refusedAnswer, submitAnswer } from '../submit/answers.js';
+import type { NewTask, SubmitContext } from '../submit/store.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
-import { cappedAnswer, fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
-import type { NewTask, SubmitContext } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
 import { SCHEDULE } from './keys.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './store.js';
@@ -114,8 +114,8 @@ export class RedisScheduleStore implements ScheduleStore {
           ? { outcome: 'fired', ready: accepted.ready }
           : { outcome: 'fired' };
       }
-      case 'capped':
-        return cappedAnswer(reply);
+      case 'refused':
+        return refusedAnswer(reply);
       case 'full':
         throw storeFull(fullAnswer(reply).memory);
       case 'stale':

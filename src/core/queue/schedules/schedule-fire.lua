@@ -20,7 +20,7 @@
 --   {"fired_before"}
 --   {"order_full"}: its order key is full, and the occurrence is held
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
---   {"capped", name, maximum}: a cap has refused the task, and the occurrence is held
+--   {"refused", ...}: a policy has refused the task, and the occurrence is held
 --   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
@@ -118,7 +118,7 @@ if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   return { 'fired', outcome }
 end
 if outcome[1] == 'full' then return outcome end
-if outcome[1] == 'order_full' or outcome[1] == 'capped' then
+if outcome[1] == 'order_full' or outcome[1] == 'refused' then
   if kind == 'due' then advance(skipped, moment) end
   if kind ~= 'by_hand' then schedule_check(name, now + RECHECK_MS) end
   return outcome

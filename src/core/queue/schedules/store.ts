@@ -1,9 +1,9 @@
 // The interface of the store of schedules.
 
 import type { NameRange } from '../../../base/name-range.js';
-import type { Capped } from '../backlog/caps.js';
 import type { BudgetTerms } from '../budgets/contract.js';
-import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
+import type { NewTask, Refused, SubmitContext } from '../submit/store.js';
+import type { ReadyTask } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
 
 export interface StoredSchedule {
@@ -53,7 +53,7 @@ export type FireAnswer =
   | { readonly outcome: 'fired_before' }
   /** The order key of the task has too many unfinished tasks. The occurrence is held. */
   | { readonly outcome: 'order_full' }
-  | Capped
+  | Refused
   /**
    * The tree of the earlier task `by` is unfinished. Depending on the overlap policy, the occurrence is skipped, is queued,
    * keeps waiting, or requires that tree to be cancelled first.

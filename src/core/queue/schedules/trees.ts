@@ -1,14 +1,13 @@
 // The trees of a schedule's earlier tasks, to which its overlap policy applies. Detached subtrees do not count, because
 // a cancellation does not reach them either.
 
-import type { CoreStores } from '../../stores.js';
+import type { CoreStores, TaskStore } from '../../stores.js';
+import type { TaskCommands } from '../../tasks/commands.js';
+import type { TreeTask } from '../task/lookup.js';
 import { isArchived } from '../tasks/archived.js';
 import { membersOf } from '../tasks/cancellation/members.js';
-import type { TaskCommands } from '../tasks/commands.js';
 import { isFinal } from '../tasks/contract.js';
 import { hasUndoKey } from '../tasks/rules/of-workflow.js';
-import type { TaskStore } from '../tasks/store.js';
-import type { TreeTask } from '../tasks/store-types.js';
 
 const MAX_CACHED = 1000;
 

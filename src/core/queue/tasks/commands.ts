@@ -1,68 +1,19 @@
-// Cancels, redrives and releases stored tasks, and holds the commands for submissions, approvals and trees. Available in
+// Cancels, redrives and releases stored tasks, and holds the commands for submissions and trees. Available in
 // every process with a Redis connection. Processes may run these commands concurrently and may crash at any point: each
 // step is atomic in the store, and a manager finishes incomplete work.
 
-import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
-import type { Bus } from '../../../base/bus/port.js';
 import { errorRecord } from '../../../base/errors/record.js';
-import { PRIORITIES, type Priority, toClass } from '../../../base/priority.js';
-import type { Emitter } from '../../emitter.js';
-import type { Blobs } from '../blobs/blobs.js';
-import type { BudgetStore } from '../budgets/store.js';
-import type { ChargeStore } from '../costs/store.js';
-import type { Journal } from '../journal/store.js';
-import type { Values } from '../values/values.js';
-import { TaskApprovals } from './approvals/approvals.js';
+import { toClass } from '../../../base/priority.js';
+import type { Redrive, RedriveAnswer } from '../dead-letters/task-store.js';
+import type { QueueCommandsDeps } from '../deps.js';
 import { BY_DEADLINE } from './cancellation/rules.js';
-import type { Marked } from './cancellation/store.js';
+import type { AsSelected, CancelOptions, Marked } from './cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './cancellation/sweep.js';
-import type { FindUndoable } from './cancellation/undoable.js';
 import type { TaskMessage, TaskReason } from './contract.js';
-import type { Dispatcher } from './dispatch/dispatcher.js';
-import { PriorityFixed, TaskNotFound } from './errors.js';
-import type { Outcomes } from './outcomes.js';
-import type { PlacementDeps } from './placement.js';
-import type { Limits } from './prepare.js';
-import type { TaskBackup } from './recovery/backup.js';
+import { TaskNotFound } from './errors.js';
 import { MESSAGE_EXPIRED } from './rules/states.js';
-import type { TaskStore } from './store.js';
-import type { AsSelected, CancelOptions, ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
+import type { ReadyTask, SettleAnswer } from './store-types.js';
 import { Submissions } from './submissions.js';
-import type { Watermark } from './watermark.js';
-
-/** Copies decisions from the task store to the task's history, so that they survive the loss of the task store. */
-export interface HistoryRecorder {
-  answers(id: string, answers: readonly { key: string; text: string; isRefusal: boolean }[]): Promise<void>;
-  /** Call before a task is cancelled, so that a workflow that has completed in PostgreSQL stays completed. Never rejects. */
-  restoreCompletion(id: string): Promise<void>;
-  /** Never rejects: a task can be cancelled while the history store is unavailable. */
-  end(id: string): Promise<void>;
-  readonly findUndoable: FindUndoable;
-}
-
-export interface TaskCommandsDeps extends PlacementDeps {
-  readonly bus: Bus;
-  readonly tasks: TaskStore;
-  readonly dispatcher: Dispatcher;
-  readonly outcomes: Outcomes;
-  readonly emitter: Emitter;
-  /** The id of this instance, which is notified when its tasks finish. */
-  readonly instance: string;
-  readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
-  readonly budgets: BudgetStore;
-  readonly charges?: ChargeStore | undefined;
-  readonly journal: Journal;
-  readonly values: Values;
-  readonly blobs: Pick<Blobs, 'keepFor'>;
-  readonly watermark: Watermark;
-  /** Ms since 1970 on the store's clock. */
-  readonly storeTime: () => Promise<number>;
-  readonly history: HistoryRecorder;
-  /** Closes the threads of a finished task's pending handoffs. Never rejects. */
-  readonly closeHandoffs: (task: string) => Promise<void>;
-  /** Set with PostgreSQL. */
-  readonly backup?: TaskBackup | undefined;
-}
 
 export interface CancelRequest extends AsSelected {
   /** Default: 'cancelled_by_request'. */
@@ -77,17 +28,15 @@ export interface CancelRequest extends AsSelected {
 /** The number of dependents released per store call. */
 const RELEASE = 250;
 
-export class TaskCommands {
-  readonly #deps: TaskCommandsDeps;
+export class QueueCommands {
+  readonly #deps: QueueCommandsDeps;
   readonly submissions: Submissions;
-  readonly approvals: TaskApprovals;
   readonly trees: TreeCanceller;
 
-  constructor(deps: TaskCommandsDeps) {
+  constructor(deps: QueueCommandsDeps) {
     this.#deps = deps;
     const { tasks, emitter, backup } = deps;
     this.submissions = new Submissions(deps, this);
-    this.approvals = new TaskApprovals(deps, this);
     this.trees = new TreeCanceller({
       tasks,
       emitter,
@@ -168,22 +117,6 @@ export class TaskCommands {
     if (answer.outcome !== 'cancelled') return;
     emitter.emit('task.dead', { task: id, capability: answer.capability ?? '', reason, attempt: 0, error: note });
     await Promise.all([history.end(id), this.dispatchReleased(answer.released)]);
-  }
-
-  /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
-  async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
-    const { tasks, backup, emitter } = this.#deps;
-    let answer = await tasks.setPriority(id, toClass(priority));
-    if (answer.outcome === 'unknown' && (await backup?.recover(id)))
-      answer = await tasks.setPriority(id, toClass(priority));
-    if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
-    if (answer.outcome === 'unknown') throw TaskNotFound(id);
-    const { capability, ready, delayed } = answer;
-    if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
-    this.release(ready);
-    const previous = PRIORITIES[answer.previous];
-    if (previous !== priority) emitter.emit('task.priority_changed', { task: id, capability, priority, previous, by });
-    return previous;
   }
 
   /**

@@ -5,7 +5,7 @@ import { Forbidden } from '../../../base/errors/http-errors.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Scope } from '../access/contract.js';
 import { forbiddenStart, statedScope, tenantWithin } from '../access/rules.js';
-import { readResource } from '../locks/contract.js';
+import { policies } from '../policy.js';
 import { orderKey, type SingleTaskSpec, uniqueness } from './contract.js';
 import type { Origin } from './origin.js';
 import { RUN_PATTERN } from './rules/of-pattern.js';
@@ -54,17 +54,12 @@ export const scopeOfSubmission = ({ scope, parent, payer }: Origin): Scope | und
   parent === undefined || parent === payer ? scope : statedScope(scope);
 
 /** How the task would reach something that all tenants share, or undefined if it does not. */
-function sharedUse(
-  { capability, limits = [], locks = [], parameters }: SingleTaskSpec,
-  tenant: string,
-  scope: Scope,
-): string | undefined {
-  // A lock is not renamed, because it would then not exclude the holders of the name that the caller gave.
-  const shared = locks.find((lock) => !readResource(lock)?.id.startsWith(keyOfTenant(tenant, '')));
-  if (shared !== undefined)
-    return `all tenants share the lock '${shared}'; name one of your own, such as '${shared.replace(':', `:${keyOfTenant(tenant, '')}`)}'`;
-  if (limits.length > 0)
-    return "all tenants share the keys of limits; omit 'limits', as those of the tenant apply anyway";
+function sharedUse(spec: SingleTaskSpec, tenant: string, scope: Scope): string | undefined {
+  for (const policy of policies()) {
+    const shared = policy.sharedUse?.(spec, tenant);
+    if (shared !== undefined) return shared;
+  }
+  const { capability, parameters } = spec;
   if (undoneBy(parameters) !== undefined) return "the input field '$undo' is reserved";
   if (capability === RUN_PATTERN && scope.capabilities === undefined)
     return `a pattern can name any capability, lock or vote, so a tenant's scope must list '${RUN_PATTERN}'`;

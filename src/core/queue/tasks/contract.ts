@@ -12,6 +12,7 @@ import { MAX_BAGGAGE_BYTES, MAX_TRACESTATE_BYTES } from '../../../base/telemetry
 import { timestamp } from '../../../base/time/timestamp.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { RUN_TASK_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
+import type { BudgetTerms } from '../budgets/contract.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
 import { requiredTags } from '../routes/contract.js';
@@ -534,3 +535,6 @@ export const run = z.strictObject({
   finished_at: z.string().optional(),
 });
 export type Run = z.infer<typeof run>;
+
+/** The options of a new root that apply to its whole tree. */
+export type RootTerms = BudgetTerms;

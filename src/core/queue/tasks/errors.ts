@@ -155,3 +155,10 @@ export const PriorityFixed = defineError(
   (id: string, why: string) =>
     `The priority of task '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
 );
+
+export const TooManyDescendants = defineError(
+  'TOO_MANY_DESCENDANTS',
+  { status: 409, retryable: false },
+  (root: string, limit: number) =>
+    `${limit} tasks were already submitted on behalf of '${root}', which is the limit, so nothing was submitted. Check its handlers for an endless loop, or raise MUSTER_MAX_DESCENDANTS.`,
+);

@@ -48,7 +48,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These thirteen are named like `waiters`, so that existing Redis users may access them.
+  // These ten are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -66,10 +66,6 @@ export const taskKeys = {
     'waiters:#merged-checks',
     'zset; id of a merged submission -> ms when to check whether its task is still stored',
   ),
-  withheld: key(
-    (priority: PriorityClass, gate: string) => `waiters:#gate:p${priority}:${gate}`,
-    'zset per priority and gate; "<task id> <agent>/<tenant>" -> µs when it became ready; tasks withheld for a pause, a breaker or another suspect, until the gate opens',
-  ),
   pickList: key(
     (name: string) => `waiters:#pick:${name}`,
     'zset per capability, per @agent and per route; task id -> its class, whether it is new, and ms when it is due; started, addressed and routed tasks that wait for a slot',
@@ -85,14 +81,6 @@ export const taskKeys = {
   delivered: key(
     (queue: string) => `waiters:#delivered:${queue}`,
     'string per task queue, and with :published for the messages of other programs in it; ms up to which the messages published to it have been delivered; 1 h',
-  ),
-  probes: key(
-    'waiters:#probes',
-    'hash; breaker -> "<ms> <ms when it expires> <task id> <agent>/<tenant>" of the latest task let through as its probe; until the breaker closes',
-  ),
-  seats: key(
-    'waiters:#seats',
-    'hash; process -> ids of the suspects that run there or are on their way; until a manager finds that they have left',
   ),
   replies: key(
     'waiters:#replies',
@@ -160,10 +148,6 @@ export const taskKeys = {
     (priority: PriorityClass) => `ready:p${priority}`,
     'zset per priority; task id -> ms when to dispatch or check it, plus 0.5 and checks/2048 if RabbitMQ confirmed its message; ready tasks that are not claimed',
   ),
-  openings: key(
-    (capability: string) => `openings:${capability}`,
-    'hash per capability; agent id -> "<slots> <slots for P0> <instance>", then " <prefetch>" if it buffers more tasks, after a leading zero; agents that accept directly assigned tasks',
-  ),
   queued: key(
     (capability: string) => `queued:${capability}`,
     'string per capability; ms until which its tasks go through queues, because no slot was free or a bus-only agent consumes them; 1 min',
@@ -204,8 +188,8 @@ export const taskKeys = {
   ),
 };
 
-/** A task. Its parameters are stored in its body, its output and error in its outcome. */
-export const TASK = defineHash('TASK', {
+/** The kernel's fields of a task. core/policies/keys.ts adds those of the policies. Its parameters are stored in its body, its output and error in its outcome. */
+export const queueFields = {
   state: text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled'),
   capability: text('c', 'capability required to run it'),
   moved_from: text('c0', 'its capability before each move, separated by spaces'),
@@ -230,13 +214,6 @@ export const TASK = defineHash('TASK', {
   sent_at: time('ms', 'ms when the confirm of its latest message was recorded'),
   assigned_to: text('to', 'the only agent that may run it'),
   least_connections: flag('lc', '1: it is routed to the least loaded agent'),
-  requires: text('rq', 'tags that its agent must have: sorted, percent-encoded and separated by commas'),
-  release: text('re', 'release that it is pinned to'),
-  ran_on: text('rn', 'release of the agent of its latest attempt, or empty'),
-  first_release: text('rf', 'release of its first attempt, if a later one ran on another'),
-  waits_for_release: flag('rw', '1: it waits while the release of its run has no agent'),
-  version: text('ve', 'for a workflow that has begun: the version of its code, percent-encoded'),
-  rejected_by: text('rj', "releases that do not accept its input: ',a,b,'"),
   root: text('rt', 'root run from which it descends, if different from its run'),
   hops: number('hp', 'number of submissions between its root and it'),
   parent: text('pa', 'task whose handler submitted it'),
@@ -247,31 +224,11 @@ export const TASK = defineHash('TASK', {
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
   detached_ancestor: text('da', 'nearest detached task above it'),
-  budgeted: flag('bg', '1: its root has a budget'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
   defaults: number('df', '1 from its first attempt on. 0, or absent after that attempt: it began at level 0.2'),
   digest: text('dg', 'digest of the submission, to detect a repeat; standalone tasks only'),
-  limit: text('lk', "keys of its limits, with weights other than 1: 'customer:Acme,openai=1200'"),
-  declared: text('lld', 'its capability and the limits declared on it, if `limit` includes those'),
-  own_limit: text('llo', 'with `declared`: the limits that it was submitted with'),
-  lane: text('lln', 'while it waits for several limits, or a limit and locks: its lane'),
-  limited_at: number(
-    'llt',
-    'its age in wait queues, if later than its submission: ms when it first could have started',
-  ),
-  resumes: number('llr', '1 if it continues after a suspension, and needs no tokens'),
-  rescued_at: number('llx', 'when a task with limits was last reclaimed from a lost agent'),
-  refusals: number('llf', 'claims that its limits refused since it last started'),
-  lends: text('lls', 'keys of its limits that its descendants or awaited tasks need too'),
-  lender: text('llb', 'running task that shares a limit with it and may wait for it'),
-  lends_in: number('lli', 'token of the attempt whose handler waits for other tasks, and has lent those slots'),
-  waits_at: text('llw', "as the head of its lane: the limit at which it waits, or '#locks'"),
-  moves: number('llm', 'as the head of its lane: how often it has moved to another limit or to its locks'),
-  withheld_by: text('wh', 'for a ready task without a message: the pause or breaker that it waits for, or "suspects"'),
-  counted_in: text('bk', 'its group in the backlog index, or empty'),
+  withheld_by: text('wh', 'for a ready task without a message: what it waits for, such as a pause or a breaker'),
   listed_in: text('pl', 'the pick list that has an entry for it'),
-  locks: text('lo', 'names of the locks it needs, one per line'),
-  owns_tickets: flag('lt', '1: it has requested locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
@@ -297,22 +254,13 @@ export const TASK = defineHash('TASK', {
   began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
-  lost_alone: number('la', 'for a suspect: lost attempts in which it was the only suspect of its process'),
-  lost_beside: text('lab', 'suspects that were lost with it before it became one, once for each loss'),
-  alone_in: number('lai', 'attempt in which it has been the only suspect of its process'),
-  seat: text('las', 'for a suspect: the process and instance where it runs or is expected, and ms since when'),
   failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),
   reserved_agent: text('rv', 'agent at which a slot is, or last was, reserved for it'),
-  unanswered: text(
-    'un',
-    'with `reserved_agent`: the agents that have let a reservation expire, the latest first and at most 8',
-  ),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
-  awaits_budget: flag('ab', '1: it is suspended until its budget is raised, and then counts towards its rates again'),
   resumes_at: time('ra', 'ms when a suspended task resumes even if targets are pending'),
   cached: flag(
     'wc',
@@ -345,10 +293,10 @@ export const TASK = defineHash('TASK', {
     'fp',
     'number of dependencies that did not complete and prevent it from running; each may be redriven',
   ),
-});
+};
 
 /** A run of several tasks. A standalone task has no run hash. */
-export const RUN = defineHash('RUN', {
+export const queueRunFields = {
   state: text('s', 'open while it is being submitted, then running, completed or failed'),
   total: number('n', 'number of its tasks'),
   done: number('done', 'number of its tasks that ended'),
@@ -358,15 +306,13 @@ export const RUN = defineHash('RUN', {
   submitted_at: time('t0', 'ms when it was stored'),
   finished_at: time('t3', 'ms when its last task ended'),
   labels: json('lb', 'JSON of its labels'),
-  budgeted: flag('bg', '1: it was submitted with a budget'),
-  releases: text('re', '"<capability>=<release>" for each service on which it has begun, separated by spaces'),
   same_tenant: number('sm', 'how many of its first tasks are known to have the same tenant'),
   never_continues: flag('nc', '1: none of its tasks runs after a dependency has failed'),
   watched: flag('w', '1: instances other than its owner are notified when it ends'),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   half_deleted: flag('gone', '1: deletion of its tasks is in progress'),
   letters_checked: number('asked', 'how many of its first tasks were checked for dead letters'),
-});
+};
 
 /** Used by managers to detect that Redis lost recent writes. */
 export const EPOCH = defineHash('EPOCH', {

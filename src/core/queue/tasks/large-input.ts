@@ -2,11 +2,11 @@
 // use only RabbitMQ can read nothing but the message.
 import { PayloadTooLarge } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import type { NewTask } from '../submit/store.js';
 import { InputNotMovable, InputUnavailable } from '../values/errors.js';
 import type { Values } from '../values/values.js';
 import type { TaskMessage } from './contract.js';
 import { inputDigest, type Limits, oversize } from './prepare.js';
-import type { NewTask } from './store-types.js';
 
 const RETRY_MS = 2000;
 

@@ -3,6 +3,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show, splitTaskId } from '../../../base/names.js';
+import type { Task } from './contract.js';
 import { type Labels, MAX_ANCESTORS, type TaskMessage } from './contract.js';
 import type { Origin } from './origin.js';
 import { levelField } from './rules/level.js';
@@ -51,10 +52,6 @@ export function exemptBytes(lineage: Lineage | undefined): number {
 /** The ids from the top of the tree down to the task's parent. They stay known after those tasks are deleted. */
 export const pathOf = ({ parent, ancestors = [] }: Pick<Lineage, 'parent' | 'ancestors'>): string[] =>
   parent === undefined ? [] : [...ancestors, parent];
-
-/** Whether the task's own run has the budget, rather than a root above it. */
-export const hasOwnBudget = (task: { readonly lineage?: Lineage } | undefined): boolean =>
-  task?.lineage?.budgeted === true && task.lineage.parent === undefined;
 
 /** The step of the task that cancels a remote A2A task. */
 export const CLEANUP_STEP = 'cleanup';
@@ -136,4 +133,19 @@ export function checkLabels(inherited: Labels | undefined, own: Labels | undefin
       `it inherits the label ${show(name)} with the value ${show(inherited[name])}, which cannot be changed; use another label name`,
     );
   }
+}
+
+/** The root of a task's tree. A task that no handler submitted has its own run as its root. */
+export const rootOfTask = ({ id, root }: Pick<Task, 'id' | 'root'>): string => root ?? splitTaskId(id).run;
+
+/** The hash fields of a task's lineage, except those that are JSON. */
+export function lineageFields({ parent, ancestors, step, detached, detached_ancestor, source_id }: Lineage = {}) {
+  return {
+    parent,
+    ancestors: ancestors?.join(' ') || undefined,
+    step: step,
+    source_id,
+    detached: detached || undefined,
+    detached_ancestor,
+  };
 }

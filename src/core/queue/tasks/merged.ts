@@ -1,7 +1,7 @@
 // Resolves the id of a merged submission to the task that runs in its place.
 
 import { propertyOf } from '../../../base/errors/record.js';
-import type { TaskStore } from './store.js';
+import type { TaskStore } from '../../stores.js';
 
 /**
  * Calls `act` with the id. If that rejects with TASK_NOT_FOUND and the id was merged into another task, calls it again

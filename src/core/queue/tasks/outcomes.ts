@@ -10,13 +10,13 @@ import { propertyOf } from '../../../base/errors/record.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import { refusedId } from '../../ports/archive/refusal.js';
+import type { TaskLookup } from '../task/lookup.js';
 import type { Values } from '../values/values.js';
+import type { RunOutcome, StoreNotice, TaskWaitStore } from '../waits/store.js';
 import type { TaskOutcome } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import { orSurvivor } from './merged.js';
 import type { TaskBackup } from './recovery/backup.js';
-import type { TaskLookup, TaskWaitStore } from './store.js';
-import type { RunOutcome, StoreNotice } from './store-types.js';
 
 type Tasks = TaskLookup & TaskWaitStore;
 

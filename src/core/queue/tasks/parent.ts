@@ -6,15 +6,14 @@ import { taskId } from '../../../base/names.js';
 import { traceIdOf } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Owners } from '../access/contract.js';
+import type { TaskLookup } from '../task/lookup.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { TaskMessage } from './contract.js';
 import { TaskNotFound } from './errors.js';
-import { originBelow, placeOf } from './lineage.js';
+import { originBelow, placeOf, rootOfTask } from './lineage.js';
 import { findOrSurvivor } from './merged.js';
 import type { Origin } from './origin.js';
-import { rootOfTask } from './records.js';
 import { levelOfTask } from './rules/level.js';
-import type { TaskLookup } from './store.js';
 import { markOfResult, strictest } from './untrusted/contract.js';
 
 type ParentStore = TaskLookup & Pick<CancellationStore, 'expectChildren'>;

@@ -11,11 +11,12 @@ import { propertyOf } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { RUN_PATTERN } from '../../../base/names.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
+import type { TaskListing } from '../../tasks/queries/store.js';
 import type { Scope } from '../access/contract.js';
 import { OutboxSearch, type SearchDeps } from '../relays/search.js';
+import type { TaskLookup } from '../task/lookup.js';
 import { TaskNotFound } from './errors.js';
 import { covers, isInScope } from './scope.js';
-import type { TaskListing, TaskLookup } from './store.js';
 
 type Tasks = TaskListing & TaskLookup;
 

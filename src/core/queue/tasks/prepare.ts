@@ -11,8 +11,9 @@ import { toClass, toPriority } from '../../../base/priority.js';
 import { requireMemory } from '../../../base/process/memory-budget.js';
 import type { Names } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import { limitText, writeUses } from '../limits/uses.js';
-import { writeTags } from '../routes/names.js';
+import type { Draft } from '../policy.js';
+import { policies } from '../policy.js';
+import type { NewTask } from '../submit/store.js';
 import { keyOfTenant } from './confine.js';
 import {
   type FailureRule,
@@ -26,7 +27,6 @@ import {
 import { exemptBytes, INHERITED, type Inherited, lineageOf } from './lineage.js';
 import { validateRun } from './rules/graph.js';
 import { validateOrder } from './rules/order.js';
-import type { NewTask } from './store-types.js';
 import { claimOf } from './unique.js';
 
 export interface Limits {
@@ -78,29 +78,27 @@ function toNewTask(
   };
   const given: Readonly<Record<string, unknown>> = spec;
   for (const field of OPTIONAL_FIELDS) if (given[field] !== undefined) message[field] = given[field];
-  if (spec.limits !== undefined) message.limits = spec.limits.map(limitText);
-  const body = stringify(message, `The task '${id}'`);
-  const lineage = lineageOf(spec);
-  const bytes = oversize({ body, lineage }, limits);
-  if (bytes !== undefined) throw (limits.tooLarge ?? PayloadTooLarge)(`Task '${id}'`, bytes, limits.maxPayload);
-  const task: { -readonly [Field in keyof NewTask]: NewTask[Field] } = {
+  const task: Draft = {
     id,
     capability: spec.capability,
     priority: toClass(spec.priority),
-    body,
+    body: '',
     maxAttempts: spec.retry?.max_attempts ?? DEFAULT_RETRY.max_attempts,
     dependencies,
     requiresApproval: spec.constraints?.requires_approval === true,
   };
+  for (const policy of policies()) policy.prepare?.(task, message, given);
+  const body = stringify(message, `The task '${id}'`);
+  task.body = body;
+  const lineage = lineageOf(spec);
+  const bytes = oversize({ body, lineage }, limits);
+  if (bytes !== undefined) throw (limits.tooLarge ?? PayloadTooLarge)(`Task '${id}'`, bytes, limits.maxPayload);
   const timeout = spec.constraints?.timeout;
   if (timeout !== undefined) task.timeoutMs = Math.ceil(timeout * 1000);
   if (spec.not_before !== undefined) task.notBefore = Date.parse(spec.not_before);
   if (spec.deadline_at !== undefined) task.deadlineAt = Date.parse(spec.deadline_at);
   if (spec.assigned_to !== undefined) task.assignedTo = spec.assigned_to;
   if (spec.route === 'least-connections') task.leastConnections = true;
-  if (spec.requires?.length) task.requires = writeTags(spec.requires);
-  if (spec.limits !== undefined && spec.limits.length > 0) task.limit = writeUses(spec.limits);
-  if (spec.locks !== undefined && spec.locks.length > 0) task.locks = spec.locks;
   if (spec.tenant !== undefined) task.tenant = spec.tenant;
   if (spec.defaults !== undefined) task.defaults = spec.defaults;
   const risk = spec.constraints?.risk;
@@ -238,7 +236,7 @@ export function prepareRun(
       after: dependencies[i]!.map((dependency) => dependency.key).filter((key) => !existing.has(key)),
     })),
   );
-  const given = { ...shared, workflow_type: spec.labels?.workflow_type };
+  const given = { ...shared, workflow_type: spec.labels?.workflow_type, wait_for_release: spec.wait_for_release };
   const added = Object.entries(spec.budget === undefined ? given : { ...given, budgeted: true });
   const common = added.some(([, value]) => value !== undefined) ? Object.fromEntries(added) : undefined;
   const tasks = keyed.map((task, i) => {
@@ -246,7 +244,7 @@ export function prepareRun(
     return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits);
   });
   validateOrder(tasks);
-  return spec.wait_for_release ? tasks.map((task) => ({ ...task, waitsForRelease: true })) : tasks;
+  return tasks;
 }
 
 /** Gives random keys to tasks without one, to avoid collisions with the run's existing tasks. */

@@ -4,26 +4,19 @@ import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { Values } from '../../../base/redis/fields.js';
+import type { RUN, TASK } from '../../policies/keys.js';
+import type { ListedRun, PageFilter, RunFilter } from '../../tasks/queries/store.js';
+import type { RunningAttempt } from '../attempt/store.js';
 import { viewUses } from '../limits/uses.js';
 import { readTags } from '../routes/names.js';
+import type { PastAttemptTimes, RunCursor, TreeTask, TreeTaskDetails } from '../task/lookup.js';
+import type { Overdue } from '../timers/store.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from './contract.js';
-import type { RUN, TASK } from './keys.js';
-import { type Lineage, pathOf } from './lineage.js';
+import { pathOf, rootOfTask } from './lineage.js';
 import { levelOfTask } from './rules/level.js';
 import { patternNameOf } from './rules/of-pattern.js';
 import { isConfirmed } from './rules/outbox.js';
 import { splitLines } from './rules/tool-errors.js';
-import type {
-  ListedRun,
-  Overdue,
-  PageFilter,
-  PastAttemptTimes,
-  RunCursor,
-  RunFilter,
-  RunningAttempt,
-  TreeTask,
-  TreeTaskDetails,
-} from './store-types.js';
 
 type TaskFields = Values<typeof TASK>;
 
@@ -161,9 +154,6 @@ export function toRunningAttempt(id: string, fields: TaskFields, body: string | 
   };
 }
 
-/** The root of a task's tree. A task that no handler submitted has its own run as its root. */
-export const rootOfTask = ({ id, root }: Pick<Task, 'id' | 'root'>): string => root ?? splitTaskId(id).run;
-
 export function toTreeTask(id: string, fields: TaskFields): TreeTask {
   const { parent, step, detached, detached_ancestor, suspensions, reason, started_at, finished_at } = fields;
   // Without spreads, which are slow for the 100,000 tasks of a tree.
@@ -215,27 +205,6 @@ function gateOf({ approval, suspensions, not_before, locks, limit }: TaskFields)
   if (not_before !== undefined) return 'schedule';
   if (locks !== undefined) return 'lock';
   return limit === undefined ? undefined : 'limit';
-}
-
-/** The hash fields of a task's lineage, except those that are JSON. */
-export function lineageFields({
-  parent,
-  ancestors,
-  step,
-  detached,
-  detached_ancestor,
-  budgeted,
-  source_id,
-}: Lineage = {}) {
-  return {
-    parent,
-    ancestors: ancestors?.join(' ') || undefined,
-    step: step,
-    source_id,
-    detached: detached || undefined,
-    detached_ancestor,
-    budgeted: budgeted || undefined,
-  };
 }
 
 /** Reads a dependency as the scripts store it. 'f:build': rule 'fail', key 'build'. */

@@ -2,9 +2,10 @@
 //
 // Invariant: a task is in a scope if the scope lists its tenant, and its capability or that of an ancestor. A list that
 // the scope lacks allows everything.
+
+import type { TaskListing } from '../../tasks/queries/store.js';
 import type { Scope } from '../access/contract.js';
-import type { TaskListing, TaskLookup } from './store.js';
-import type { TreeCursor, TreeTask } from './store-types.js';
+import type { TaskLookup, TreeCursor, TreeTask } from '../task/lookup.js';
 
 type Tasks = TaskListing & TaskLookup;
 

@@ -3,13 +3,14 @@
 // Invariant: a lookup reads only an index, sees only the caller's scope, and never chooses between several matches.
 import { RANDOM_KEY_PREFIX } from '../../../base/wire/random-key.js';
 import { DELIVERY_CAPABILITY } from '../../ports/reserved-names.js';
+import type { TaskListing } from '../../tasks/queries/store.js';
 import type { Scope } from '../access/contract.js';
+import type { TaskLookup } from '../task/lookup.js';
 import { sourceId, type Task } from './contract.js';
 import { IdAmbiguous } from './errors.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
 import { isInScope } from './scope.js';
-import type { TaskListing, TaskLookup } from './store.js';
 import { findOwner } from './tenant-keys.js';
 import { newName } from './tenant-names.js';
 import { eachTask } from './views/list.js';

@@ -3,15 +3,16 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { storeFull } from '../../../base/redis/memory.js';
-import { backlogFull } from '../backlog/caps.js';
-import type { TaskCommandsDeps } from './commands.js';
+import type { QueueCommandsDeps } from '../deps.js';
+import { refusalError } from '../policy.js';
+import type { NewTask, SubmitAnswer } from '../submit/store.js';
 import type { RunSpec, SingleTaskSpec, TaskMessage } from './contract.js';
 import { IdempotencyConflict, OrderKeyFull } from './errors.js';
 import type { Origin } from './origin.js';
 import { asSubmitted, differingFields, NO_LIMITS, prepareForeign, prepareTask, type Stated } from './prepare.js';
 import { FROM_MESSAGE } from './rules/from-message.js';
 import { MAX_PER_ORDER_KEY } from './rules/order.js';
-import type { NewTask, ReadyTask, SubmitAnswer } from './store-types.js';
+import type { ReadyTask } from './store-types.js';
 import { conflictOf } from './submit/conflict.js';
 import { submit } from './submit/pipeline.js';
 import { type Adoption, findSame, type Published, PublishedSubmission } from './submit/published.js';
@@ -24,10 +25,10 @@ import { withoutDebounce } from './unique.js';
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
 
 export class Submissions {
-  readonly #deps: TaskCommandsDeps;
+  readonly #deps: QueueCommandsDeps;
   readonly #writer: TaskWriter;
 
-  constructor(deps: TaskCommandsDeps, commands: SubmitCommands) {
+  constructor(deps: QueueCommandsDeps, commands: SubmitCommands) {
     this.#deps = deps;
     this.#writer = new TaskWriter(deps, commands);
   }
@@ -85,12 +86,12 @@ export class Submissions {
   async resubmit(
     task: NewTask,
     origin: Origin,
-  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full' | 'capped'>> {
+  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full' | 'refused'>> {
     await this.#deps.dispatcher.waitForCapacity();
     const answer = await this.#writer.store(withoutDebounce(task), origin, { mode: 'restored' });
     if (answer.outcome === 'tree_cancelled') throw await this.#writer.treeCancelled(origin, answer.top);
     if (answer.outcome === 'full') throw storeFull(answer.memory);
-    if (answer.outcome === 'capped') throw backlogFull(answer);
+    if (answer.outcome === 'refused') throw refusalError(answer);
     const { outcome } = answer;
     if (outcome === 'too_many') throw this.#writer.tooMany(origin);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);

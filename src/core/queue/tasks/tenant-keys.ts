@@ -1,17 +1,19 @@
 // Applies tenant-names.ts to the idempotency, unique and order keys of a submission.
+
+import type { NewTaskStore } from '../submit/store.js';
+import type { TaskLookup } from '../task/lookup.js';
 import { withKeys } from './confine.js';
 import type { SingleTaskSpec } from './contract.js';
 import { pathOf } from './lineage.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
-import type { NewTaskStore, TaskListing, TaskLookup } from './store.js';
 import { newName, type Owned, storedName } from './tenant-names.js';
 import { digestOfKey } from './unique.js';
 
-type Tasks = NewTaskStore & TaskListing & TaskLookup;
+type Tasks = NewTaskStore & TaskLookup;
 
 /** The task with this id, the task into which it was merged, or the first task of the run. */
-export async function findOwner(tasks: TaskListing & TaskLookup, id: string): Promise<Owned | undefined> {
+export async function findOwner(tasks: TaskLookup, id: string): Promise<Owned | undefined> {
   const [[task], survivor, members] = await Promise.all([
     tasks.findTreeTasks([id]),
     tasks.survivorOf(id),

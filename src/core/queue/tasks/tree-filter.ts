@@ -5,7 +5,7 @@ import { untilStored } from '../../../base/async/retry-call.js';
 import type { FailureEmitter } from '../../../base/async/service.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import type { Clock } from '../../../base/time/clock.js';
-import type { TaskStore } from './store.js';
+import type { TaskStore } from '../../stores.js';
 import { findRoot } from './views/list.js';
 
 const MAX_REMEMBERED = 20_000;

@@ -4,10 +4,10 @@ import { hash } from 'node:crypto';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { canonical } from '../../../base/json/digest.js';
 import { splitTaskId } from '../../../base/names.js';
-import { keyOf } from '../limits/uses.js';
+import { policies } from '../policy.js';
+import type { NewTask, UniqueClaim } from '../submit/store.js';
 import type { TaskMessage } from './contract.js';
 import { pathOf } from './lineage.js';
-import type { NewTask, UniqueClaim } from './store-types.js';
 
 const PARAMETERS = '"parameters":';
 
@@ -47,8 +47,7 @@ function debounceProblem({ unique, not_before, constraints }: TaskMessage): stri
  * to another customer, be cancelled with another subtree, run without its locks, or lose its mark.
  */
 function debounceScope(message: TaskMessage): string {
-  const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to, requires } = message;
-  const { unique, locks = [], limits = [] } = message;
+  const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to, unique } = message;
   return canonical({
     capability,
     key: unique!.key,
@@ -61,13 +60,7 @@ function debounceScope(message: TaskMessage): string {
       read_by: message.untrusted?.read_by,
       ...tiesToTree(message),
     },
-    needs: {
-      order_key,
-      assigned_to,
-      requires: requires?.toSorted(),
-      locks: [...locks].sort(),
-      limits: limits.map(keyOf).sort(),
-    },
+    needs: Object.assign({ order_key, assigned_to }, ...policies().map((policy) => policy.needs?.(message))),
   });
 }
 

@@ -1,8 +1,10 @@
 // The stored history of a task, for adapters that read it, also from outside an attempt. It does not load the engine.
 import type { CoreInstance } from '../../instance.js';
-import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import type { Values } from '../../queue/values/values.js';
 import type { CoreStores } from '../../stores.js';
+import type { EffectStore } from '../../tasks/effects/store.js';
+import type { TaskListing } from '../../tasks/queries/store.js';
 import { type NewMessage, recordEnd, sendMessage } from '../workflows/outside.js';
 
 export { decodeValue, encodeValue } from '../agent/durable/values.js';

@@ -7,8 +7,10 @@ import { underBreaker } from '../../queue/breakers/dependency-call.js';
 import { spend } from '../../queue/budgets/spend.js';
 import type { BudgetStore } from '../../queue/budgets/store.js';
 import type { LimitStore } from '../../queue/limits/store.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import { announceStop } from '../../queue/tasks/budget/gate.js';
-import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
+import type { EffectStore } from '../../tasks/effects/store.js';
+import type { TaskListing } from '../../tasks/queries/store.js';
 import { throughOutages } from '../agent/durable/outage.js';
 
 /** A function of the core without its first parameter, the instance. */

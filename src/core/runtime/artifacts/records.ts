@@ -3,7 +3,7 @@
 import { NotSupported } from '../../../base/errors/errors.js';
 import { LeaseLost, TaskNotFound } from '../../queue/tasks/errors.js';
 import { ARTIFACT, MAX_EFFECTS } from '../../queue/tasks/rules/reserved-keys.js';
-import type { EffectStore } from '../../queue/tasks/store.js';
+import type { EffectStore } from '../../tasks/effects/store.js';
 import type { Artifact } from './contract.js';
 
 const PAGE = 100;

@@ -5,10 +5,11 @@
 
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { TaskCursor, TaskLookup } from '../../queue/task/lookup.js';
 import type { Task } from '../../queue/tasks/contract.js';
-import type { EffectStore, TaskListing, TaskLookup } from '../../queue/tasks/store.js';
-import type { PageFilter, TaskCursor } from '../../queue/tasks/store-types.js';
 import { markOfResult, strictest, type Untrusted } from '../../queue/tasks/untrusted/contract.js';
+import type { EffectStore } from '../../tasks/effects/store.js';
+import type { PageFilter, TaskListing } from '../../tasks/queries/store.js';
 import { DEFAULT_OUTCOMES, type OutcomeOptions, outcomeOptions, type RecentOutcome } from './contract.js';
 import {
   hasEndedBadly,

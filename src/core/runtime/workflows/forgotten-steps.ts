@@ -1,5 +1,5 @@
 // Finds the steps that could run twice if a dead letter is replayed after its task has expired.
-import type { TaskLookup } from '../../queue/tasks/store.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import { readProgress } from './read-progress.js';
 import type { WorkflowStore } from './store.js';
 

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { agentOf } from '../../../base/instances.js';
 import { isoTime } from '../../../base/time/clock.js';
-import type { TaskStore } from '../../queue/tasks/store.js';
+import type { TaskStore } from '../../stores.js';
 import type { WorkflowStep } from './contract.js';
 import { StepInterrupted } from './errors.js';
 import type { Entry, Numbered, WaitEntry } from './history.js';

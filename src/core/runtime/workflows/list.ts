@@ -1,8 +1,8 @@
 // Lists workflows by type, status, version, release and tenant. Their store selects only by type, since most of the
 // others follow from a workflow's task.
 
+import type { TaskCursor } from '../../queue/task/lookup.js';
 import type { Task } from '../../queue/tasks/contract.js';
-import type { TaskCursor } from '../../queue/tasks/store-types.js';
 import type { CoreStores } from '../../stores.js';
 import type { Status, WorkflowState } from './contract.js';
 import type { StoredWorkflow, WorkflowQuery } from './store.js';

@@ -7,7 +7,7 @@ import { checkJson, encodeResult } from '../../../base/json/encode.js';
 import { partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
 import { pausesWork } from '../../ports/recovery/contract.js';
-import type { HistoryRecorder } from '../../queue/tasks/commands.js';
+import type { HistoryRecorder } from '../../queue/deps.js';
 import type { Task, TaskReason } from '../../queue/tasks/contract.js';
 import { EVENT, INBOX } from '../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';

@@ -1,7 +1,7 @@
 // Which agents may change a workflow over HTTP.
 import type { Owners } from '../../queue/access/contract.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import type { TaskMessage } from '../../queue/tasks/contract.js';
-import type { TaskLookup } from '../../queue/tasks/store.js';
 import type { WorkflowStore } from './store.js';
 import { findWorkflow } from './view.js';
 

@@ -3,7 +3,7 @@
 import { partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Task } from '../../queue/tasks/contract.js';
-import type { ObservedTask } from '../../queue/tasks/store-types.js';
+import type { ObservedTask } from '../../tasks/effects/store.js';
 import { isOver } from './rules.js';
 import type { Change, StoredWorkflow, Written } from './store.js';
 

@@ -1,11 +1,11 @@
 // The unfinished and scheduled work of a fleet that has no record, so that a check can account for it. It only reads.
 import { z } from 'zod';
 import type { Scope } from '../../queue/access/contract.js';
+import type { TaskCursor } from '../../queue/task/lookup.js';
 import { taskState } from '../../queue/tasks/contract.js';
 import { undoneBy } from '../../queue/tasks/rules/of-workflow.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
 import { findInScope } from '../../queue/tasks/scope.js';
-import type { TaskCursor } from '../../queue/tasks/store-types.js';
 import type { CoreStores } from '../../stores.js';
 
 const PAGE = 1000;

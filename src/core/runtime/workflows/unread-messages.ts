@@ -11,7 +11,7 @@ import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { UNREAD_CAPABILITY } from '../../ports/reserved-names.js';
-import type { ClaimedTask } from '../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import { ManagerWorker } from '../../queue/tasks/attempts/manager-worker.js';
 import { failedWith, type SettleDeps } from '../../queue/tasks/attempts/settle.js';
 import { submitTask } from '../../queue/tasks/client.js';

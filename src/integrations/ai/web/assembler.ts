@@ -2,7 +2,7 @@
 
 import type { ChunkEntry, StreamEntry } from '../../../core/queue/output/contract.js';
 import { BUDGET, PIECE, SUBTASK, underOf } from '../../../core/queue/output/markers.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { Emitted } from './ui-message.js';
 
 export class Assembler {

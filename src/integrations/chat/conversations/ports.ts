@@ -2,10 +2,12 @@
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { OutputSource } from '../../../core/queue/output/reader.js';
+import type { TaskLookup } from '../../../core/queue/task/lookup.js';
 import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import type { EffectStore, TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
 import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 import type { Histories } from '../../../core/runtime/adapter/history.js';
+import type { EffectStore } from '../../../core/tasks/effects/store.js';
+import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import type { ConversationStore } from './store.js';
 
 export interface ChatDeps {

@@ -6,7 +6,7 @@ import { Channels } from '../../../base/redis/channels.js';
 import { storeFull, WATERMARK_PERCENT } from '../../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import { fullAnswer } from '../../../core/queue/tasks/redis/replies.js';
+import { fullAnswer } from '../../../core/queue/submit/answers.js';
 import type { Conversation, Turn, TurnState } from './contract.js';
 import {
   aboutText,

@@ -4,7 +4,7 @@ import { repeat, type Service } from '../../../base/async/service.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { GraphStore } from './store.js';
 
 interface ReviewDeps {

@@ -8,10 +8,10 @@ import type { Journal } from '../../../core/queue/journal/store.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
 import type { ReleaseStore } from '../../../core/queue/releases/store.js';
 import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
-import type { TaskCommands } from '../../../core/queue/tasks/commands.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type { Values } from '../../../core/queue/values/values.js';
 import type { WorkflowStore } from '../../../core/runtime/workflows/store.js';
+import type { TaskStore } from '../../../core/stores.js';
+import type { TaskCommands } from '../../../core/tasks/commands.js';
 
 export interface ReleaseStores {
   readonly releases: ReleaseStore;

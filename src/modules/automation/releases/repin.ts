@@ -1,5 +1,5 @@
 // Changes the pin of a task, and the copy from which the task is recovered after a loss of Redis.
-import type { Repin } from '../../../core/queue/tasks/store-types.js';
+import type { Repin } from '../../../core/policies/releases/pin-store.js';
 import type { ReleaseHost } from './ports.js';
 
 /** Resolves to false if the task has changed. The copy comes first, so that an interrupted call can be repeated. */

@@ -6,7 +6,7 @@ import { couldRun, isReady, recordOf, releaseOf } from '../../../core/queue/rele
 import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
 import { sharesOfNewWork } from '../../../core/queue/routes/fitting.js';
 import { hasRejected } from '../../../core/queue/routes/rules.js';
-import type { TaskCursor } from '../../../core/queue/tasks/store-types.js';
+import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
 import type { ReleaseStores } from './ports.js';
 import { supersededAt } from './rules.js';

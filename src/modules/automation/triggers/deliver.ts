@@ -13,7 +13,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
-import { backlogFull } from '../../../core/queue/backlog/caps.js';
+import { refusalError } from '../../../core/queue/policy.js';
 import { sourceId, TASK_STATES } from '../../../core/queue/tasks/contract.js';
 import { oweStored } from '../../../core/queue/tasks/replies/owe.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
@@ -275,7 +275,7 @@ async function start(
   // A delivery that is stored for its rate counts as accepted, so no cap would refuse its work later.
   if (refusal !== undefined && isAccepted !== true) {
     const capped = await instance.ports.tasks.fullCap([{ ...task, id: idOfKey(trigger.name, receipts.keys[0]) }]);
-    if (capped !== undefined) throw backlogFull(capped);
+    if (capped !== undefined) throw refusalError(capped);
   }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };

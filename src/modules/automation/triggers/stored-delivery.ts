@@ -11,7 +11,7 @@ import type { Json } from '../../../base/json/value.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import { DELIVERY_CAPABILITY } from '../../../core/ports/reserved-names.js';
-import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
 import { ManagerWorker } from '../../../core/queue/tasks/attempts/manager-worker.js';
 import { failedWith, type SettleDeps } from '../../../core/queue/tasks/attempts/settle.js';
 import { isFinal, type TaskMessage } from '../../../core/queue/tasks/contract.js';

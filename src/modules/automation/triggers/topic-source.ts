@@ -9,7 +9,7 @@ import { quoteLongNumbers, readJson } from '../../../base/json/parse.js';
 import { readStoredText } from '../../../base/json/release-0.6/stored-text.js';
 import { limitKey, taskId } from '../../../base/names.js';
 import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
-import { rootOfTask } from '../../../core/queue/tasks/records.js';
+import { rootOfTask } from '../../../core/queue/tasks/lineage.js';
 import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import type { Received, Source } from './consumer.js';
 import { type Incoming, traceOf } from './deliver.js';

@@ -15,10 +15,11 @@ import {
   toHandoffId,
 } from '../../../core/ports/handoffs/contract.js';
 import { isProcessOf } from '../../../core/queue/registry/contract.js';
+import type { StoredHandoff } from '../../../core/queue/task/lookup.js';
 import { LeaseLost, TaskNotFound } from '../../../core/queue/tasks/errors.js';
 import { idOfKey } from '../../../core/queue/tasks/prepare.js';
-import type { StoredHandoff, Transfer } from '../../../core/queue/tasks/store-types.js';
 import { type Marked, marked, markOfTasks } from '../../../core/queue/tasks/untrusted/marked.js';
+import type { Transfer } from '../../../core/tasks/effects/store.js';
 import { Threads } from '../threads/client.js';
 import { MAX_METADATA } from '../threads/contract.js';
 import { HandoffNotFound, HandoffOver, NotAsked, TooManyHandoffs } from './errors.js';

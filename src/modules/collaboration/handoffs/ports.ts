@@ -1,8 +1,8 @@
 // What handoffs need from the process. app/ supplies it.
 
 import type { Registry } from '../../../core/queue/registry/registry.js';
-import type { TaskCommands } from '../../../core/queue/tasks/commands.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
+import type { TaskCommands } from '../../../core/tasks/commands.js';
 import type { ThreadHost, ThreadStores } from '../threads/ports.js';
 
 export interface HandoffStores extends ThreadStores {

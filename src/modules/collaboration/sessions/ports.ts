@@ -5,7 +5,7 @@ import type { Emitter } from '../../../core/emitter.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { Journal } from '../../../core/queue/journal/store.js';
 import type { WithPermissions } from '../../../core/queue/permissions/permissions.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { SessionStore } from './store.js';
 
 export interface SessionStores extends WithPermissions {

@@ -7,8 +7,8 @@ import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { Listeners } from '../../../core/queue/events/listeners.js';
 import type { PendingWork } from '../../../core/queue/pending-work/indexes.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
-import type { TaskCommands } from '../../../core/queue/tasks/commands.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
+import type { TaskCommands } from '../../../core/tasks/commands.js';
 import type { VoteStore } from './store.js';
 
 export interface VoteStores {

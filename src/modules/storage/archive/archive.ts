@@ -6,7 +6,7 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { pausesWork } from '../../../core/ports/recovery/contract.js';
 import type { RecoveryStore, TaskFacts } from '../../../core/ports/recovery/store.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import { Marks } from './marks.js';
 import { unpack } from './packing.js';
 import type { ArchiveKeys } from './ports.js';

@@ -12,7 +12,7 @@ import type { CostStore } from '../../../core/queue/costs/store.js';
 import type { FormatStore } from '../../../core/queue/formats/store.js';
 import type { OutputStore } from '../../../core/queue/output/store.js';
 import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { archiveKeys } from './keys.js';
 import type { Archive } from './store.js';
 

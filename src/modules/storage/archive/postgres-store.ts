@@ -2,7 +2,8 @@
 
 import type { Postgres, Query } from '../../../base/postgres/client.js';
 import type { Feature, Tables, Version } from '../../../base/postgres/tables.js';
-import type { ListedRun, RunCursor } from '../../../core/queue/tasks/store-types.js';
+import type { RunCursor } from '../../../core/queue/task/lookup.js';
+import type { ListedRun } from '../../../core/tasks/queries/store.js';
 import { type FirstPieces, firstPieces, initial, PackedColumns } from './columns.js';
 import type { Packed } from './packing.js';
 import type { TreeRow } from './rows.js';

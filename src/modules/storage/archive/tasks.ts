@@ -2,18 +2,13 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { overlay } from '../../../base/overlay.js';
+import type { StoredHandoff, TaskCursor } from '../../../core/queue/task/lookup.js';
 import { isFinal, type Task, type TaskOutcome } from '../../../core/queue/tasks/contract.js';
 import { runOfOne, toPastAttempt } from '../../../core/queue/tasks/records.js';
 import { answerKeysIn, QUESTION } from '../../../core/queue/tasks/rules/approvals.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
-import type {
-  Observed,
-  PageFilter,
-  StoredHandoff,
-  TaskCount,
-  TaskCursor,
-  TaskPage,
-} from '../../../core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../core/stores.js';
+import type { Observed } from '../../../core/tasks/effects/store.js';
+import type { PageFilter, TaskCount, TaskPage } from '../../../core/tasks/queries/store.js';
 import type { ArchiveAccess } from './access.js';
 import type { ArchiveLists } from './lists.js';
 import type { TaskLine } from './record.js';

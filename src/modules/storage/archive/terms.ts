@@ -7,7 +7,7 @@ import { agentOf } from '../../../base/instances.js';
 import { isOfRoot, searchedStrings } from '../../../core/queue/tasks/records.js';
 import { indexedLabels, labelDigest } from '../../../core/queue/tasks/redis/run-indexes.js';
 import { RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
-import type { ListedRun, PageFilter, RunFilter } from '../../../core/queue/tasks/store-types.js';
+import type { ListedRun, PageFilter, RunFilter } from '../../../core/tasks/queries/store.js';
 import { type Packed, unpack } from './packing.js';
 import { type RunLine, toRecord } from './record.js';
 import { ArchivedTree, errorOf, outlineOf, wholeOf } from './tree.js';

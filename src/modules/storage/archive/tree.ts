@@ -2,12 +2,13 @@
 
 import { joinTaskId } from '../../../base/names.js';
 import type { Values } from '../../../base/redis/fields.js';
+import { RUN, TASK } from '../../../core/policies/keys.js';
+import type { PastAttemptTimes, TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
 import type { Task, TaskOutcome } from '../../../core/queue/tasks/contract.js';
-import { RUN, TASK } from '../../../core/queue/tasks/keys.js';
+import { rootOfTask } from '../../../core/queue/tasks/lineage.js';
 import {
   isNewer,
   isWantedTask,
-  rootOfTask,
   runOfOne,
   searchedError,
   sharedTenant,
@@ -17,17 +18,7 @@ import {
   toTreeDetails,
   toTreeTask,
 } from '../../../core/queue/tasks/records.js';
-import {
-  type ListedRun,
-  PAGE_BYTES,
-  type PageFilter,
-  type PastAttemptTimes,
-  type TaskCursor,
-  type TaskPage,
-  type TreePage,
-  type TreeQuery,
-  type TreeTask,
-} from '../../../core/queue/tasks/store-types.js';
+import { type ListedRun, PAGE_BYTES, type PageFilter, type TaskPage } from '../../../core/tasks/queries/store.js';
 import { type RunLine, type TaskLine, type TreeRecord, valuesOf } from './record.js';
 
 /** As in Redis, a task shows at most this many of its dependencies. */

@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { overlay } from '../../../base/overlay.js';
 import { Archived } from '../../../core/ports/archive/errors.js';
 import { refusalOf } from '../../../core/ports/archive/refusal.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import { Marks } from './marks.js';
 import type { ArchiveKeys } from './ports.js';
 

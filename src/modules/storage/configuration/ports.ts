@@ -12,7 +12,7 @@ import type { LimitStore } from '../../../core/queue/limits/store.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
 import type { ReleaseStore } from '../../../core/queue/releases/store.js';
 import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { riskKeys } from '../../automation/autonomy/risk/keys.js';
 import type { RiskStore } from '../../automation/autonomy/risk/store.js';
 import type { routingKeys } from '../../automation/autonomy/routing/keys.js';

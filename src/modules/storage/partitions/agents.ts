@@ -4,7 +4,7 @@ import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { LimitsSpread } from '../../../base/partitions.js';
 import type { AgentCard, AgentRecord } from '../../../core/queue/registry/contract.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import { PartitionRouter } from './router.js';
 
 export function joinAgentStores(

@@ -1,8 +1,9 @@
 // Passes exemptions from cancelled trees on to other partitions. Only the partition of a task knows that the task was
 // replayed, or added to its run, after a mark was stored. Another partition learns that when it refuses a child.
+
+import type { NewTask, SubmitAnswer, SubmitRunAnswer } from '../../../core/queue/submit/store.js';
 import { exemptionFrom } from '../../../core/queue/tasks/cancellation/rules.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
-import type { NewTask, SubmitAnswer, SubmitRunAnswer } from '../../../core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { PartitionRouter } from './router.js';
 
 /** Calls `submit`, and repeats it if it was refused because of a mark from which the parent of `task` is exempt. */

@@ -5,8 +5,7 @@ import type { Emitter } from '../../../core/emitter.js';
 import type { BreakerStore } from '../../../core/queue/breakers/store.js';
 import type { AgentStore } from '../../../core/queue/registry/store.js';
 import type { ReleaseStore } from '../../../core/queue/releases/store.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
-import type { Partitioning } from '../../../core/stores.js';
+import type { Partitioning, TaskStore } from '../../../core/stores.js';
 
 export interface PartitionStores {
   readonly partitions?: Partitioning;

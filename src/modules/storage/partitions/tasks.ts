@@ -1,24 +1,16 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
 import { CLASSES } from '../../../base/bus/names.js';
+import type { Openings } from '../../../core/policies/routing/store.js';
+import type { Settlement } from '../../../core/queue/attempt/store.js';
 import { joinGroups } from '../../../core/queue/backlog/groups.js';
+import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
 import type { PickKind } from '../../../core/queue/tasks/rules/pick-lists.js';
 import { isInPartitionOf } from '../../../core/queue/tasks/rules/targets.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
-import type {
-  Openings,
-  PageFilter,
-  Settlement,
-  TaskCursor,
-  TaskFilter,
-  TaskPage,
-  TaskTimes,
-  TreePage,
-  TreeQuery,
-  TreeTask,
-  WaitingForApproval,
-} from '../../../core/queue/tasks/store-types.js';
+import type { TaskTimes } from '../../../core/queue/waits/store.js';
+import type { TaskStore } from '../../../core/stores.js';
+import type { PageFilter, TaskFilter, TaskPage, WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { withExemptions } from './exemptions.js';
 import { joinRunPages, joinTaskPages, mergePages } from './pages.js';
 import { PartitionRouter, type Report } from './router.js';

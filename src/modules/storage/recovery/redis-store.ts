@@ -6,6 +6,7 @@ import { writeAll } from '../../../base/redis/commands.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { loadReader, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { TASK } from '../../../core/policies/keys.js';
 import { pausesWork, type RecoveryState } from '../../../core/ports/recovery/contract.js';
 import type {
   Conclusion,
@@ -15,18 +16,18 @@ import type {
   TaskFacts,
 } from '../../../core/ports/recovery/store.js';
 import type { TaskState } from '../../../core/queue/tasks/contract.js';
-import { TASK } from '../../../core/queue/tasks/keys.js';
 import { latestDeath } from '../../../core/queue/tasks/records.js';
 import {
   type TaskConnection,
   type TaskStoreOptions,
   taskConnection,
 } from '../../../core/queue/tasks/redis/connection.js';
-import { CONCLUDE } from '../../../core/queue/tasks/redis/scripts.js';
+import { taskScript } from '../../../core/queue/tasks/redis/scripts.js';
 import { markJson } from '../../../core/queue/tasks/untrusted/rules.js';
 import type { InstallationDatabase } from './database.js';
 import type { RecoveryKeys } from './ports.js';
 
+const CONCLUDE = taskScript('conclude');
 const check = loadReader('modules/storage/recovery', 'check');
 const hold = loadScript('modules/storage/recovery', 'hold');
 const markHistory = loadScript('modules/storage/recovery', 'mark-history');

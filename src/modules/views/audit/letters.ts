@@ -8,7 +8,7 @@ import { lettersQueue, malformedQueue } from '../../../base/bus/topology.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { DeadLetterStore, LetterKey } from '../../../core/queue/dead-letters/store.js';
 import { messagesIn } from '../../../core/queue/tasks/attempts/dead-letter.js';
-import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { TaskStore } from '../../../core/stores.js';
 import type { Finding } from './rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter, type LetterQueueCounts } from './rules/letter.js';
 import type { AuditStore, TaskSnapshot } from './store.js';

@@ -9,7 +9,7 @@ import { readAll } from '../../../base/redis/commands.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
-import { RUN, TASK } from '../../../core/queue/tasks/keys.js';
+import { RUN, TASK } from '../../../core/policies/keys.js';
 import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/tasks/rules/outbox.js';
 import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';

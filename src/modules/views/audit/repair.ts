@@ -1,8 +1,8 @@
 // Repairs audit findings where that is safe. Each repair is a script that rechecks before it writes, and the result is
 // verified afterwards.
 
+import { rescueAll } from '../../../core/queue/attempt/rescue.js';
 import { handBack } from '../../../core/queue/tasks/attempts/settle.js';
-import { rescueAll } from '../../../core/queue/tasks/recovery/rescuer.js';
 import type { AuditDeps, AuditFinding } from './audit.js';
 import { queueOf } from './queues.js';
 import type { Finding, Repair } from './rules/invariants.js';

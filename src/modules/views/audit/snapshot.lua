@@ -181,7 +181,7 @@ for i = 4, #ARGV, 6 do
     slots,
     lines,
     turns,
-    lazy.grace.lock_place(id, task),
+    lock_place_of(id, task),
     task.limit
         and lazy.limits.needs_lane(task)
         and { task.waits_at or '', lazy.limits.is_in_lane(id, task) and 1 or 0 }

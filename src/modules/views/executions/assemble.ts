@@ -3,8 +3,8 @@
 import { type Amounts, exact } from '../../../core/queue/budgets/contract.js';
 import { addAmounts, addEstimate, isInSteps } from '../../../core/queue/costs/rules.js';
 import type { StepCostRow, TaskCostRow } from '../../../core/queue/costs/store.js';
+import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { isFinal, type TaskState } from '../../../core/queue/tasks/contract.js';
-import type { TreeTask } from '../../../core/queue/tasks/store-types.js';
 import type { Pattern } from '../../automation/patterns/contract.js';
 import { arrange, membersOf } from '../tree/assemble.js';
 import { OMITTED } from '../tree/names.js';

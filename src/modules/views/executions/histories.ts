@@ -1,7 +1,7 @@
 // Reads the histories of the tasks in a tree. A history only grows, so a repeated read fetches just the new entries.
 import { Cache, stringBytes } from '../../../base/cache.js';
 import { systemClock } from '../../../base/time/clock.js';
-import type { TreeTask } from '../../../core/queue/tasks/store-types.js';
+import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import type { Entry } from '../../../core/runtime/workflows/history.js';
 import type { StoredWorkflow, WorkflowStore } from '../../../core/runtime/workflows/store.js';
 import type { History } from './nodes.js';

@@ -3,9 +3,9 @@
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { Amounts } from '../../../core/queue/budgets/contract.js';
 import { addAmounts } from '../../../core/queue/costs/rules.js';
+import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { isFinal, MAX_STEP } from '../../../core/queue/tasks/contract.js';
 import { hasUndoKey } from '../../../core/queue/tasks/rules/of-workflow.js';
-import type { TreeTask } from '../../../core/queue/tasks/store-types.js';
 import type { StoredWorkflow } from '../../../core/runtime/workflows/store.js';
 import { readableName } from '../../../integrations/ai/history/model-steps.js';
 import { ownName } from '../tree/names.js';

@@ -1,8 +1,8 @@
 // Reads the execution that a task or run belongs to.
 
+import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { isFinal, type Run } from '../../../core/queue/tasks/contract.js';
 import { RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
-import type { TreeTask } from '../../../core/queue/tasks/store-types.js';
 import { findRoot } from '../../../core/queue/tasks/views/list.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { type Pattern, pattern } from '../../automation/patterns/contract.js';

@@ -1,7 +1,8 @@
 // Places tasks and steps in time. Pure functions; times are in ms after the start of the execution.
 // Invariant: the segments of a node are in order and disjoint, even if the clocks of the stored times disagree.
+
+import type { TreeTask, TreeTaskDetails } from '../../../core/queue/task/lookup.js';
 import { isFinal } from '../../../core/queue/tasks/contract.js';
-import type { TreeTask, TreeTaskDetails } from '../../../core/queue/tasks/store-types.js';
 import type { ExecutionNode, Segment } from './contract.js';
 import { nextAttempt, type StepRecord } from './step-record.js';
 

@@ -19,7 +19,7 @@ import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
 import type { FailedReply } from '../../../core/queue/tasks/replies/store.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
-import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
+import type { WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { problemOf, type StoredRule } from '../../automation/notifications/contract.js';
 import type { Release } from '../../automation/releases/contract.js';
 import type { WatchedTrigger } from '../../automation/triggers/rules.js';

@@ -1,9 +1,10 @@
 // Lists runs and summarizes their tasks.
 
+import type { RunCursor } from '../../../core/queue/task/lookup.js';
 import { isFinal, type TaskState } from '../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import type { RunCursor, RunFilter, TaskCount } from '../../../core/queue/tasks/store-types.js';
 import type { CoreReader } from '../../../core/stores.js';
+import type { RunFilter, TaskCount } from '../../../core/tasks/queries/store.js';
 import type { ListedRun, RunSummary } from './contract.js';
 
 const MAX_CAPABILITIES = 500;

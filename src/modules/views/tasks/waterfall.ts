@@ -1,8 +1,9 @@
 // Reads the waterfall of a run: how long each of its tasks waited and ran.
 
+import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import type { PageFilter, TaskCursor } from '../../../core/queue/tasks/store-types.js';
 import type { CoreReader } from '../../../core/stores.js';
+import type { PageFilter } from '../../../core/tasks/queries/store.js';
 import type { Waterfall } from './contract.js';
 import { readTooEarly, waterfall } from './rules/waterfall.js';
 

@@ -2,10 +2,10 @@
 
 import type { Amounts } from '../../../core/queue/budgets/contract.js';
 import { addAmounts } from '../../../core/queue/costs/rules.js';
-import type { TaskListing, TaskLookup } from '../../../core/queue/tasks/store.js';
-import type { TreeCursor, TreeTask } from '../../../core/queue/tasks/store-types.js';
+import type { TaskLookup, TreeCursor, TreeTask } from '../../../core/queue/task/lookup.js';
 import { findRoot } from '../../../core/queue/tasks/views/list.js';
 import type { CoreReader } from '../../../core/stores.js';
+import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import { assemble } from './assemble.js';
 import type { TaskTree, TreeNode } from './contract.js';
 import { folding, isFailure } from './fold.js';

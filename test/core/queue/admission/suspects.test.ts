@@ -1,7 +1,7 @@
 // Suspects run apart on every kind of agent that claims. test/sim/suspects.test.ts has the crashes.
 import { storeReader } from '../../../../src/app/stores.js';
 import { agentOf } from '../../../../src/base/instances.js';
-import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
+import { rescueAll } from '../../../../src/core/queue/attempt/rescue.js';
 import { agent, capability } from '../../../../src/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';

@@ -21,7 +21,7 @@ import { createEmitter } from '../../../../src/core/emitter.js';
 import { LetterIndexer } from '../../../../src/core/queue/dead-letters/indexer.js';
 import { queueOf, readLetter } from '../../../../src/core/queue/dead-letters/letter.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
-import type { TaskCommands } from '../../../../src/core/queue/tasks/commands.js';
+import type { TaskCommands } from '../../../../src/core/tasks/commands.js';
 import { storesOf } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 

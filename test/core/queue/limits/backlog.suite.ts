@@ -1,6 +1,6 @@
 // Contract tests for the count of limited tasks, in memory and on Redis.
 import { blockingLimits, countLimited } from '../../../../src/core/queue/limits/backlog.js';
-import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import { Stage } from '../../../support/task-stage.js';
 import type { LimitStoreWorld } from './store.suite.js';
 

@@ -1,7 +1,8 @@
 // Several limits per task, limits with locks, patterns and weights, on both stores.
 import fc from 'fast-check';
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import { prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
-import type { NewTask, Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { aContext, CANCEL, retry, Stage } from '../../../support/task-stage.js';
 import { type LimitStoreWorld, limitState } from './store.suite.js';
 

@@ -1,7 +1,9 @@
 // Contract tests for every LimitStore, in memory and on Redis, together with its task store.
+
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import type { LimitStore } from '../../../../src/core/queue/limits/store.js';
 import type { LockStore } from '../../../../src/core/queue/locks/store.js';
-import type { NewTask, Verdict } from '../../../../src/core/queue/tasks/store-types.js';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import {
   aContext,
   aTask,

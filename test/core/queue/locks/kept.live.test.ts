@@ -1,7 +1,7 @@
 // Locks held across attempts, on Redis. Redis and the embedded server must agree on seeded call sequences.
 
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import { findDeadlock } from '../../../../src/core/queue/tasks/deadlocks/detector.js';
-import type { Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';

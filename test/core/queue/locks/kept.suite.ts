@@ -1,9 +1,9 @@
 // Locks held across attempts, on both stores: the `locks` of a task that keeps them, and tickets that a task owns.
 
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import type { LockMode } from '../../../../src/core/queue/locks/contract.js';
 import { CHECK_MS, FORCED_MS, type OwnedRequest } from '../../../../src/core/queue/locks/store.js';
 import { findDeadlock } from '../../../../src/core/queue/tasks/deadlocks/detector.js';
-import type { Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { EXPIRED_MS } from '../../../support/script-constants.js';
 import { aTask, CANCEL, COMPLETE, DIE, retry, Stage } from '../../../support/task-stage.js';
 import type { KeptWorld } from './kept-world.js';

@@ -2,8 +2,8 @@
 
 import { keysFor } from '../../../../src/app/catalog.js';
 import { storeReader } from '../../../../src/app/stores.js';
+import { TASK } from '../../../../src/core/policies/keys.js';
 import { freeLeftLocks } from '../../../../src/core/queue/locks/sweeper.js';
-import { TASK } from '../../../../src/core/queue/tasks/keys.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';

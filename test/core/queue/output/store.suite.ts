@@ -1,4 +1,6 @@
 // Contract tests for every OutputStore, together with the task store whose tokens it checks.
+
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, sizeOf } from '../../../../src/core/queue/output/rules.js';
 import type {
   Author,
@@ -8,8 +10,7 @@ import type {
   ReadQuery,
   Write,
 } from '../../../../src/core/queue/output/store.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
-import type { Verdict } from '../../../../src/core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { eventually } from '../../../support/eventually.js';
 import { testSeeds } from '../../../support/seeds.js';

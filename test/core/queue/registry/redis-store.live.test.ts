@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { RedisAgentStore } from '../../../../src/core/queue/registry/redis-store.js';
 import { redisTaskStore } from '../../../../src/core/queue/tasks/redis/store.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeOnRedis } from '../../../support/store-server.js';
 import { liveWorld } from './redis-world.js';

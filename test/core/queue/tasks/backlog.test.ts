@@ -3,7 +3,6 @@
 import { sleep } from '../../../../src/base/time/clock.js';
 import { NO_LIMITS, prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
 import { readyTasks } from '../../../../src/core/queue/tasks/redis/replies.js';
-import { scripts } from '../../../../src/core/queue/tasks/redis/scripts.js';
 import { LONG_QUEUE } from '../../../../src/core/queue/tasks/rules/outbox.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
@@ -178,7 +177,7 @@ describe('a long queue', () => {
   async function checkedInTenMinutes(): Promise<Set<string>> {
     const spy = jest.spyOn(worldOf(world.client).server, 'evaluate');
     await world.advance(10 * MINUTE_MS + 5000);
-    const due = spy.mock.results.flatMap(({ value }, i) => (spy.mock.calls[i]![0] === scripts.due ? value : []));
+    const due = spy.mock.results.flatMap(({ value }, i) => (spy.mock.calls[i]![0].path.endsWith('/due') ? value : []));
     spy.mockRestore();
     return new Set(readyTasks(due.map(([task]) => task)).map(({ id }) => id));
   }

@@ -2,7 +2,8 @@
 // MUSTER_MODEL_OPS sets the total number of commands (default 8,000). They are the same in each run unless
 // MUSTER_TEST_SEED=N is set. MUSTER_MODEL_SEED repeats one sequence. A failing sequence is shrunk before it is
 // reported.
-import type { NewRun, NewTask, Verdict } from '../../../../src/core/queue/tasks/store-types.js';
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
+import type { NewRun, NewTask } from '../../../../src/core/queue/submit/store.js';
 import { drawn, play, repeated, report } from '../../../support/both-stores.js';
 import { limitStep } from '../../../support/limit-commands.js';
 import { seedOr } from '../../../support/seeds.js';

@@ -1,6 +1,6 @@
 // Cancelled trees: the embedded server agrees with Redis.
 
-import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import { play } from '../../../support/both-stores.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance, RUNS, randomStep, SINGLES, type Step } from '../../../support/task-commands.js';

@@ -1,10 +1,10 @@
 // Invariants of the task store for any sequence of commands, after each command and at the end.
 
 import fc from 'fast-check';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { FailureRule } from '../../../../src/core/queue/tasks/contract.js';
 import { isFinalState, type StoredState, TRANSITIONS } from '../../../../src/core/queue/tasks/rules/states.js';
 import { verdictOf } from '../../../../src/core/queue/tasks/rules/verdict.js';
-import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { caseCount } from '../../../support/seeds.js';
 import type { Command } from '../../../support/store-commands.js';
 import { Chance, playRandom } from '../../../support/task-commands.js';

@@ -7,7 +7,7 @@ import { createEmitter } from '../../../../src/core/emitter.js';
 import { TreeCanceller } from '../../../../src/core/queue/tasks/cancellation/sweep.js';
 import { isFinal } from '../../../../src/core/queue/tasks/contract.js';
 import { inherit, type Lineage, originBelow } from '../../../../src/core/queue/tasks/lineage.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
 import { SWEEP_LEASE_MS } from '../../../support/script-constants.js';
 import { Chance } from '../../../support/task-commands.js';
 import { aContext, aTask, CANCEL, COMPLETE, DIE, RETENTION } from '../../../support/task-stage.js';

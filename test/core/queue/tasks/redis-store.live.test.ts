@@ -1,10 +1,10 @@
 // Runs the TaskStore contract tests on Redis, plus Redis-specific tests: large runs without any call that blocks Redis
 // for 50 ms, concurrent processes, and partly submitted runs.
 
+import { TASK } from '../../../../src/core/policies/keys.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
-import { TASK } from '../../../../src/core/queue/tasks/keys.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
 import type { ReadyTask } from '../../../../src/core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
 import { type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { eventually } from '../../../support/eventually.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';

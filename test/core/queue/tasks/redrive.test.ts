@@ -1,8 +1,9 @@
 // Property of redrive: a run whose failures are all redriven ends as if nothing had failed.
 
 import fc from 'fast-check';
+import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { FailureRule } from '../../../../src/core/queue/tasks/contract.js';
-import type { NewTask, Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { caseCount } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks } from '../../../support/task-model.js';

@@ -3,7 +3,7 @@
 import { partitionOf, spreadId } from '../../../../src/base/partitions.js';
 import { newRunId } from '../../../../src/base/time/clock.js';
 import { labelDigest } from '../../../../src/core/queue/tasks/redis/run-indexes.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
 import { joinTaskStores } from '../../../../src/modules/storage/partitions/tasks.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';

@@ -1,5 +1,7 @@
 // TaskStore contract tests for tasks that are assigned directly to an agent with a free slot, bypassing the queue.
-import type { NewTask, ReadyTask } from '../../../../src/core/queue/tasks/store-types.js';
+
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
+import type { ReadyTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { aContext, aRunOf, aTask, COMPLETE, type Stage } from '../../../support/task-stage.js';
 
 export function testAssigning(stage: () => Stage): void {

@@ -1,9 +1,10 @@
 // TaskStore contract tests for trees and labels: lists by root, parent and label, and the lifetime of their indexes.
 import { partitionOf } from '../../../../src/base/partitions.js';
+import type { TreeCursor, TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import type { Labels } from '../../../../src/core/queue/tasks/contract.js';
-import type { TaskStore } from '../../../../src/core/queue/tasks/store.js';
-import type { PageFilter, TreeCursor, TreeTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { eachTask } from '../../../../src/core/queue/tasks/views/list.js';
+import type { TaskStore } from '../../../../src/core/stores.js';
+import type { PageFilter } from '../../../../src/core/tasks/queries/store.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';
 import {

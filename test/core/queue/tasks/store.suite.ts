@@ -1,7 +1,8 @@
 // Contract tests for every TaskStore, in memory and on Redis. This file covers tasks and attempts; the store-*.suite.ts
 // files cover the rest. Each test has a separate store and a manual clock.
+
+import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import { heldAttempt } from '../../../../src/core/queue/tasks/attempts/settle-on-behalf.js';
-import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { testExecutionList } from '../../../modules/views/search/executions.suite.js';
 import {
   aContext,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { agent, capability, type Flow, type SubmitOptions, workflow } from 'muster';
-import { TASK } from '../../../../src/core/queue/tasks/keys.js';
+import { TASK } from '../../../../src/core/policies/keys.js';
 import { dataOf, loseKeys } from '../../../support/embedded.js';
 import { caseCount, sampleOf } from '../../../support/seeds.js';
 import { DAY, delay, offer, outcome, result, stopAgents, useManualWorld, world } from './manual-workflows.js';

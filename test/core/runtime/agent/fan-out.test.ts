@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
+import { TASK } from '../../../../src/core/policies/keys.js';
 import type { LockOptions } from '../../../../src/core/queue/locks/client.js';
-import { TASK } from '../../../../src/core/queue/tasks/keys.js';
 import { dataOf, editScripts, loseKeys, loseNotices } from '../../../support/embedded.js';
 import { caseCount } from '../../../support/seeds.js';
 import { delay, final, offer, result, stopAgents, useManualWorld, world } from './manual-workflows.js';

@@ -1,8 +1,8 @@
 // A task's outcome does not depend on the kind of agent: the same scenarios run for SDK, HTTP and bus-only agents.
 
+import { rescueAll } from '../../../../src/core/queue/attempt/rescue.js';
 import { reportsOf } from '../../../../src/core/queue/tasks/bus-only/reports.js';
 import { runIdOfKey } from '../../../../src/core/queue/tasks/prepare.js';
-import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
 import { LATE_CONFIRM_MS } from '../../../support/script-constants.js';
 import { CAPABILITY, Fleet, KINDS, type Kind, type TestAgent, type Work } from '../../../support/three-agents.js';
 import { entriesOf, outline } from '../../queue/output/reading.js';

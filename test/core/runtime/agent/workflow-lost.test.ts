@@ -1,6 +1,6 @@
 // How lost agents count for a workflow whose agent dies before it can reset the count.
 import { workflow } from 'muster';
-import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
+import { rescueAll } from '../../../../src/core/queue/attempt/rescue.js';
 import { delay, offer, outcome, start, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();

@@ -1,7 +1,7 @@
 // Runs the commands that `muster status` suggests. Each must affect the tasks that its item counts, and no others.
 import { once } from 'node:events';
 import { storeReader } from '../../../../src/app/stores.js';
-import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
+import { rescueAll } from '../../../../src/core/queue/attempt/rescue.js';
 import { type Client, capability, NonRetryableError, type SubmitOptions } from '../../../../src/index.js';
 import type { Need, NeedKind } from '../../../../src/modules/views/overview/contract.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';

@@ -1,8 +1,8 @@
 // The invariants of an execution, for generated tasks, histories and costs, whose times may contradict each other.
 import fc from 'fast-check';
 import { IN_STEPS } from '../../../../src/core/queue/costs/rules.js';
+import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import { taskState } from '../../../../src/core/queue/tasks/contract.js';
-import type { TreeTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { STEP_KINDS } from '../../../../src/core/runtime/workflows/contract.js';
 import type { Entry } from '../../../../src/core/runtime/workflows/history.js';
 import { assemble, type Snapshot } from '../../../../src/modules/views/executions/assemble.js';

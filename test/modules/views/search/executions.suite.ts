@@ -1,6 +1,6 @@
 // The list of executions on every TaskStore, compared with a plain filter over what was submitted.
 
-import type { TaskCursor } from '../../../../src/core/queue/tasks/store-types.js';
+import type { TaskCursor } from '../../../../src/core/queue/task/lookup.js';
 import type { ExecutionState } from '../../../../src/modules/views/search/contract.js';
 import { type ExecutionFilter, listExecutions } from '../../../../src/modules/views/search/executions.js';
 import { EXECUTION_STATES } from '../../../../src/modules/views/search/rules.js';

@@ -9,11 +9,12 @@
 //
 // Invariant: while a waitlist has tickets, its cap accepts published tasks of that class or a lower one only from a
 // waitlist. An original therefore cannot start ahead of its copy, even after a repair has made room.
+
 import { hash } from 'node:crypto';
 import { CLASSES } from '../../../../base/bus/names.js';
 import { type PriorityClass, toClass } from '../../../../base/priority.js';
 import { count } from '../../../../base/wording.js';
-import type { TaskMessage } from '../../tasks/contract.js';
+import type { RefusedMessage } from '../../policy.js';
 import { capsOver } from '../caps.js';
 
 export interface Ticket {
@@ -69,14 +70,7 @@ export function describeTotals({ tasks, runs }: WaitlistTotals): string {
   return parts.filter(Boolean).join(' and ');
 }
 
-interface Published {
-  readonly id: string;
-  readonly message: TaskMessage;
-  readonly fingerprint: string | undefined;
-  readonly reply?: object | undefined;
-}
-
-export function ticketOf({ id, message, fingerprint, reply }: Published): Ticket {
+export function ticketOf({ id, message, fingerprint, reply }: RefusedMessage): Ticket {
   return {
     id,
     digest: hash('sha256', JSON.stringify([id, fingerprint, reply]), 'base64url').slice(0, 22),

@@ -3,10 +3,10 @@
 import { Forbidden } from '../../../../base/errors/http-errors.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { splitTaskId } from '../../../../base/names.js';
+import type { TaskCommands, TaskCommandsDeps } from '../../../tasks/commands.js';
 import { roundOfApproval } from '../../budgets/rules.js';
 import { type Decider, type Decision, recordable } from '../../journal/decisions.js';
 import { applyAnswer } from '../budget/answer.js';
-import type { TaskCommands, TaskCommandsDeps } from '../commands.js';
 import { DecisionNotSaved, TaskNotFound } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { ApprovalAnswer } from '../store-types.js';

@@ -4,9 +4,9 @@
 import type { MusterError } from '../../../../base/errors/muster-error.js';
 import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
 import { list, shorten } from '../../../../base/wording.js';
+import type { ApprovalAnswered } from '../../../tasks/control/store.js';
 import { ApprovalAmbiguous } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
-import type { ApprovalAnswered } from '../store-types.js';
 import type { DataTerms } from './contract.js';
 
 const MAX_FIELDS = 10;

@@ -3,8 +3,9 @@
 import { InvalidInput, PayloadTooLarge } from '../../../../base/errors/errors.js';
 import { checkJson, stringify } from '../../../../base/json/encode.js';
 import { compileSchema } from '../../../../base/json/schema.js';
+import type { EffectStore } from '../../../tasks/effects/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import { REQUESTED, SCHEMA } from '../rules/approvals.js';
-import type { EffectStore, TaskLookup } from '../store.js';
 import type { ApprovalAnswer } from '../store-types.js';
 
 const WHAT = 'The data of the approval';

@@ -1,8 +1,8 @@
 // Describes a decision about a task for the journal.
 import { splitTaskId } from '../../../../base/names.js';
 import type { Names } from '../../../../base/time/clock.js';
+import type { TaskStore } from '../../../stores.js';
 import { type Decider, type Decision, detailsOf, recordable } from '../../journal/decisions.js';
-import type { TaskStore } from '../store.js';
 
 interface Deps {
   readonly tasks: Pick<TaskStore, 'find' | 'findRun' | 'outlines'>;

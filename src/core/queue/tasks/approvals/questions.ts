@@ -1,10 +1,10 @@
 // Reads the open questions of one task, with everything that an approver needs to answer them.
 import { isoTime } from '../../../../base/time/clock.js';
+import type { TaskStore } from '../../../stores.js';
+import type { RequestedApproval } from '../../../tasks/effects/store.js';
 import { isFinal, type Task } from '../contract.js';
 import { QUESTION, REQUESTED, RISK, SCHEMA } from '../rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
-import type { TaskStore } from '../store.js';
-import type { RequestedApproval } from '../store-types.js';
 import type { ApprovalQuestion, DataTerms } from './contract.js';
 import { kindOfKey } from './kinds.js';
 

@@ -3,11 +3,11 @@
 //
 // Invariant: once a task has begun, its stored errors claim no more than that one call had no effect. settleAttempt()
 // enforces this for every kind of agent.
-import { errorTable } from '../../../../app/catalog.js';
+
 import { clip } from '../../../../base/clip.js';
+import { ownErrorCodes } from '../../../../base/errors/muster-error.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { STEPS_STAND } from '../replay/advice.js';
-import type { Verdict } from '../store-types.js';
+import type { Verdict } from '../../attempt/store.js';
 
 const MAX_MESSAGE = 2000;
 const SEND_AGAIN = / Nothing was done(?: with it)?; correct it and send it again\./g;
@@ -25,7 +25,7 @@ export interface FailedTask {
 }
 
 const isFromMuster = ({ code, cause, errors = [] }: ErrorRecord): boolean =>
-  errorTable.has(code) || (cause !== undefined && isFromMuster(cause)) || errors.some(isFromMuster);
+  ownErrorCodes.has(code) || (cause !== undefined && isFromMuster(cause)) || errors.some(isFromMuster);
 
 /** Limits the claims of Muster's messages to the refused call. The application's own messages are unchanged. */
 export function withoutReassurance(error: ErrorRecord): ErrorRecord {
@@ -70,3 +70,6 @@ function withAdvice(error: ErrorRecord, advice: string): ErrorRecord {
   const message = clip(error.message, MAX_MESSAGE - advice.length - 2);
   return { ...error, message: `${message}${/[.!?…]$/.test(message) ? '' : '.'} ${advice}` };
 }
+
+/** Precedes the next step in the error of a task that died of a refused call. */
+export const STEPS_STAND = 'Any finished steps stand, unless they have an undo, and a new task would repeat them.';

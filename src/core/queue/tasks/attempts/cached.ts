@@ -1,7 +1,9 @@
 // Resumes and drops the tasks whose code an agent has kept in memory through a suspension. Used for SDK and HTTP agents.
 
-import type { AttemptStore, EffectStore, TaskLookup } from '../store.js';
-import type { CachedTask, Grant } from '../store-types.js';
+import type { EffectStore } from '../../../tasks/effects/store.js';
+import type { AttemptStore, CachedTask } from '../../attempt/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
+import type { Grant } from '../store-types.js';
 import { handBack } from './settle.js';
 
 /** The smallest history that is worth caching. Replaying a shorter one costs about as much as resuming it. */

@@ -5,87 +5,31 @@
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
 import { COPY_HEADER, sharedQueueOf } from '../../../../base/bus/names.js';
-import type { Bus, Delivery, IncomingMessage } from '../../../../base/bus/port.js';
+import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { agentOf } from '../../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
-import type { Config } from '../../../../base/process/config.js';
 import { extrasIn } from '../../../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../../../base/telemetry/tracing.js';
-import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
+import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
-import type { Partitioning } from '../../../stores.js';
-import type { WaitlistStore } from '../../backlog/waitlist/store.js';
-import type { Breakers } from '../../breakers/breakers.js';
-import type { AgentStore } from '../../registry/store.js';
-import type { TaskCommands } from '../commands.js';
+import type { ClaimDeps } from '../../attempt/claim-deps.js';
+import type { ClaimedTask, TaskToClaim } from '../../attempt/claimed.js';
+import type { AttemptStore, ClaimAnswer, ClaimRequest } from '../../attempt/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import type { Task, TaskMessage } from '../contract.js';
-import type { ArrivalOrder } from '../dispatch/arrival-order.js';
-import type { Dispatcher } from '../dispatch/dispatcher.js';
 import { expiryOf, messageFingerprint } from '../dispatch/envelope.js';
 import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
-import type { Stated } from '../prepare.js';
-import { checkedReplyRequest, type ReplyRequest, replyRequestOf } from '../replies/request.js';
+import { checkedReplyRequest, replyRequestOf } from '../replies/request.js';
 import type { ReplyStore } from '../replies/store.js';
 import { levelField } from '../rules/level.js';
-import type { AttemptStore, TaskLookup } from '../store.js';
-import type { ClaimAnswer, ClaimRequest, Grant, NewTask, PickRequest, SettleAnswer } from '../store-types.js';
+import type { Grant, SettleAnswer } from '../store-types.js';
 import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
 
-type Tasks = AttemptStore & TaskLookup & ReplyStore & WaitlistStore;
-
-/** A task, and the right to run one attempt of it. */
-export interface ClaimedTask {
-  readonly grant: Grant;
-  readonly message: TaskMessage;
-  readonly traceparent: string;
-  /** The run that directly or indirectly submitted this task, and the number of submissions in between. */
-  readonly root: string;
-  readonly hops: number;
-  /** An earlier request with the claimer's nonce was granted this attempt. */
-  readonly isRepeat?: boolean;
-}
-
-/** A task as described by its message, plus the message properties that the claim needs. */
-export interface TaskToClaim
-  extends Omit<ClaimedTask, 'grant' | 'isRepeat'>,
-    Required<Pick<ClaimRequest, 'id' | 'redelivered' | 'attempt' | 'copy' | 'deaths'>> {
-  /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
-  readonly otherId: string | undefined;
-  readonly stated: Stated;
-  /** The message names no trace, so each reader has made up its own `traceparent`. The stored one counts. */
-  readonly isUntraced?: boolean;
-  /** Set for a published task until it is known to be stored. */
-  readonly fingerprint: string | undefined;
-  /** When its published message expires, in epoch ms. */
-  readonly expiresAt: number | undefined;
-  /** Set if its publisher asks for the outcome. */
-  readonly reply?: ReplyRequest | undefined;
-  readonly waitlisted?: NewTask['waitlisted'];
-}
-
-/** A subset of Instance. */
-export interface ClaimDeps {
-  /** The instance id, recorded in the dead letters of malformed messages. */
-  readonly id: string;
-  readonly ports: {
-    readonly tasks: Tasks;
-    readonly agents: AgentStore;
-    readonly bus: Bus;
-    readonly clock: Clock;
-    readonly random: Random;
-    readonly names: Names;
-    readonly partitions?: Partitioning;
-  };
-  readonly config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_MAX_PAYLOAD'>;
-  readonly taskCommands: TaskCommands;
-  readonly dispatcher: Dispatcher;
-  readonly arrivalOrder: ArrivalOrder;
-  readonly emitter: Emitter;
-}
+type Tasks = AttemptStore & TaskLookup & ReplyStore;
 
 /** The consumer of deliveries: an agent's intake, or an HTTP claim. */
 export interface Claimer {
@@ -286,7 +230,7 @@ export async function claimReported(
     clock,
     emitter,
     taskCommands,
-  }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter' | 'taskCommands'>,
+  }: { readonly tasks: Tasks; readonly clock: Clock } & Pick<ClaimDeps, 'emitter' | 'taskCommands'>,
   task: Task,
   by: Pick<ClaimRequest, 'holder' | 'attempt' | 'nonce'>,
 ): Promise<Pick<Grant, 'attempt' | 'token' | 'emitted'> | undefined> {
@@ -351,18 +295,6 @@ function grantOf(task: Task, token: number): Grant {
 export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next']>): ClaimedTask {
   const { body, traceparent, root, hops } = task;
   return { grant, message: JSON.parse(body) as TaskMessage, traceparent, root, hops };
-}
-
-/** Claims the first task of a class in the agent's pick lists, if there is one. */
-export async function pickTask(
-  { ports, taskCommands, breakers }: Pick<ClaimDeps, 'ports' | 'taskCommands'> & { readonly breakers: Breakers },
-  request: PickRequest,
-): Promise<ClaimedTask | undefined> {
-  const failing = request.kind === 'started' ? breakers.latest.of(request.agent) : [];
-  const picked = await ports.tasks.pick({ ...request, failing });
-  if (picked === undefined) return undefined;
-  taskCommands.release(picked.ready);
-  return nextGrantedTask(picked);
 }
 
 /** Emits task.started. Capability and priority come from the task's message or record. */

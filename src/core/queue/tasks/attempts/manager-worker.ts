@@ -5,9 +5,10 @@ import type { Delivery, Subscription } from '../../../../base/bus/port.js';
 import { taskQueue } from '../../../../base/bus/topology.js';
 import { agentOf } from '../../../../base/instances.js';
 import type { CoreInstance } from '../../../instance.js';
+import type { ClaimedTask } from '../../attempt/claimed.js';
 import { needQueues, topologiesOf } from '../dispatch/agent-queues.js';
 import type { AttemptEnd } from '../rules/verdict.js';
-import { announceStart, type ClaimedTask, type Claimer, claimTask, readTask } from './claim.js';
+import { announceStart, type Claimer, claimTask, readTask } from './claim.js';
 import { dispatchReleased, failureOf, type SettleDeps, settleAttempt } from './settle.js';
 
 const INTERVAL_MS = 1000;

@@ -1,12 +1,12 @@
 // Work that was accepted does not die because a later release rejects its input (docs/internals/adr/0027).
 
+import type { PinStore } from '../../../policies/releases/pin-store.js';
+import type { ClaimedTask } from '../../attempt/claimed.js';
 import { withInputLoaded } from '../large-input.js';
 import { undoneBy } from '../rules/of-workflow.js';
-import type { AttemptStore } from '../store.js';
-import type { ClaimedTask } from './claim.js';
 
 export interface InputDeps {
-  readonly ports: { readonly tasks: AttemptStore };
+  readonly ports: { readonly tasks: PinStore };
   readonly values: Parameters<typeof withInputLoaded>[0];
 }
 

@@ -9,15 +9,16 @@ import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../../base/instan
 import { toPriority } from '../../../../base/priority.js';
 import type { CoreInstance } from '../../../instance.js';
 import { addProcessSpan } from '../../../spans.js';
+import type { AttemptStore, RunningAttempt } from '../../attempt/store.js';
 import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
 import { breakerOwner } from '../../registry/breaker-owner.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import { isCompensation } from '../rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../rules/verdict.js';
-import type { AttemptStore, TaskLookup } from '../store.js';
-import type { Grant, RunningAttempt } from '../store-types.js';
+import type { Grant } from '../store-types.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from './settle.js';
 
 /** Returns the retry policy that an agent declares for a capability, if the registry knows it. */
@@ -131,12 +132,12 @@ function traceAttempt(
 /** Builds the dependencies of settleFor(), and starts tracking the fleet's circuit breakers. */
 export async function settleForDeps(instance: CoreInstance): Promise<SettleForDeps> {
   const { ports, taskCommands, emitter } = instance;
-  const { tasks, limits: limitStore, clock, random } = ports;
+  const { tasks, clock, random } = ports;
   const registry = await instance.agents();
   void instance.breakers.start();
   return {
     tasks,
-    limitStore,
+    stores: ports,
     taskCommands,
     clock,
     random,

@@ -15,23 +15,25 @@ import { redactError } from '../../../../base/telemetry/redact.js';
 import type { Clock, Random } from '../../../../base/time/clock.js';
 import type { EmittedEvents } from '../../../catalog.js';
 import type { Emitter } from '../../../emitter.js';
-import type { LimitStore } from '../../limits/store.js';
+import type { CoreStores } from '../../../stores.js';
+import type { Settlement, Verdict } from '../../attempt/store.js';
+import { policies } from '../../policy.js';
 import type { Values } from '../../values/values.js';
-import type { TaskCommands } from '../commands.js';
+import type { QueueCommands } from '../commands.js';
 import type { TaskMessage } from '../contract.js';
 import { attemptFields } from '../events.js';
 import type { TaskBackup } from '../recovery/backup.js';
 import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
-import type { TaskStore } from '../store.js';
-import type { SettleAnswer, Settlement, Verdict } from '../store-types.js';
+import type { QueueStore } from '../store.js';
+import type { SettleAnswer } from '../store-types.js';
 import { FINAL_ADVICE, forBegunWork } from './begun-work.js';
-import { pauseLimit } from './pause-limit.js';
 
 export interface SettleDeps {
-  readonly tasks: TaskStore;
-  readonly limitStore: LimitStore;
-  readonly taskCommands: TaskCommands;
+  readonly tasks: QueueStore;
+  /** For the policies. */
+  readonly stores: CoreStores;
+  readonly taskCommands: QueueCommands;
   readonly clock: Clock;
   readonly random: Random;
   readonly emitter: Emitter;
@@ -93,8 +95,9 @@ export async function settleAttempt(
   if (deferral !== undefined) return settleAttempt(deps, attempt, failureOf(deferral, clock.now()));
   let rateLimited: number | undefined;
   if (end.kind === 'failed' && end.rateLimited === true) {
-    // Before settling, which would pass the slot of the limit to the next task.
-    await pauseLimit(deps, end, policyOf(attempt), attempt.pausable);
+    // Before settling, which would let the next task start.
+    const limited = { advice: end, retry: policyOf(attempt), pausable: attempt.pausable };
+    for (const policy of policies()) await policy.rateLimited?.(deps.stores, emitter, limited);
     rateLimited = await countRateLimited(deps, attempt);
   }
   const decided = verdictOf(end, {
@@ -192,7 +195,7 @@ async function countRateLimited(
  * became ready; a manager finds and dispatches them.
  */
 async function recoverSettlement(
-  tasks: TaskStore,
+  tasks: QueueStore,
   { id, attempt, holder, failedAttempts }: EndedAttempt,
   verdict: Verdict,
   stale: SettleAnswer,

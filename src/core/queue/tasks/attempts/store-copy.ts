@@ -5,8 +5,9 @@
 import { addressOf, priorityOfKey } from '../../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { toClass } from '../../../../base/priority.js';
+import type { ClaimDeps } from '../../attempt/claim-deps.js';
+import type { TaskToClaim } from '../../attempt/claimed.js';
 import type { TaskMessage } from '../contract.js';
-import type { ClaimDeps, TaskToClaim } from './claim.js';
 import { storeTask } from './store-message.js';
 
 /** The caller must dispatch a ready task that isInWrongQueue(). */

@@ -19,7 +19,9 @@ import { toClass } from '../../../../base/priority.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { publishedTaskSpan } from '../../../spans.js';
-import { ticketOf } from '../../backlog/waitlist/store.js';
+import type { ClaimDeps } from '../../attempt/claim-deps.js';
+import type { TaskToClaim } from '../../attempt/claimed.js';
+import { policies } from '../../policy.js';
 import { type PublishedTask, publishedTask, type TaskMessage } from '../contract.js';
 import { orderedBy } from '../dispatch/arrival-order.js';
 import { parseBody, publishedAs } from '../dispatch/read-message.js';
@@ -28,7 +30,6 @@ import { copyOf } from '../recovery/left-inboxes.js';
 import { oweOutcome } from '../replies/owe.js';
 import { asksForReply } from '../replies/request.js';
 import type { ReadyTask } from '../store-types.js';
-import type { ClaimDeps, TaskToClaim } from './claim.js';
 import { deadLetterMalformed } from './dead-letter.js';
 
 /** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
@@ -119,9 +120,8 @@ export async function storeDelivery(
 /** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
 async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
   const isCapped = !isStoreFull(refusal);
-  const isWaitlisted =
-    isCapped && (await deps.ports.tasks.changeTicket(ticketOf(task), { kind: 'drop' })) !== undefined;
-  if (!isWaitlisted) await delay(deps, delivery, isCapped);
+  const kept = isCapped ? await Promise.all(policies().map((policy) => policy.keepsRefused?.(deps.ports, task))) : [];
+  if (!kept.includes(true)) await delay(deps, delivery, isCapped);
   delivery.ack();
 }
 

@@ -1,6 +1,7 @@
 // Stores a warning about a mistake in the code of a task. The task may still complete, so it keeps the warning.
+
+import type { AttemptStore } from '../../attempt/store.js';
 import { warningLine } from '../rules/tool-errors.js';
-import type { AttemptStore } from '../store.js';
 
 type Store = Pick<AttemptStore, 'addToolError'>;
 

@@ -6,8 +6,8 @@ import type { Amounts } from '../../budgets/contract.js';
 import { budgetTarget } from '../../budgets/rules.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { ChargeStore } from '../../costs/store.js';
+import type { TaskWaitStore } from '../../waits/store.js';
 import type { StoredAnswer } from '../rules/approvals.js';
-import type { TaskWaitStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 
 export interface BudgetAnswer {

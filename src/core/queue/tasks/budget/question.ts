@@ -2,6 +2,8 @@
 // The others are suspended until the round ends. They also resume if the asker is cancelled, and one takes its place.
 import { partitionOf } from '../../../../base/partitions.js';
 import type { CoreInstance } from '../../../instance.js';
+import type { TaskStore } from '../../../stores.js';
+import type { RequestedApproval } from '../../../tasks/effects/store.js';
 import type { Amounts } from '../../budgets/contract.js';
 import {
   approvalKeyOf,
@@ -19,8 +21,6 @@ import { LeaseLost } from '../errors.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
-import type { TaskStore } from '../store.js';
-import type { RequestedApproval } from '../store-types.js';
 import { applyAnswer } from './answer.js';
 import { showInStream } from './notice.js';
 

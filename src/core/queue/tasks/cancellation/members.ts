@@ -1,14 +1,14 @@
 // Reads the members of a tree that cancellation is concerned with.
+
+import type { TaskLookup, TreeCursor, TreeTask } from '../../task/lookup.js';
 import { isFinal } from '../contract.js';
-import { rootOfTask } from '../records.js';
+import { rootOfTask } from '../lineage.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
-import type { TaskListing, TaskLookup } from '../store.js';
-import type { TreeCursor, TreeTask } from '../store-types.js';
 import type { CancellationStore, CancelMark } from './store.js';
 
 const PAGE = 5000;
 
-export async function membersOf(tasks: TaskListing, root: string): Promise<TreeTask[]> {
+export async function membersOf(tasks: TaskLookup, root: string): Promise<TreeTask[]> {
   const pages: (readonly TreeTask[])[] = [];
   let from: TreeCursor | undefined;
   do {
@@ -20,7 +20,7 @@ export async function membersOf(tasks: TaskListing, root: string): Promise<TreeT
 }
 
 /** The number of unfinished descendants of a task, without compensation. */
-export async function countContinuing(tasks: TaskListing & TaskLookup, id: string): Promise<number> {
+export async function countContinuing(tasks: TaskLookup, id: string): Promise<number> {
   const task = await tasks.find(id);
   // Most cancelled tasks have never started. Reading the tree for each of them would take quadratic time.
   if (task === undefined || task.attempt === 0) return 0;

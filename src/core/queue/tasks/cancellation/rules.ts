@@ -1,7 +1,7 @@
 // The order in which a sweep ends tasks, and the sentences that explain a cancelled tree.
 import { splitTaskId } from '../../../../base/names.js';
+import type { NewTask, SubmitContext } from '../../submit/store.js';
 import { isFinalState } from '../rules/states.js';
-import type { NewTask, SubmitContext } from '../store-types.js';
 import type { CancelMark, CoveredTask } from './store.js';
 
 const RUN_TOP = '#run:';

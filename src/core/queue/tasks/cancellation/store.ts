@@ -9,7 +9,11 @@
 //
 // A redrive exempts the tasks that it revives, and their descendants, from the marks that cover them. An exemption is
 // stored and copied like a mark (rules.ts), under the root of its task. It does not apply to a later mark.
+
+import type { Decision } from '../../journal/decisions.js';
+import type { TaskReason } from '../contract.js';
 import type { StoredState } from '../rules/states.js';
+import type { SettleAnswer } from '../store-types.js';
 
 export interface CancelMark {
   /** The task id, or `#run:<id>`, that the caller named. */
@@ -55,6 +59,7 @@ export interface Sweep {
 }
 
 export interface CancellationStore {
+  cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
   /** Call before a child is submitted for a task that has never run. */
   expectChildren(id: string): Promise<void>;
   /** Stores a mark in the partition of its top, and schedules a sweep by a manager. Idempotent. */
@@ -78,3 +83,54 @@ export interface CancellationStore {
    */
   finishSweep(sweep: Sweep, keepsMarks: boolean): Promise<void>;
 }
+
+/** The fields by which a repair has selected a task, and that can change. */
+export interface SeenFields {
+  readonly capability: string;
+  readonly assignedTo: string | undefined;
+  /** The instance that runs the task or ran it last. undefined: any. */
+  readonly holder: string | undefined;
+}
+
+/** The conditions of a change by filter. The store checks them atomically, so the caller need not read the task again. */
+export interface AsSelected {
+  /** Only in these stored states. A cancelled task's message then stays void beyond its retention. */
+  readonly backlogStates?: readonly string[] | undefined;
+  /** Only if the task still has these fields. Requires `backlogStates`. */
+  readonly seen?: SeenFields | undefined;
+}
+
+/**
+ * `code` is the error code and defaults to the reason. With `onlyReady`, a task in any other state is unchanged and the
+ * result is 'already_final'.
+ */
+export type CancelOptions = AsSelected & {
+  readonly state: 'cancelled' | 'dead';
+  readonly reason: TaskReason;
+  readonly code?: string;
+  readonly note?: string;
+  readonly onlyReady?: boolean;
+  /** Like `onlyReady`, for the state 'limited'. */
+  readonly onlyLimited?: boolean;
+  /** Like `onlyReady`, for a task with `startBy` that has neither started nor been replayed. */
+  readonly onlyExpiring?: boolean;
+  /** With `onlyExpiring`: the task must also have been stored from this message. */
+  readonly fingerprint?: string | undefined;
+  /** Unless the task needs an approval in order to start, it is unchanged and the result is 'already_final'. */
+  readonly onlyUnapproved?: boolean;
+  /** Recorded for the journal if this call ends the task. */
+  readonly decision?: Decision | undefined;
+  /** Also stores a mark for its descendants, unless the task has never run. */
+  readonly descendants?: { readonly by: string };
+};
+
+export type CancelAnswer = {
+  /** Set if a mark was stored. The caller should sweep it. */
+  readonly marked?: Marked;
+  readonly outcome: 'cancelled' | 'already_final' | 'unknown';
+  readonly state: string;
+  /** The instance that was running the task. It is notified. */
+  readonly holder?: string;
+  readonly capability?: string;
+  readonly released: SettleAnswer;
+};

@@ -10,7 +10,7 @@ import type { Emitter } from '../../../emitter.js';
 import { isFinal, type TaskReason } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
 import type { TaskBackup } from '../recovery/backup.js';
-import type { TaskStore } from '../store.js';
+import type { QueueStore } from '../store.js';
 import { membersOf } from './members.js';
 import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop } from './rules.js';
 import type { CancelMark, CoveredTask, Marked, Sweep } from './store.js';
@@ -36,7 +36,7 @@ export interface CancelledRun {
 }
 
 export interface TreeCancellerDeps {
-  readonly tasks: TaskStore;
+  readonly tasks: QueueStore;
   readonly emitter: Emitter;
   readonly backup?: TaskBackup | undefined;
   readonly findUndoable: FindUndoable;

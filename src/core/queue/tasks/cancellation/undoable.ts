@@ -4,9 +4,9 @@
 // still denies such a task any further attempt or child.
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { groupBy } from '../../../../base/group-by.js';
+import type { TreeTask } from '../../task/lookup.js';
 import { isFinal } from '../contract.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
-import type { TreeTask } from '../store-types.js';
 
 /** Resolves to those of the tasks whose results the workflow would undo. */
 export type FindUndoable = (workflow: string, tasks: readonly string[]) => Promise<readonly string[]>;

@@ -1,11 +1,13 @@
 // Reads the wait-for graph of a lock: its holders, the tasks and locks that they wait for, and so on. The reads are not
 // atomic.
 import { toClass } from '../../../../base/priority.js';
+import type { TaskListing } from '../../../tasks/queries/store.js';
 import { partyText } from '../../locks/rules.js';
 import type { HoldingTicket, LockStore, WaitingTicket } from '../../locks/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
+import type { TaskWaitStore } from '../../waits/store.js';
 import type { Task } from '../contract.js';
 import { LOCK_TARGET } from '../rules/reserved-keys.js';
-import type { TaskListing, TaskLookup, TaskWaitStore } from '../store.js';
 import type { WaitNode } from './rules.js';
 
 /** Nodes beyond this limit are assumed able to proceed. A task has two nodes. */

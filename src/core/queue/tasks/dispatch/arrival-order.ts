@@ -6,7 +6,7 @@ import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
-import type { TaskStore } from '../store.js';
+import type { QueueStore } from '../store.js';
 
 const POLL_MS = 20;
 const MAX_WAIT_MS = 2000;
@@ -14,7 +14,7 @@ const MAX_WAIT_MS = 2000;
 const IMPATIENT_MS = 60_000;
 
 interface Ports {
-  readonly tasks: TaskStore;
+  readonly tasks: QueueStore;
   readonly agents: AgentStore;
   readonly clock: Clock;
 }

@@ -5,15 +5,16 @@
 import { reportFailure } from '../../../../base/async/service.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
+import type { ConfirmedMessage } from '../../deliver/store.js';
 import { RECHECK_MS } from '../rules/outbox.js';
-import type { TaskStore } from '../store.js';
-import type { ConfirmedMessage, ReadyTask } from '../store-types.js';
+import type { QueueStore } from '../store.js';
+import type { ReadyTask } from '../store-types.js';
 
 /** Half of the 2 s after which a relay would republish the task. */
 const FLUSH_MS = 1000;
 
 export interface ConfirmationsDeps {
-  readonly tasks: TaskStore;
+  readonly tasks: QueueStore;
   readonly clock: Clock;
   readonly emitter: Emitter;
 }

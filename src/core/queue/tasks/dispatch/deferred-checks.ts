@@ -2,23 +2,24 @@
 //
 // Invariant: a queue delivers in order, so a task whose message is lost becomes one of its oldest. These keep their
 // checks, and those of the other tasks stay deferred only while the oldest find the queue long and in order.
+
 import type { Clock } from '../../../../base/time/clock.js';
 import type { BacklogGroup } from '../../backlog/groups.js';
 import type { BacklogStore } from '../../backlog/store.js';
 import { RECHECK_MS } from '../rules/outbox.js';
-import type { DispatchStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
+import type { Deferrals } from './relay.js';
 
 /** How many tasks of a queue count as its oldest, and how many one call of the store reads. */
 const PAGE = 250;
 const EVERY_MS = 30_000;
 
 export interface DeferredChecksDeps {
-  readonly tasks: BacklogStore & DispatchStore;
+  readonly tasks: BacklogStore;
   readonly clock: Clock;
 }
 
-export class DeferredChecks {
+export class DeferredChecks implements Deferrals {
   readonly #deps: DeferredChecksDeps;
   /** The destinations whose checks must all be restored. */
   readonly #doubted = new Set<string>();
@@ -31,14 +32,12 @@ export class DeferredChecks {
     this.#nextAt = deps.clock.monotonic() + EVERY_MS;
   }
 
-  /** Call it when a repeated check of this task has not been deferred. */
   doubt(task: ReadyTask): void {
     const destination = destinationOf(task);
     if (!this.#doubted.has(destination) && !this.#restoredAt.has(destination)) this.#nextAt = 0;
     this.#doubted.add(destination);
   }
 
-  /** Call it in each turn of a relay. */
   async restore(): Promise<void> {
     const { tasks, clock } = this.#deps;
     const now = clock.monotonic();

@@ -9,7 +9,7 @@ import { Memoized } from '../../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../../base/async/service.js';
 import { within } from '../../../../base/async/within.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
-import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
+import type { HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
 import {
   agentKey,
   exchangeName,
@@ -22,20 +22,19 @@ import { BrokerRefused } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../../base/priority.js';
-import { type Clock, sleep } from '../../../../base/time/clock.js';
-import type { Emitter } from '../../../emitter.js';
+import { sleep } from '../../../../base/time/clock.js';
 import { dispatchSpan } from '../../../spans.js';
+import type { DispatcherDeps, Sending } from '../../deliver/deps.js';
 import type { PendingWork } from '../../pending-work/indexes.js';
 import type { AgentStore, Reservation } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
 import { withRequest } from '../replies/request.js';
 import { reservationMs, SECOND_CHECK_MS } from '../rules/outbox.js';
-import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
-import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
+import type { Deferrals } from './relay.js';
 import { type RelayOutlet, relay } from './relay.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
@@ -47,29 +46,6 @@ const LAST_TRY = 4;
 /** How long sent() waits at most, and how often it checks meanwhile. */
 const SENT_MS = 1000;
 const SENT_POLL_MS = 2;
-
-export interface DispatcherDeps {
-  readonly bus: Bus;
-  readonly tasks: TaskStore;
-  readonly agents: AgentStore;
-  readonly clock: Clock;
-  readonly prefix: string;
-  /** Whether task messages carry CloudEvents binary-mode headers. */
-  readonly cloudEvents: boolean;
-  readonly emitter: Emitter;
-  /** Ends a task whose message the broker will never accept. */
-  readonly giveUp: (id: string, error: unknown) => Promise<void>;
-  /** Sends tasks that are already assigned to an agent. */
-  readonly assigned: AssignedSender;
-}
-
-/**
- * checks: how many times the task was checked for a lost message before this copy (core/queue/tasks/rules/outbox.ts).
- * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
- * task is therefore sent to the inbox of a free agent, if there is one.
- * isLost: its earlier message is known to be gone.
- */
-export type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
 
 export class Dispatcher {
   readonly #deps: DispatcherDeps;
@@ -327,14 +303,14 @@ export class Dispatcher {
   }
 
   /** The manager's service that publishes what other processes failed to publish. */
-  relay(pending?: PendingWork): Service {
+  relay(deferred: Deferrals, pending?: PendingWork): Service {
     const outlet: RelayOutlet = {
       confirmations: this.#confirmations,
       isSending: (task) => this.#relaying.has(task.id) || this.#confirmations.has(task),
       isFull: () => this.#waiting.length > 0,
       send: (tasks) => this.dispatch(tasks, LAST_TRY),
     };
-    return relay(this.#deps, outlet, pending);
+    return relay(this.#deps, outlet, deferred, pending);
   }
 
   /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */

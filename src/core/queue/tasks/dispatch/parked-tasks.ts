@@ -22,7 +22,7 @@ import { isFinal, type Task } from '../contract.js';
 import { NO_LIMITS } from '../prepare.js';
 import { copyOf } from '../recovery/left-inboxes.js';
 import { asksForReply } from '../replies/request.js';
-import type { TaskStore } from '../store.js';
+import type { QueueStore } from '../store.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
 import { type DecodedTask, decodeTask } from './read-message.js';
 import { unpack } from './release-0.6/unpack.js';
@@ -39,7 +39,7 @@ const DECLARED_MS = 500;
 const REPORT_MS = 1000;
 
 export interface ParkedDeps extends AgentQueuesDeps {
-  readonly tasks: TaskStore;
+  readonly tasks: QueueStore;
   /** Whether an agent offers the capability now. */
   readonly isOffered: (capability: string) => boolean;
   /** Whether all those agents have MUSTER_QUEUES=on-demand. */
@@ -178,7 +178,7 @@ export interface Remainder {
 }
 
 /** Removes finished and moved tasks from a message or pack. Once their records expire, an agent would treat them as new tasks. */
-export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): Promise<Remainder> {
+export async function withoutEnded(tasks: QueueStore, message: IncomingMessage): Promise<Remainder> {
   const all = unpack(message) ?? [message];
   const outdated = await Promise.all(all.map((one) => outdatedTask(tasks, one)));
   const ended = outdated.flatMap((task) => (task === undefined ? [] : [{ task: task.id, state: task.status }]));
@@ -189,7 +189,7 @@ export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): 
  * The task of a message that can no longer start it. A task published directly to the broker may not be stored yet, so
  * the message of an unknown task is kept.
  */
-async function outdatedTask(tasks: TaskStore, message: IncomingMessage): Promise<Task | undefined> {
+async function outdatedTask(tasks: QueueStore, message: IncomingMessage): Promise<Task | undefined> {
   const id = await taskIdOf(tasks, message);
   const task = id !== undefined && TASK_ID_PATTERN.test(id) ? await tasks.find(id) : undefined;
   if (task === undefined) return undefined;
@@ -198,7 +198,7 @@ async function outdatedTask(tasks: TaskStore, message: IncomingMessage): Promise
 }
 
 /** Another program may give the id only in the body, or as that of a CloudEvent. */
-async function taskIdOf(tasks: TaskStore, message: IncomingMessage): Promise<string | undefined> {
+async function taskIdOf(tasks: QueueStore, message: IncomingMessage): Promise<string | undefined> {
   if (message.appId === 'muster') return message.messageId;
   let decoded: DecodedTask;
   try {

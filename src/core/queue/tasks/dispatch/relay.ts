@@ -9,12 +9,12 @@ import { Memoized } from '../../../../base/async/memoized.js';
 import { repeat, type Service } from '../../../../base/async/service.js';
 import type { QueueState } from '../../../../base/bus/port.js';
 import { taskQueue } from '../../../../base/bus/topology.js';
+import type { DispatcherDeps, Sending } from '../../deliver/deps.js';
+import type { DueTask } from '../../deliver/store.js';
 import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
 import { DEFERRED_MS, LONG_QUEUE, RECHECK_MS, REORDER_MS, recheck } from '../rules/outbox.js';
-import type { DueTask, ReadyTask } from '../store-types.js';
+import type { ReadyTask } from '../store-types.js';
 import { type Confirmations, messageOf } from './confirmations.js';
-import { DeferredChecks } from './deferred-checks.js';
-import type { DispatcherDeps, Sending } from './dispatcher.js';
 
 const RELAY_MS = 250;
 const RELAY_BATCH = 256;
@@ -28,8 +28,15 @@ export interface RelayOutlet {
   send(tasks: readonly Sending[]): void;
 }
 
-export function relay(deps: DispatcherDeps, outlet: RelayOutlet, pending?: PendingWork): Service {
-  const deferred = new DeferredChecks(deps);
+/** Ends the deferral of checks (rules/outbox.ts) in time. That needs an index of the tasks in the order of each queue. */
+export interface Deferrals {
+  /** A repeated check of this task has not been deferred. */
+  doubt(task: ReadyTask): void;
+  /** Called in each turn of a relay. */
+  restore(): Promise<void>;
+}
+
+export function relay(deps: DispatcherDeps, outlet: RelayOutlet, deferred: Deferrals, pending?: PendingWork): Service {
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await relayOnce(deps, outlet, deferred)) if (signal.aborted) return;
     await deferred.restore();
@@ -38,7 +45,7 @@ export function relay(deps: DispatcherDeps, outlet: RelayOutlet, pending?: Pendi
 }
 
 /** Resolves to whether more tasks may be due. */
-async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet, deferred: DeferredChecks): Promise<boolean> {
+async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet, deferred: Deferrals): Promise<boolean> {
   const { tasks, bus } = deps;
   // Tasks waiting in this dispatcher go first. Tasks in the store stay due until the next iteration.
   if (bus.state !== 'ready' || outlet.isFull()) return false;

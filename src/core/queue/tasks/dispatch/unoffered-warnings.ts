@@ -9,7 +9,7 @@ import type { AgentStore } from '../../registry/store.js';
 import { isFinal } from '../contract.js';
 import { isRunByManagers } from '../rules/of-managers.js';
 import { unofferedOf } from '../rules/unoffered.js';
-import type { TaskStore } from '../store.js';
+import type { QueueStore } from '../store.js';
 
 const CHECK_MS = 1000;
 /** The minimum interval between checks of one capability. */
@@ -18,7 +18,7 @@ const MAX_REMEMBERED = 1000;
 
 export interface OfferWatchDeps {
   readonly agents: Pick<AgentStore, 'all'>;
-  readonly tasks: Pick<TaskStore, 'find'>;
+  readonly tasks: Pick<QueueStore, 'find'>;
   readonly clock: Clock;
   readonly emitter: Emitter;
 }

@@ -1,9 +1,11 @@
 // The interface to the PostgreSQL backup of workflow tasks. Methods that take a capability are no-ops for plain tasks.
-import type { BudgetTerms } from '../../budgets/contract.js';
-import type { ApprovalAnswer, NewTask } from '../store-types.js';
+
+import type { NewTask } from '../../submit/store.js';
+import type { RootTerms } from '../contract.js';
+import type { ApprovalAnswer } from '../store-types.js';
 
 /** The submission data that the task store keeps with a task. */
-export interface SubmittedWith extends BudgetTerms {
+export interface SubmittedWith extends RootTerms {
   readonly traceparent: string;
   readonly root: string;
   readonly hops: number;

@@ -1,14 +1,13 @@
 // Idempotent periodic maintenance, run by every manager: releases due scheduled tasks and retries, completes
-// interrupted releases, ends timed-out attempts, and reclaims the tasks of lost agents. The
-// outcome for each task is decided in core/queue/tasks/rules/verdict.ts and the Lua scripts.
+// interrupted releases, announces finished runs, and ends timed-out attempts.
 
 import { type Iteration, repeat, type Service } from '../../../../base/async/service.js';
 import { TimedOut } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
-import { agentOf } from '../../../../base/instances.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work/indexes.js';
-import { type SettleForDeps, settleFor } from '../attempts/settle-on-behalf.js';
-import type { Expiring, Heartbeat, Overdue } from '../store-types.js';
+import type { Expiring, Overdue } from '../../timers/store.js';
+import type { SettleDeps } from '../attempts/settle.js';
+import type { AttemptEnd } from '../rules/verdict.js';
 
 const INTERVAL_MS = 1000;
 /**
@@ -20,12 +19,15 @@ const MIN_INTERVAL_MS = 10;
 const BATCH = 250;
 /** Agents enforce timeouts themselves. An attempt that is overdue by this much is ended here. */
 export const TIMEOUT_GRACE_MS = 2000;
-/** A task that has lost more agents than this probably crashes them, and is not redispatched. */
-const MAX_LOST = 5;
+
+export interface TimerDeps extends SettleDeps {
+  /** Settles an attempt on behalf of its agent. */
+  settle(attempt: Overdue, end: AttemptEnd): Promise<unknown>;
+}
 
 /** One service per maintenance job, each with its own interval. */
-export function rescuer(deps: SettleForDeps, pending: PendingWork | undefined): Service[] {
-  const work = new Rescuer(deps);
+export function timerServices(deps: TimerDeps, pending: PendingWork | undefined): Service[] {
+  const work = new Timers(deps);
   const every = (everyMs: number, loop: WorkKind, turn: Iteration): Service =>
     repeat(loop, whenPending(pending, loop, turn), { ...deps, everyMs });
   return [
@@ -35,16 +37,15 @@ export function rescuer(deps: SettleForDeps, pending: PendingWork | undefined): 
   ];
 }
 
-class Rescuer {
-  readonly #deps: SettleForDeps;
+class Timers {
+  readonly #deps: TimerDeps;
 
-  constructor(deps: SettleForDeps) {
+  constructor(deps: TimerDeps) {
     this.#deps = deps;
   }
 
   /**
-   * Releases due scheduled and retrying tasks, tasks from interrupted releases, and tasks whose rate limit has a new
-   * token.
+   * Releases due scheduled and retrying tasks, tasks from interrupted releases, and the tasks that policies release.
    */
   async releaseDue(): Promise<number> {
     const { clock, tasks, taskCommands } = this.#deps;
@@ -95,32 +96,6 @@ class Rescuer {
       return;
     }
     const error = errorRecord(TimedOut(`Task '${task.id}'`, task.timeoutMs));
-    await settleFor(this.#deps, task, { kind: 'timed_out', error });
+    await this.#deps.settle(task, { kind: 'timed_out', error });
   }
-}
-
-type RescueCause = 'lease_expired' | 'agent_gone';
-
-/**
- * Reclaims and redispatches all tasks that an instance holds, and resolves to their number. Idempotent. A live instance
- * keeps its tasks unless it is handing them back itself (`own`).
- */
-export async function rescueAll(
-  { tasks, taskCommands, emitter }: Pick<SettleForDeps, 'tasks' | 'taskCommands' | 'emitter'>,
-  instance: string,
-  cause: RescueCause,
-  { own = false, heartbeat }: { readonly own?: boolean; readonly heartbeat?: Heartbeat } = {},
-): Promise<number> {
-  let rescued = 0;
-  for (let more = true; more; ) {
-    const answer = await tasks.rescue(instance, MAX_LOST, BATCH, !own, heartbeat);
-    const reclaimed = [...answer.rescued, ...(answer.suspects ?? [])];
-    rescued += reclaimed.length;
-    for (const task of reclaimed)
-      emitter.emit('task.rescued', { task: task.id, capability: task.capability, agent: agentOf(instance), cause });
-    taskCommands.release(answer.rescued, { elsewhere: cause === 'lease_expired' });
-    await taskCommands.dispatchReleased({ outcome: 'settled', ready: [], ended: answer.ended, more: false });
-    more = answer.more;
-  }
-  return rescued;
 }

@@ -1,8 +1,8 @@
 // Reads the Redis index of tasks awaiting approval, which the task scripts maintain.
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import type { TaskStore } from '../../../stores.js';
+import type { WaitingForApproval } from '../../../tasks/queries/store.js';
 import { aboutApprovals } from '../rules/approvals.js';
-import type { TaskStore } from '../store.js';
-import type { WaitingForApproval } from '../store-types.js';
 import type { TaskConnection } from './connection.js';
 import { indexedTenant, taskPages } from './pages.js';
 import { taskReader, taskScript } from './scripts.js';

@@ -1,26 +1,16 @@
 // Encodes tasks and runs as arguments for the scripts that store them. A large run is split into several calls.
 
 import { hashArguments } from '../../../../base/redis/fields.js';
-import { type Argument, jsonForLua } from '../../../../base/redis/script.js';
-import type { CapSubject } from '../../backlog/caps.js';
+import type { Argument } from '../../../../base/redis/script.js';
+import { policies } from '../../policy.js';
+import type { Debounce, NewRun, NewTask, SubmitContext, UniqueClaim } from '../../submit/store.js';
 import { isRefusable } from '../cancellation/rules.js';
 import type { FailureRule } from '../contract.js';
-import { TASK } from '../keys.js';
-import { hasOwnBudget, pathOf } from '../lineage.js';
-import { lineageFields } from '../records.js';
+import { queueFields } from '../keys.js';
+import { lineageFields, pathOf } from '../lineage.js';
 import { isAssignable } from '../rules/assignable.js';
 import { countByOrderKey } from '../rules/order.js';
 import { RECHECK_MS } from '../rules/outbox.js';
-import type {
-  AsSelected,
-  CancelOptions,
-  ConfirmedMessage,
-  Debounce,
-  NewRun,
-  NewTask,
-  SubmitContext,
-  UniqueClaim,
-} from '../store-types.js';
 import { markJson } from '../untrusted/rules.js';
 import { rootOf } from './replies.js';
 import { indexedLabels, indexNames } from './run-indexes.js';
@@ -75,7 +65,7 @@ export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
 
 /** The fields of a task's hash: field, value, field, value, ... */
 export function taskFields(task: NewTask): (string | number)[] {
-  const fields = hashArguments(TASK, {
+  const fields = hashArguments(queueFields, {
     capability: task.capability,
     priority: task.priority,
     max_attempts: task.maxAttempts,
@@ -89,11 +79,6 @@ export function taskFields(task: NewTask): (string | number)[] {
     reply: task.reply,
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,
-    requires: task.requires,
-    release: task.release,
-    waits_for_release: task.waitsForRelease,
-    limit: task.limit,
-    locks: task.locks?.join('\n'),
     tenant: task.tenant,
     approval: task.requiresApproval ? 0 : undefined,
     risk: task.risk,
@@ -102,16 +87,17 @@ export function taskFields(task: NewTask): (string | number)[] {
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
   });
+  for (const policy of policies()) if (policy.fields !== undefined) fields.push(...policy.fields(task));
   const { lineage } = task;
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
   const untrusted = lineage.untrusted && markJson(lineage.untrusted);
-  return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels, untrusted }));
+  return fields.concat(hashArguments(queueFields, { ...lineageFields(lineage), labels, untrusted }));
 }
 
 /** The hash fields shared by all tasks of one call. `own` is their run. */
 export function contextFields({ owner, traceparent, root, hops }: SubmitContext, own: string): (string | number)[] {
-  return hashArguments(TASK, {
+  return hashArguments(queueFields, {
     owner,
     traceparent,
     root: root === own || root === '' ? undefined : root,
@@ -135,7 +121,6 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     run.assigns === true ? 1 : 0,
     part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks),
     part.mode === 'new' ? countSameTenant(run.tasks) : 0,
-    part.mode === 'new' && hasOwnBudget(run.tasks[0]) ? 1 : 0,
     lineageArgument(run.tasks?.[0], context),
     ordered.length === 0 ? '' : JSON.stringify(ordered),
     // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
@@ -160,10 +145,10 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
   const { unique } = task;
   const record = taskFields(task);
   record.push(...contextFields(context, rootOf(task.id)));
-  if (digest !== '') record.push(TASK.digest.stored, digest);
+  if (digest !== '') record.push(queueFields.digest.stored, digest);
   // A key held for a fixed window is not released when the task ends, so the task does not store it.
   if (unique !== undefined && typeof unique.until === 'string')
-    record.push(TASK.unique.stored, `${unique.until[0]}:${unique.digest}`);
+    record.push(queueFields.unique.stored, `${unique.until[0]}:${unique.digest}`);
   const sent: Argument[] = [];
   const option = (name: string, value: Argument | undefined): void => {
     if (value !== undefined && value !== '') sent.push(name, value);
@@ -195,29 +180,8 @@ export function lineageArgument(task: NewTask | undefined, context: SubmitContex
   return `${context.root} ${task.lineage!.detached_ancestor ?? ''} ${pathOf(task.lineage!).join(' ')}`;
 }
 
-/** The arguments `states` and `seen` of as-selected.lua. */
-export const asSelected = ({ backlogStates, seen }: AsSelected): Argument[] => [
-  backlogStates === undefined ? '' : `,${backlogStates.join()},`,
-  seen === undefined ? '' : jsonForLua(seen),
-];
-
-/** The argument `only` of cancel.lua. */
-export function cancelCondition(how: CancelOptions): string {
-  if (how.onlyUnapproved === true) return 'approval';
-  if (how.onlyExpiring === true) return 'expiring';
-  if (how.onlyReady === true) return 'ready';
-  return how.onlyLimited === true ? 'limited' : '';
-}
-
-/** The argument `kind` of dispatched.lua. */
-export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string {
-  if (isGone === true) return 'gone';
-  if (waits === true) return 'waits';
-  return isNew === true ? 'new' : '';
-}
-
-/** For caps.lua. */
-export function subjectsOf(tasks: readonly CapSubject[]): string {
+/** For the hook in refusal.lua. */
+export function subjectsOf(tasks: readonly Pick<NewTask, 'capability' | 'tenant'>[]): string {
   const subjects = tasks.map(({ capability, tenant }) =>
     JSON.stringify(tenant === undefined ? [capability] : [capability, tenant]),
   );

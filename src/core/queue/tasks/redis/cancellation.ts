@@ -1,19 +1,28 @@
-// The cancellation methods of the Redis TaskStore. cancel-marks.lua describes the stored form of a mark.
+// The cancellation methods of the Redis QueueStore. cancel-marks.lua describes the stored form of a mark.
+
 import type { Argument, Reply } from '../../../../base/redis/script.js';
+import { jsonForLua } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import type {
+  AsSelected,
+  CancelAnswer,
   CancellationStore,
   CancelMark,
+  CancelOptions,
   CoveredTask,
   MarkAnswer,
   MarkRequest,
   Sweep,
 } from '../cancellation/store.js';
 import type { StoredState } from '../rules/states.js';
+import { cancelError } from '../rules/states.js';
 import type { TaskConnection } from './connection.js';
+import type { Released } from './replies.js';
+import { releasedTasks } from './replies.js';
 import { taskScript } from './scripts.js';
 
 const scripts = {
+  cancel: taskScript('cancel'),
   mark: taskScript('mark-cancelled'),
   expect: taskScript('expect-children'),
   covered: taskScript('covered'),
@@ -30,12 +39,45 @@ export function markOf(text: string): CancelMark {
   return { top: top!, at: Number(at), size: Number(size), by: by.join(' ') };
 }
 
-export function taskCancellation({ redis, keys, execute }: TaskConnection): CancellationStore {
+export function taskCancellation({ redis, keys, execute, batched }: TaskConnection): CancellationStore {
   function sweeps(...args: Argument[]): Promise<Reply> {
     return execute(scripts.sweeps, args);
   }
 
+  const cancel = batched(scripts.cancel);
+
   return {
+    async cancel(id: string, how: CancelOptions): Promise<CancelAnswer> {
+      const error = JSON.stringify(cancelError(id, how));
+      const args = [
+        id,
+        how.state,
+        how.reason,
+        error,
+        cancelCondition(how),
+        JSON.stringify(how.decision) ?? '',
+        how.fingerprint ?? '',
+        how.descendants === undefined ? 0 : 1,
+        how.descendants?.by ?? '',
+        ...asSelected(how),
+      ];
+      const [outcome, state, holder, capability, [root, mark] = [], ...released] = (await cancel(args)) as [
+        ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
+        ...[marked: [root?: string, mark?: string] | undefined],
+        ...Released,
+      ];
+      if (outcome === 'unknown')
+        return { outcome, state: '', released: { outcome, ready: [], ended: [], more: false } };
+      return {
+        outcome,
+        state,
+        ...(holder !== '' && { holder }),
+        capability,
+        ...(root !== undefined && { marked: { root, mark: markOf(mark!) } }),
+        released: releasedTasks(released),
+      };
+    },
+
     async expectChildren(id: string): Promise<void> {
       await execute(scripts.expect, [id]);
     },
@@ -79,4 +121,18 @@ export function taskCancellation({ redis, keys, execute }: TaskConnection): Canc
       await sweeps('finish', root, until, keepsMarks ? 1 : 0);
     },
   };
+}
+
+/** The arguments `states` and `seen` of as-selected.lua. */
+export const asSelected = ({ backlogStates, seen }: AsSelected): Argument[] => [
+  backlogStates === undefined ? '' : `,${backlogStates.join()},`,
+  seen === undefined ? '' : jsonForLua(seen),
+];
+
+/** The argument `only` of cancel.lua. */
+function cancelCondition(how: CancelOptions): string {
+  if (how.onlyUnapproved === true) return 'approval';
+  if (how.onlyExpiring === true) return 'expiring';
+  if (how.onlyReady === true) return 'ready';
+  return how.onlyLimited === true ? 'limited' : '';
 }

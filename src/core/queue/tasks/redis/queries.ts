@@ -7,9 +7,31 @@ import { batchedOn } from '../../../../base/redis/in-process.js';
 import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import { RUN, TASK } from '../../../policies/keys.js';
+import type { TaskStore } from '../../../stores.js';
+import {
+  type ListedRun,
+  PAGE_BYTES,
+  type PagedTask,
+  type PageFilter,
+  type QueuedTask,
+  type RunFilter,
+  type RunPage,
+  type TaskFilter,
+  type TaskPage,
+} from '../../../tasks/queries/store.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
+import {
+  MAX_LINKS,
+  type RunCursor,
+  type StoredHandoff,
+  type TaskCursor,
+  type TreePage,
+  type TreeQuery,
+} from '../../task/lookup.js';
+import type { Expiring, Overdue } from '../../timers/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
-import { EPOCH, RUN, TASK } from '../keys.js';
+import { EPOCH } from '../keys.js';
 import {
   hasText,
   isAlone,
@@ -29,26 +51,6 @@ import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
 import { splitLines } from '../rules/tool-errors.js';
-import type { TaskStore } from '../store.js';
-import {
-  type Expiring,
-  type ListedRun,
-  MAX_LINKS,
-  type Overdue,
-  PAGE_BYTES,
-  type PagedTask,
-  type PageFilter,
-  type QueuedTask,
-  type RunCursor,
-  type RunFilter,
-  type RunPage,
-  type StoredHandoff,
-  type TaskCursor,
-  type TaskFilter,
-  type TaskPage,
-  type TreePage,
-  type TreeQuery,
-} from '../store-types.js';
 import { readApprovals } from './approvals.js';
 import type { TaskConnection } from './connection.js';
 import { indexedTenant, runPages, taskPages } from './pages.js';

@@ -3,10 +3,10 @@ import type { ChainableCommander, Redis } from 'ioredis';
 import { readHash } from '../../../../base/redis/fields.js';
 import { runScript } from '../../../../base/redis/script.js';
 import type { CoreKeys } from '../../../catalog.js';
+import { TASK } from '../../../policies/keys.js';
+import type { RunningAttempt } from '../../attempt/store.js';
 import type { Task } from '../contract.js';
-import { TASK } from '../keys.js';
 import { toDependency, toRunningAttempt, toTask } from '../records.js';
-import type { RunningAttempt } from '../store-types.js';
 import { taskScript } from './scripts.js';
 
 const CLASSES = [0, 1, 2, 3] as const;

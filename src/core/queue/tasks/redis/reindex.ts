@@ -3,8 +3,9 @@
 import { splitTaskId } from '../../../../base/names.js';
 import { writeAll } from '../../../../base/redis/commands.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
-import { EPOCH, TASK } from '../keys.js';
-import type { TaskStore } from '../store.js';
+import { TASK } from '../../../policies/keys.js';
+import type { TaskStore } from '../../../stores.js';
+import { EPOCH } from '../keys.js';
 import type { TaskConnection } from './connection.js';
 import { taskPages } from './pages.js';
 import { replies } from './reading.js';

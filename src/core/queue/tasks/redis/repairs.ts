@@ -1,6 +1,8 @@
 // The repair methods of the Redis TaskStore.
 import type { Reply } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import type { TaskStore } from '../../../stores.js';
+import type { TaskCount } from '../../../tasks/queries/store.js';
 import type { TaskState } from '../contract.js';
 import { EPOCH } from '../keys.js';
 import type {
@@ -11,8 +13,6 @@ import type {
   RepairRequest,
   TaskRepair,
 } from '../recovery/repair-store.js';
-import type { TaskStore } from '../store.js';
-import type { TaskCount } from '../store-types.js';
 import type { TaskConnection } from './connection.js';
 import { completeIndexes, reindex } from './reindex.js';
 import { readyTasks } from './replies.js';

@@ -11,7 +11,14 @@ import {
   type ReservedReply,
 } from '../replies/store.js';
 import type { TaskConnection } from './connection.js';
-import { scripts } from './scripts.js';
+import { taskReader, taskScript } from './scripts.js';
+
+const scripts = {
+  oweReply: taskScript('owe-reply'),
+  reserveReplies: taskScript('reserve-replies'),
+  settleReplies: taskScript('settle-replies'),
+  failedReplies: taskReader('failed-replies'),
+};
 
 type Reserved = [
   id: string,

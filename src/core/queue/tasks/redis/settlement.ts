@@ -2,8 +2,8 @@
 
 import { ladderMs } from '../../../../base/bus/delay-ladder.js';
 import type { Argument } from '../../../../base/redis/script.js';
+import type { Settlement, Verdict } from '../../attempt/store.js';
 import { HOLDING_CODES } from '../rules/verdict.js';
-import type { Settlement, Verdict } from '../store-types.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
 export function addSettlement(args: Argument[], { id, token, verdict, takeNext, isUnstarted, span }: Settlement): void {

@@ -4,9 +4,10 @@ import type { Redis } from 'ioredis';
 import type { Values } from '../../../../base/redis/fields.js';
 import { runScript } from '../../../../base/redis/script.js';
 import type { CoreKeys } from '../../../catalog.js';
-import { TASK } from '../keys.js';
-import { rootOfTask, toTreeDetails, toTreeTask } from '../records.js';
-import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../store-types.js';
+import { TASK } from '../../../policies/keys.js';
+import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../../task/lookup.js';
+import { rootOfTask } from '../lineage.js';
+import { toTreeDetails, toTreeTask } from '../records.js';
 import { taskPages } from './pages.js';
 import { taskScript } from './scripts.js';
 

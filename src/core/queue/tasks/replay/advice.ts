@@ -23,9 +23,6 @@ export const DEAD_TASK = 'DEAD_TASK';
 /** The code of the cause of GRAPH_CHANGED, if a later turn has continued the thread. */
 export const TURN_OVERTAKEN = 'TURN_OVERTAKEN';
 
-/** Precedes the next step in the error of a task that died of a refused call. */
-export const STEPS_STAND = 'Any finished steps stand, unless they have an undo, and a new task would repeat them.';
-
 /** For INVALID_INPUT: the error names a next step other than an edit, so the code has passed a wrong value. */
 export const isFaultOfCode = (error: Pick<ErrorRecord, 'message'> | undefined): boolean =>
   error?.message.includes(' Next: ') === true && !error.message.includes('muster dlq edit');

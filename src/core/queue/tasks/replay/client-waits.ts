@@ -3,9 +3,10 @@
 // A wait is recorded when it begins, and a failure is read only after that. A redrive requires that the record is
 // unchanged, so either the replay is refused or the handler waits for it.
 import { agentOf, OVER_HTTP } from '../../../../base/instances.js';
+import type { TaskStore } from '../../../stores.js';
+import type { Premise } from '../../dead-letters/task-store.js';
 import { CALL, FAILURE_READER } from '../rules/reserved-keys.js';
-import type { TaskStore } from '../store.js';
-import type { Grant, Premise } from '../store-types.js';
+import type { Grant } from '../store-types.js';
 
 export interface ClientWait {
   /** The next attempt gets the same task or run: the handler chose an idempotency key, or two attempts got the same. */

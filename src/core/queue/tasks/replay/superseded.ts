@@ -14,10 +14,10 @@
 import { splitTaskId } from '../../../../base/names.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
+import type { Premise } from '../../dead-letters/task-store.js';
 import { isIdOfKey } from '../prepare.js';
 import { isRunByManagers } from '../rules/of-managers.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
-import type { Premise } from '../store-types.js';
 import { type Ancestry, type Awaited, type Dependents, letterIdOf, type Member } from './ancestry.js';
 import { type FoundWait, findWait, isFailure } from './client-waits.js';
 import { positionIn } from './position.js';

@@ -1,5 +1,8 @@
 // The stored form of a handler's approval requests (risk, question and schema) and of their answers. Pure functions.
-import type { ApprovalAnswer, RequestedApproval, WaitingForApproval } from '../store-types.js';
+
+import type { RequestedApproval } from '../../../tasks/effects/store.js';
+import type { WaitingForApproval } from '../../../tasks/queries/store.js';
+import type { ApprovalAnswer } from '../store-types.js';
 import { APPROVAL, REFUSAL } from './reserved-keys.js';
 
 /** The maximum length of a question. An approver sends it back with the decision, in a body of 1 MiB by default. */

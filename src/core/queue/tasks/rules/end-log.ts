@@ -1,5 +1,5 @@
 // Parses the log of a reader's ended tasks, whose format redis/lua/follow.lua describes.
-import type { FollowedEnd } from '../store-types.js';
+import type { FollowedEnd } from '../../../tasks/effects/store.js';
 
 export function loggedEnds(entries: readonly string[]): FollowedEnd[] {
   return entries.flatMap((entry): FollowedEnd[] => {

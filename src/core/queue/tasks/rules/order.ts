@@ -2,7 +2,7 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
-import type { NewTask } from '../store-types.js';
+import type { NewTask } from '../../submit/store.js';
 import { ADDED_DEPENDENCIES, ADDED_TASKS, cycleIn, shortCycle } from './graph.js';
 
 /** The maximum number of unfinished tasks per order key. Must match MAX_TASKS in order.lua. */

@@ -11,8 +11,8 @@ import { ladderAtLeastMs, ladderMs } from '../../../../base/bus/delay-ladder.js'
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
+import type { TargetChanges, Verdict } from '../../attempt/store.js';
 import type { TaskReason } from '../contract.js';
-import type { TargetChanges, Verdict } from '../store-types.js';
 import { APPROVAL } from './reserved-keys.js';
 
 /** The error codes with which a task waits for an agent whose code fits its history. */

@@ -2,15 +2,14 @@
 // compared, after the store has refused the submission.
 
 import { canonical } from '../../../../base/json/digest.js';
-import type { BudgetTerms } from '../../budgets/contract.js';
-import type { Task, TaskMessage, TaskSpec } from '../contract.js';
+import type { NewTask } from '../../submit/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
+import type { RootTerms, Task, TaskMessage, TaskSpec } from '../contract.js';
 import { IdempotencyConflict, SubmissionDiffers } from '../errors.js';
 import { asSubmitted, differingFields } from '../prepare.js';
-import type { EffectStore, TaskListing, TaskLookup } from '../store.js';
-import type { NewTask } from '../store-types.js';
 import { RELATIVE_TIMES } from './relative-times.js';
 
-type Tasks = EffectStore & TaskListing & TaskLookup;
+type Tasks = TaskLookup;
 
 const MAX_COMPARED_TASKS = 1000;
 const BATCH_SIZE = 50;
@@ -80,7 +79,7 @@ export async function runDifferences(
 }
 
 /** `id`: the task or run that the key names. */
-export function conflictOf(key: string, id: string, found: readonly Difference[], terms: BudgetTerms = {}): Error {
+export function conflictOf(key: string, id: string, found: readonly Difference[], terms: RootTerms = {}): Error {
   // An operator may have changed the stored budget.
   const all: readonly Difference[] =
     terms.budget === undefined ? found : [...found, { field: 'budget', isCertain: false }];

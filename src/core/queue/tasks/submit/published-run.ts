@@ -7,9 +7,9 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { extrasIn } from '../../../../base/telemetry/trace-extras.js';
 import type { CoreInstance } from '../../../instance.js';
 import { submitSpan } from '../../../spans.js';
+import type { FromWaitlist } from '../../submit/store.js';
 import type { RunSpec } from '../contract.js';
 import { asksForReply } from '../replies/request.js';
-import type { FromWaitlist } from '../store-types.js';
 import type { SubmittedRun } from './run.js';
 
 export async function submitPublishedRun(

@@ -4,20 +4,22 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { storeFull } from '../../../../base/redis/memory.js';
-import { backlogFull } from '../../backlog/caps.js';
+import { refusalError } from '../../policy.js';
+import type { Placed, SubmitRequest } from '../../submit/request.js';
+import type { NewTask, NewTaskStore, SubmitAnswer } from '../../submit/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import type { PublishedTask, Task } from '../contract.js';
 import { OrderKeyFull } from '../errors.js';
 import type { Origin } from '../origin.js';
 import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from '../prepare.js';
 import { FROM_MESSAGE } from '../rules/from-message.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
-import type { NewTaskStore, TaskListing, TaskLookup } from '../store.js';
-import type { NewTask, ReadyTask, SubmitAnswer } from '../store-types.js';
+import type { ReadyTask } from '../store-types.js';
 import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
 import { isForeign } from '../tenant-names.js';
 import { withoutDebounce } from '../unique.js';
 import type { Entrance } from '../watermark.js';
-import type { Placed, Submission, SubmitRequest } from './pipeline.js';
+import type { Submission } from './pipeline.js';
 import type { TaskWriter } from './writer.js';
 
 export interface Published
@@ -115,8 +117,8 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     switch (answer.outcome) {
       case 'accepted':
         return { outcome: 'stored', ready: answer.ready };
-      case 'capped':
-        throw backlogFull(answer);
+      case 'refused':
+        throw refusalError(answer);
       case 'full':
         throw entrance.refusal ?? storeFull(answer.memory);
       case 'order_full':
@@ -147,7 +149,7 @@ function startBy({ notBefore = 0, unique }: NewTask, now: number, expiresInMs: n
 
 /** The task that is stored under this id, unless it is another one. */
 export async function findSame(
-  tasks: NewTaskStore & TaskListing & TaskLookup,
+  tasks: NewTaskStore & TaskLookup,
   task: NewTask,
   stated: Stated,
 ): Promise<Task | undefined> {

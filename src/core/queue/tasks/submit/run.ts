@@ -5,7 +5,9 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { storeFull } from '../../../../base/redis/memory.js';
-import { backlogFull } from '../../backlog/caps.js';
+import { refusalError } from '../../policy.js';
+import { isRepeatable, type Placed, type SubmitRequest } from '../../submit/request.js';
+import type { NewRun, NewTask, SubmitRunAnswer } from '../../submit/store.js';
 import type { RunSpec } from '../contract.js';
 import { DuplicateTask, OrderKeyFull, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
@@ -13,12 +15,11 @@ import type { Origin } from '../origin.js';
 import { mayJoinPayer, originBelowPayer, originOfParent } from '../parent.js';
 import { NO_LIMITS, prepareRun, withFreeKeys } from '../prepare.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
-import type { TaskStore } from '../store.js';
-import type { NewRun, NewTask, SubmitRunAnswer } from '../store-types.js';
+import type { QueueStore } from '../store.js';
 import { hasTenantKeys, withStoredKeys } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
 import { conflictOf, runDifferences } from './conflict.js';
-import { isRepeatable, type Placed, type Submission, type SubmitRequest } from './pipeline.js';
+import type { Submission } from './pipeline.js';
 import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
 const MAX_APPENDED = 500;
@@ -38,7 +39,7 @@ interface JoinedRun {
 }
 
 /** The keys and labels of the run that tasks are added to. New tasks inherit the labels and the budget. */
-export async function readJoined(tasks: TaskStore, run: string): Promise<JoinedRun> {
+export async function readJoined(tasks: QueueStore, run: string): Promise<JoinedRun> {
   const [ids, found] = await Promise.all([tasks.runTasks(run), tasks.findRun(run)]);
   if (ids.length === 0) throw TaskNotFound(run);
   return { keys: new Set(ids.map((id) => splitTaskId(id).key)), labels: found?.labels, budgeted: found?.budgeted };
@@ -148,8 +149,8 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       }
       case 'too_many':
         throw writer.tooMany(origin);
-      case 'capped':
-        throw backlogFull(answer);
+      case 'refused':
+        throw refusalError(answer);
       case 'full':
         throw entrance.refusal ?? storeFull(answer.memory);
       case 'busy':

@@ -4,7 +4,9 @@ import { extended } from '../../../../base/extended.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../../base/partitions.js';
 import { storeFull } from '../../../../base/redis/memory.js';
-import { backlogFull } from '../../backlog/caps.js';
+import { refusalError } from '../../policy.js';
+import { isRepeatable, type Placed, type SubmitRequest } from '../../submit/request.js';
+import type { NewTask, SubmitAnswer } from '../../submit/store.js';
 import type { SingleTaskSpec } from '../contract.js';
 import { OrderKeyFull } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
@@ -13,11 +15,10 @@ import { mayJoinPayer, originBelowPayer } from '../parent.js';
 import { asSubmitted, isSameTask, NO_LIMITS, prepareTask } from '../prepare.js';
 import { oweOutcome, oweStored } from '../replies/owe.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
-import type { NewTask, SubmitAnswer } from '../store-types.js';
 import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
 import { conflictOf, taskDifferences } from './conflict.js';
-import { isRepeatable, type Placed, type Submission, type SubmitRequest } from './pipeline.js';
+import type { Submission } from './pipeline.js';
 import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
 export interface Submitted {
@@ -89,8 +90,8 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const task = records[0]!;
     const { key } = this.request;
     switch (answer.outcome) {
-      case 'capped':
-        throw backlogFull(answer);
+      case 'refused':
+        throw refusalError(answer);
       case 'full':
         throw entrance.refusal ?? storeFull(answer.memory);
       case 'order_full':

@@ -5,20 +5,25 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { extended } from '../../../../base/extended.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { PRIORITIES } from '../../../../base/priority.js';
-import type { BudgetTerms } from '../../budgets/contract.js';
-import { TooManyDescendants } from '../../budgets/errors.js';
+import type { QueueCommandsDeps } from '../../deps.js';
+import { policies } from '../../policy.js';
+import type { NewTask, SubmitAnswer, SubmitContext } from '../../submit/store.js';
 import { cancelledText } from '../cancellation/rules.js';
-import type { TaskCommands, TaskCommandsDeps } from '../commands.js';
-import type { TaskMessage, TaskSpec } from '../contract.js';
-import { TreeCancelled } from '../errors.js';
+import type { TreeCanceller } from '../cancellation/sweep.js';
+import type { RootTerms, TaskMessage, TaskSpec } from '../contract.js';
+import { TooManyDescendants, TreeCancelled } from '../errors.js';
 import type { Origin } from '../origin.js';
 import type { SubmittedWith } from '../recovery/backup.js';
 import { FROM_MESSAGE } from '../rules/from-message.js';
-import type { NewTask, SubmitAnswer, SubmitContext } from '../store-types.js';
+import type { SettleAnswer } from '../store-types.js';
 import { findOwner } from '../tenant-keys.js';
 import { isForeign, nameTaken, type Owned, ownedBy, requireOwn } from '../tenant-names.js';
 
-export type SubmitCommands = Pick<TaskCommands, 'trees' | 'dispatchReleased'>;
+/** A subset of QueueCommands. */
+export interface SubmitCommands {
+  readonly trees: TreeCanceller;
+  dispatchReleased(answer: SettleAnswer): Promise<void>;
+}
 
 export type Write = Pick<SubmitContext, 'mergeDigest' | 'watermark'> &
   (
@@ -43,7 +48,7 @@ export const withoutStep = (task: TaskSpec): TaskSpec =>
 
 /** `counts`: a handler's task counts towards its root. Throws INVALID_INPUT if the tree is too deep. */
 export function contextOf(
-  { limits, instance }: TaskCommandsDeps,
+  { limits, instance }: QueueCommandsDeps,
   id: string,
   origin: Origin,
   counts = false,
@@ -62,10 +67,10 @@ export function contextOf(
 }
 
 export class TaskWriter {
-  readonly deps: TaskCommandsDeps;
+  readonly deps: QueueCommandsDeps;
   readonly commands: SubmitCommands;
 
-  constructor(deps: TaskCommandsDeps, commands: SubmitCommands) {
+  constructor(deps: QueueCommandsDeps, commands: SubmitCommands) {
     this.deps = deps;
     this.commands = commands;
   }
@@ -118,17 +123,18 @@ export class TaskWriter {
     return answer;
   }
 
-  /** Counts tasks in their root's budget, then stores them. Duplicate and rejected tasks are subtracted again. */
+  /** Counts tasks among the descendants of their root, then stores them. Duplicate and rejected tasks are subtracted again. */
   async counted<Answer extends { readonly outcome: string }>(
     { root, maxDescendants: max }: SubmitContext,
     tasks: number,
     store: () => Promise<Answer>,
   ): Promise<Answer | { readonly outcome: 'too_many' }> {
     if (max === undefined) return store();
-    const { budgets } = this.deps;
-    if (!(await budgets.descend(root, tasks, max))) return { outcome: 'too_many' };
+    const add = (count: number) =>
+      Promise.all(policies().map((policy) => policy.addDescendants?.(this.deps.stores, root, count, max)));
+    if ((await add(tasks)).includes(false)) return { outcome: 'too_many' };
     const answer = await store();
-    if (answer.outcome !== 'accepted') await budgets.descend(root, -tasks, max);
+    if (answer.outcome !== 'accepted') await add(-tasks);
     return answer;
   }
 
@@ -136,7 +142,7 @@ export class TaskWriter {
   async save(
     task: NewTask,
     origin: Origin,
-    how: Pick<SubmittedWith, 'digest' | 'labels' | keyof BudgetTerms>,
+    how: Pick<SubmittedWith, 'digest' | 'labels' | keyof RootTerms>,
     outcome: SubmitAnswer['outcome'],
   ): Promise<void> {
     if (outcome !== 'accepted' && outcome !== 'duplicate') return;

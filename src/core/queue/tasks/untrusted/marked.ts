@@ -1,7 +1,7 @@
 // There is one rule for all data that passes between tasks: a record stores the mark of its writer in the field
 // `untrusted`, and a reader is marked before it gets the record.
 
-import type { TaskLookup } from '../store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import { markOfResult, strictest, type Untrusted } from './contract.js';
 
 /** A record that may have been written by untrusted work. */

@@ -2,7 +2,8 @@
 // decide with the functions of this file.
 import { Forbidden } from '../../../../base/errors/http-errors.js';
 import type { CallerContext } from '../../../context/caller-context.js';
-import type { TaskListing, TaskLookup } from '../store.js';
+import type { TaskListing } from '../../../tasks/queries/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import { eachTask } from '../views/list.js';
 import type { Untrusted } from './contract.js';
 import { chainText } from './rules.js';

@@ -5,11 +5,11 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { agentName, limitKey, splitTaskId, taskId } from '../../../../base/names.js';
 import { unknownName } from '../../../../base/validation/closest.js';
 import { validate } from '../../../../base/validation/validate.js';
+import type { PagedTask, PageFilter, TaskFilter, TaskListing } from '../../../tasks/queries/store.js';
+import type { TaskCursor, TaskLookup } from '../../task/lookup.js';
 import { sourceId, type Task, taskState } from '../contract.js';
-import { rootOfTask } from '../records.js';
+import { rootOfTask } from '../lineage.js';
 import { statesNamed } from '../rules/state-names.js';
-import type { TaskListing, TaskLookup } from '../store.js';
-import type { PagedTask, PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
 
 type Tasks = TaskListing & TaskLookup;
 

@@ -2,8 +2,8 @@
 // policy's `max_attempts` at the first failure. Until then, views take the number from the registry.
 import { agentOf } from '../../../../base/instances.js';
 import type { AgentStore } from '../../registry/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import { isFinal, type Task, type TaskMessage } from '../contract.js';
-import type { TaskLookup } from '../store.js';
 
 interface Stores {
   readonly tasks: Pick<TaskLookup, 'body'>;

@@ -3,7 +3,8 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { PRIORITIES, type Priority } from '../../../../base/priority.js';
 import { validate } from '../../../../base/validation/validate.js';
-import type { TaskListing, TaskLookup } from '../store.js';
+import type { TaskListing } from '../../../tasks/queries/store.js';
+import type { TaskLookup } from '../../task/lookup.js';
 import { eachTask, type LabelFilter, labelFilter } from './list.js';
 
 type Tasks = TaskListing & TaskLookup;

@@ -1,10 +1,11 @@
 // Implements context.dependencies().
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import type { TaskLookup } from '../../../queue/task/lookup.js';
 import type { TaskMessage, TaskOutcome } from '../../../queue/tasks/contract.js';
-import type { TaskLookup, TaskWaitStore } from '../../../queue/tasks/store.js';
 import { markOfResult, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
 import type { Values } from '../../../queue/values/values.js';
+import type { TaskWaitStore } from '../../../queue/waits/store.js';
 
 type Tasks = TaskLookup & TaskWaitStore;
 

@@ -11,7 +11,6 @@ import { type HandlerCall, type Middleware, throughMiddleware } from '../../../.
 import type { Cancel, Random } from '../../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../../queue/admission/before-handler.js';
 import { graceMsOf } from '../../../queue/admission/grace.js';
-import type { LimitStore } from '../../../queue/limits/store.js';
 import { announceStart } from '../../../queue/tasks/attempts/claim.js';
 import {
   type EndedAttempt,
@@ -28,6 +27,7 @@ import { tasksBlamedBy } from '../../../queue/tasks/replay/blame.js';
 import { WORKFLOW_TAG } from '../../../queue/tasks/rules/of-workflow.js';
 import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
 import type { Grant, SettleAnswer } from '../../../queue/tasks/store-types.js';
+import type { CoreStores } from '../../../stores.js';
 import { needsDatabase, outageRefusal } from '../../workflows/needs-database.js';
 import type { Offer } from '../capability.js';
 import type { Suspension } from '../durable/host.js';
@@ -43,7 +43,7 @@ import { awaitSiblings } from './siblings.js';
 import { AttemptWork } from './untrusted.js';
 
 export interface ExecutorDeps extends AttemptDeps {
-  readonly limitStore: LimitStore;
+  readonly stores: CoreStores;
   readonly backup?: TaskBackup | undefined;
   readonly random: Random;
   readonly middleware?: readonly Middleware[] | undefined;

@@ -3,7 +3,7 @@
 
 import { digestOf } from '../../../../base/json/digest.js';
 import { CALL } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { EffectStore } from '../../../queue/tasks/store.js';
+import type { EffectStore } from '../../../tasks/effects/store.js';
 
 export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
 export const failureKey = (record: string, number: number): string => `${record}:failure ${number}`;

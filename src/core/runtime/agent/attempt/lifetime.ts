@@ -7,7 +7,7 @@ import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import { type RunningWork, runAs } from '../../../context/running-work.js';
 import { GRACE_MS, graceMsOf } from '../../../queue/admission/grace.js';
-import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../../queue/attempt/claimed.js';
 import { LeaseLost, Suspended } from '../../../queue/tasks/errors.js';
 import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
 import { awaitedBy, type EarlyEnd } from '../durable/host.js';

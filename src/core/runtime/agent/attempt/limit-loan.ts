@@ -5,14 +5,14 @@ import { reportFailure } from '../../../../base/async/service.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import type { LimitStore } from '../../../queue/limits/store.js';
-import type { TaskCommands } from '../../../queue/tasks/commands.js';
 import type { Grant } from '../../../queue/tasks/store-types.js';
+import type { TaskCommands } from '../../../tasks/commands.js';
 
 /** How often a handler asks for its slots while the limits are full. */
 const POLL_MS = 100;
 
 export interface LimitLoanDeps {
-  readonly limitStore: LimitStore;
+  readonly stores: { readonly limits: LimitStore };
   readonly taskCommands: TaskCommands;
   readonly clock: Clock;
   readonly emitter: Emitter;
@@ -58,12 +58,17 @@ export class LimitLoan {
   }
 
   async #apply(): Promise<void> {
-    const { limitStore, taskCommands, clock, emitter } = this.#deps;
+    const { stores, taskCommands, clock, emitter } = this.#deps;
     while (!this.#isSettled) {
       const lends = this.#shouldLend;
       this.#isLent = undefined;
       try {
-        const { isDone, ready } = await limitStore.changeLoan(this.#grant.id, this.#grant.token, lends, this.#awaited);
+        const { isDone, ready } = await stores.limits.changeLoan(
+          this.#grant.id,
+          this.#grant.token,
+          lends,
+          this.#awaited,
+        );
         taskCommands.release(ready);
         if (isDone) this.#isLent = lends;
         else await sleep(clock, POLL_MS);

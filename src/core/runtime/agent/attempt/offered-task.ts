@@ -1,5 +1,5 @@
 // A claimed task with its handler and its slot.
-import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../../queue/attempt/claimed.js';
 import type { Offer } from '../capability.js';
 import type { Slot } from '../intake/slots.js';
 

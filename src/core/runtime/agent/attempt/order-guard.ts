@@ -1,11 +1,12 @@
 // Handles a wait of a client for a task that is queued behind the waiting task itself. The store detects only the
 // cycles of suspended tasks, and such a wait does not suspend.
 
-import type { TaskCommands } from '../../../queue/tasks/commands.js';
+import type { NewTaskStore } from '../../../queue/submit/store.js';
+import type { TaskLookup } from '../../../queue/task/lookup.js';
 import { WaitCycle } from '../../../queue/tasks/errors.js';
-import type { DispatchStore, TaskListing, TaskLookup } from '../../../queue/tasks/store.js';
+import type { TaskCommands } from '../../../tasks/commands.js';
 
-type Tasks = DispatchStore & TaskListing & TaskLookup;
+type Tasks = NewTaskStore & TaskLookup;
 
 /** The maximum number of tasks of an awaited run that are checked. */
 const MAX_CHECKED = 1000;

@@ -20,8 +20,8 @@ import {
   recordWaitEnd,
   type WaitEnd,
 } from '../../../queue/tasks/replay/client-waits.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
 import type { Grant } from '../../../queue/tasks/store-types.js';
+import type { TaskStore } from '../../../stores.js';
 import type { Lifetime } from './lifetime.js';
 import type { OrderedWork, WaitOrder } from './wait-order.js';
 

@@ -14,7 +14,7 @@ import { occupiedError } from '../../../queue/locks/rules.js';
 import type { Outcomes } from '../../../queue/tasks/outcomes.js';
 import { hasUndoKey } from '../../../queue/tasks/rules/of-workflow.js';
 import { WAIT_NOTE } from '../../../queue/tasks/rules/wait-note.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
+import type { TaskStore } from '../../../stores.js';
 import type { LockDemand } from '../intake/lock-demand.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';

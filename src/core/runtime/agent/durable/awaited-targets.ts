@@ -1,6 +1,7 @@
 // The targets on which a task is suspended, and how they have changed since its last cached suspension.
+
+import type { TargetChanges } from '../../../queue/attempt/store.js';
 import { APPROVAL, EVENT, INBOX, LOCK_TARGET, VOTE_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { TargetChanges } from '../../../queue/tasks/store-types.js';
 import type { WaitEntry } from '../../workflows/history.js';
 
 /** undefined: only a time ends this wait. */

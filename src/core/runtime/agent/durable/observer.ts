@@ -7,9 +7,9 @@ import type { TaskOutcome } from '../../../queue/tasks/contract.js';
 import { TaskNotFound } from '../../../queue/tasks/errors.js';
 import type { TaskCycle } from '../../../queue/tasks/rules/cycle.js';
 import { APPROVAL, WAIT_CYCLES } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { AwaitedTask, RequestedApproval } from '../../../queue/tasks/store-types.js';
 import { markOfResult } from '../../../queue/tasks/untrusted/contract.js';
 import { marked } from '../../../queue/tasks/untrusted/marked.js';
+import type { AwaitedTask, RequestedApproval } from '../../../tasks/effects/store.js';
 import { type MessageEntry, type Numbered, questionOf } from '../../workflows/history.js';
 import type { Agenda, Selection } from './agenda.js';
 import {

@@ -1,6 +1,6 @@
 // Takes over the history of a task for a new attempt, and brings it up to date before any code runs.
 
-import type { ObservedTask } from '../../../queue/tasks/store-types.js';
+import type { ObservedTask } from '../../../tasks/effects/store.js';
 import { dropCancelledWaits } from './cancelled-subtasks.js';
 import { prepareFork } from './forked.js';
 import { History } from './history.js';

@@ -1,7 +1,8 @@
 // What an attempt reads from the task store while it waits, and the store's clock. The clocks of agents differ, and
 // each attempt may run on another agent, so every time in a history is by this clock.
 import type { CoreInstance } from '../../../instance.js';
-import type { Observation, ObservedTask, TaskTimes } from '../../../queue/tasks/store-types.js';
+import type { TaskTimes } from '../../../queue/waits/store.js';
+import type { Observation, ObservedTask } from '../../../tasks/effects/store.js';
 import { lose } from './history.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';

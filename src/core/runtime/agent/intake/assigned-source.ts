@@ -8,7 +8,7 @@ import { assignedTopology } from '../../../../base/bus/topology.js';
 import { toClass } from '../../../../base/priority.js';
 import { type Cancel, sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
-import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../../queue/attempt/claimed.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
 import { type AssignedTask, decodeTasks } from '../../../queue/tasks/dispatch/assigned/message.js';
 import { LocalWork } from './local-tasks.js';

@@ -11,7 +11,7 @@
 import { InFlightMap } from '../../../../base/async/in-flight-map.js';
 import type { Delivery } from '../../../../base/bus/port.js';
 import type { PriorityClass } from '../../../../base/priority.js';
-import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask } from '../../../queue/attempt/claimed.js';
 import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import type { Turn } from '../../../queue/tasks/rules/turns.js';
 import type { Attempt } from '../attempt/attempt.js';

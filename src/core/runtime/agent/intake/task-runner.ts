@@ -12,17 +12,11 @@ import { toClass } from '../../../../base/priority.js';
 import { isRecording, isTracing, SpanSeries } from '../../../../base/telemetry/tracing.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
+import { pickTask } from '../../../policies/routing/pick.js';
 import { tenantLimitKey } from '../../../ports/tenants/contract.js';
 import { graceMsOf } from '../../../queue/admission/grace.js';
-import {
-  type ClaimedTask,
-  type Claimer,
-  claimTask,
-  nextGrantedTask,
-  pickTask,
-  readTask,
-  type TaskToClaim,
-} from '../../../queue/tasks/attempts/claim.js';
+import type { ClaimedTask, TaskToClaim } from '../../../queue/attempt/claimed.js';
+import { type Claimer, claimTask, nextGrantedTask, readTask } from '../../../queue/tasks/attempts/claim.js';
 import { isLeftToOtherRelease } from '../../../queue/tasks/attempts/other-release.js';
 import { dispatchReleased, hasReleased } from '../../../queue/tasks/attempts/settle.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';

@@ -3,7 +3,7 @@ import type { z } from 'zod';
 import { digestOf } from '../../../../base/json/digest.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { CALL } from '../../../queue/tasks/rules/reserved-keys.js';
-import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
+import type { OnceAnswer } from '../../../tasks/effects/store.js';
 import type { Reading } from '../../workflows/reading.js';
 import { withEarlierDefaults } from './defaults.js';
 import { copyOf, differenceOf } from './difference.js';

@@ -1,10 +1,11 @@
 // Orders compensation in a cancelled tree: a workflow is undone after its descendants have ended and been undone.
+
+import type { TreeTask } from '../../../queue/task/lookup.js';
 import { markOver, membersOf } from '../../../queue/tasks/cancellation/members.js';
 import { isFinal, type Task } from '../../../queue/tasks/contract.js';
-import { rootOfTask } from '../../../queue/tasks/records.js';
+import { rootOfTask } from '../../../queue/tasks/lineage.js';
 import { hasUndoKey } from '../../../queue/tasks/rules/of-workflow.js';
-import type { TaskStore } from '../../../queue/tasks/store.js';
-import type { TreeTask } from '../../../queue/tasks/store-types.js';
+import type { TaskStore } from '../../../stores.js';
 
 /** The compensation task checks again when these have ended. */
 const MAX_AWAITED = 100;

@@ -8,9 +8,9 @@ import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js'
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
+import type { TaskLookup } from '../../../../core/queue/task/lookup.js';
 import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/queue/tasks/replay/advice.js';
 import { resolveSourceId } from '../../../../core/queue/tasks/source-id.js';
-import type { TaskLookup } from '../../../../core/queue/tasks/store.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
 import { editCommand, needsEdit } from '../../../../modules/dead-letters/rules/advice.js';

@@ -8,7 +8,7 @@ import { whenPending } from '../../../../core/queue/pending-work/indexes.js';
 import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
 import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
-import type { WaitingForApproval } from '../../../../core/queue/tasks/store-types.js';
+import type { WaitingForApproval } from '../../../../core/tasks/queries/store.js';
 import type { AutonomyHost } from '../ports.js';
 import type { RiskRule } from './contract.js';
 import { allows, approvalReason, give, learn, nextCheckDelay, riskOf } from './rules.js';

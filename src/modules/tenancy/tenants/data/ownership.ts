@@ -4,7 +4,8 @@ import { TASK_ID_PATTERN } from '../../../../base/names.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { tenantOf } from '../../../../core/queue/breakers/contract.js';
 import type { JournalEntry } from '../../../../core/queue/journal/store.js';
-import type { TaskListing, TaskLookup } from '../../../../core/queue/tasks/store.js';
+import type { TaskLookup } from '../../../../core/queue/task/lookup.js';
+import type { TaskListing } from '../../../../core/tasks/queries/store.js';
 import { type NotifiedItem, sealedNotification } from '../../../automation/notifications/contract.js';
 import type { Conversation, Fields, TenantData } from './store.js';
 

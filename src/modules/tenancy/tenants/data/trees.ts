@@ -12,7 +12,7 @@ import { readLogs } from '../../../../core/queue/output/logs/read.js';
 import { readStream } from '../../../../core/queue/output/stream.js';
 import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
-import { rootOfTask } from '../../../../core/queue/tasks/records.js';
+import { rootOfTask } from '../../../../core/queue/tasks/lineage.js';
 import { ARTIFACT } from '../../../../core/queue/tasks/rules/reserved-keys.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
 import { inPages } from './redis-keyspace.js';

@@ -1,8 +1,9 @@
 // What the stages of a walk share.
 
 import { NotSupported } from '../../../../base/errors/errors.js';
+import type { TaskCursor } from '../../../../core/queue/task/lookup.js';
 import type { Task } from '../../../../core/queue/tasks/contract.js';
-import type { PageFilter, TaskCursor } from '../../../../core/queue/tasks/store-types.js';
+import type { PageFilter } from '../../../../core/tasks/queries/store.js';
 import type { TenantHost } from '../ports.js';
 import type { Kind, Problem } from './contract.js';
 import type { Ownership } from './ownership.js';

@@ -11,10 +11,10 @@
 //   wait 5s                     fires timers, timeouts and deadlines
 //   approve|cancel a, lose ann, watch a, dispatch a, relay
 
+import type { NewTask } from '../../../../../src/core/queue/submit/store.js';
 import type { FailureRule } from '../../../../../src/core/queue/tasks/contract.js';
 import { type AttemptEnd, type SettleContext, verdictOf } from '../../../../../src/core/queue/tasks/rules/verdict.js';
-import type { TaskStore } from '../../../../../src/core/queue/tasks/store.js';
-import type { NewTask } from '../../../../../src/core/queue/tasks/store-types.js';
+import type { TaskStore } from '../../../../../src/core/stores.js';
 import type { EmbeddedTasks } from '../../../../support/task-model.js';
 
 const RUN = 'r';

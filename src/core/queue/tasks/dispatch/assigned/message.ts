@@ -2,7 +2,7 @@
 import type { IncomingMessage } from '../../../../../base/bus/port.js';
 import type { Bytes } from '../../../../../base/bytes.js';
 import { InvalidInput } from '../../../../../base/errors/errors.js';
-import type { ClaimedTask } from '../../attempts/claim.js';
+import type { ClaimedTask } from '../../../attempt/claimed.js';
 import type { TaskMessage } from '../../contract.js';
 import type { Assignment, ReadyTask } from '../../store-types.js';
 

@@ -16,7 +16,7 @@ import { exchangeName, instanceKey } from '../../../../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
 import type { Emitter } from '../../../../emitter.js';
 import { dispatchSpan } from '../../../../spans.js';
-import type { TaskStore } from '../../store.js';
+import type { QueueStore } from '../../store.js';
 import type { ReadyTask } from '../../store-types.js';
 import { ASSIGNED, type AssignedTask, encodeTask, encodeTasks } from './message.js';
 
@@ -31,7 +31,7 @@ const MAX_KEPT_LENGTH = 64 * 1024 * 1024;
 
 export interface SenderDeps {
   readonly bus: Bus;
-  readonly tasks: TaskStore;
+  readonly tasks: QueueStore;
   readonly clock: Clock;
   readonly prefix: string;
   readonly instance: string;

@@ -9,7 +9,7 @@
 -- @include base/redis/watermark
 -- @include run-indexes
 -- @include submission-codec
--- @lazy core/queue/backlog/caps
+-- @include refusal
 
 local into_sorted_sets, batch = {}, { held = {} }
 local function write_accepted()
@@ -46,22 +46,13 @@ local function deduplicate(submission)
   return { 'deduplicated', survivor }
 end
 
-local function refusal_by_cap(submission)
-  local task, options = submission.task, submission.options
-  local is_keyed = task.order_key or options.debounce
-  if options.is_uncapped or task.digest == FROM_MESSAGE and is_keyed then return nil end
-  local is_new_message = task.fingerprint and not options.waitlisted_at
-  return lazy.caps.refusal_of(task.capability, task.tenant)
-    or is_new_message and lazy.caps.refusal_behind(task.capability, task.tenant, task.priority)
-end
-
 -- -> the answer for a task that there is no room for | nil or false
 local function lack_of_room(submission, watermark)
   local order_key = submission.task.order_key
   if order_key and not lazy.order.has_room(order_key, 1) then return { 'order_full' } end
   -- Only a submission with a watermark is new work.
   if watermark == '' then return nil end
-  return above_watermark(watermark) or not is_unrestricted() and lazy.refusal_by_cap(submission)
+  return above_watermark(watermark) or policies.refusal(submission.task, submission.options)
 end
 
 -- The answer for a submission whose id is taken.
@@ -116,26 +107,8 @@ local function index_task(submission)
   if submission.options.unique then lazy.hold_unique_key(submission) end
 end
 
--- A record for the gates or the limits, which change the records that they get.
-local function copy_of_task(submission)
-  local task = to_task(submission.fields)
-  task.release = submission.task.release
-  return task
-end
-
--- Makes a new task wait if it lacks room at its limits, or its locks. -> whether it waits
-local function must_wait(submission, is_declared)
-  local id, fields, task = submission.id, submission.fields, copy_of_task(submission)
-  if not task.limit and not is_declared then return not lazy.task_locks.take_or_wait(id, task) end
-  if is_declared then
-    lazy.limits.apply_declared(id, task)
-    -- The caller stores the record afterwards.
-    for n = 1, #fields, 2 do
-      if fields[n] == TASK.limit then fields[n + 1] = task.limit end
-    end
-  end
-  return not lazy.limits.invite_or_wait(id, task)
-end
+-- A standalone task has its id, and is about to be stored.
+-- @hook accepted(id, task)
 
 -- Makes a new task wait for the first thing that keeps it from being ready.
 -- -> its state, and whether it waits only for its approval | nil: nothing does
@@ -147,38 +120,31 @@ local function first_wait(submission, lineage)
     redis.call('HSET', KEY.task(id), TASK.not_before, not_before)
   end
   local is_behind = task.order_key and lazy.order.join(id, task.order_key, lineage)
-  if task.release or has_releases() then lazy.pins.inherit(id, task) end
+  policies.accepted(id, task)
   if task.approval then redis.call('SADD', KEY.open(id), '#approval') end
   if task.approval or is_behind then return 'blocked', not is_behind end
   if not_before and tonumber(not_before) > now then
     redis.call('ZADD', KEY.timers, not_before, id)
     return 'scheduled'
   end
-  local gated = has_gates() and lazy.copy_of_task(submission)
-  if gated then gated.ready_at = NOW end
-  if gated and lazy.gates.withholds(id, gated) then return 'ready' end
-  local is_declared = declaration_of(task.capability, task.tenant)
-  local is_limited = task.limit or task.locks or is_declared
-  if is_limited and lazy.must_wait(submission, is_declared) then return 'limited' end
-  if gated then lazy.gates.publish(id, gated) end
+  task.ready_at = NOW
+  return policies.wait(id, task, submission.fields) or policies.publishing(id, task) and 'ready'
 end
+
+-- A new task is about to be stored as ready, with the fields and values `unsaved`, to which a policy may append.
+-- -> whether it has a route
+-- @hook accepted_ready(id, task, unsaved, is_routed) return is_routed
 
 -- Stores a task whose message the caller publishes, or has received. -> 'ready' | 'routed'
 local function store_ready(submission)
   local id, task, fields, recheck_ms = submission.id, submission.task, submission.fields, submission.options.recheck_ms
-  local is_routed = task.requires or (task.release or has_releases()) and lazy.route_for(id, task)
+  task.state = 'ready'
+  local is_routed = policies.accepted_ready(id, task, fields)
   if task.assigned_to then lazy.enlist(id, task, now, false, is_routed) end
   -- The fraction marks a confirmed message (rules/outbox.ts).
   local check_at = recheck_ms and digits(now + recheck_ms) .. '.5' or digits(now + DISPATCH_MS)
   collect(into_sorted_sets, KEY.ready(task.priority), check_at, id)
-  if has_gates() or has_releases() then
-    -- Gates and releases store fields of their own, so the backlog index must read the record.
-    lazy.store_waiting(id, 'ready', TASK.ready_at, NOW, unpack(fields))
-  else
-    task.state, task.ready_at = 'ready', NOW
-    local group = lazy.backlog.enter(id, task)
-    redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, NOW, TASK.counted_in, group, unpack(fields))
-  end
+  redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, NOW, unpack(fields))
   return is_routed and 'routed' or 'ready'
 end
 
@@ -199,7 +165,7 @@ end
 --   {"merged", id of that task}: the same submission was merged earlier
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
---   {"capped", name, maximum}: see caps.lua
+--   {"refused", ...}: see refusal.lua
 local function accept(submission, watermark, lineage)
   local refusal = take_id(submission, watermark)
   if refusal then return refusal end

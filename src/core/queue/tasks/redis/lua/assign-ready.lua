@@ -11,7 +11,7 @@ local function assign_task(described)
   local task = described.record
   local keeps_key = releases_key_at_start(task)
   local is_large = #described.body > MAX_BYTES
-  if task.assigned_to or task.least_connections or task.locks or keeps_key or is_large then return false end
+  if task.assigned_to or task.least_connections or keeps_key or is_large then return false end
   local grant, instance = try_start(described.id, task)
   if grant then add_assignment(described, instance, grant) end
   return grant ~= nil

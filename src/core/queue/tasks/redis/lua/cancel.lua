@@ -70,7 +70,7 @@ local function cancel(given)
     notify(holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. reason .. '"}')
   end
   local more, left = release_dependents(parents, budget, ready, ended)
-  budget = admit_freed(left, ready)
+  budget = policies.admit(left, ready)
   resume_waiters(ready)
   return { 'cancelled', state, holder, capability, marked, ready, ended, more }
 end

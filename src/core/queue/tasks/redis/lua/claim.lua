@@ -134,6 +134,9 @@ local function write_deliveries()
   end
 end
 
+-- Whether an instance takes no new tasks.
+-- @hook is_draining(instance)
+
 local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue)
   local task = read_task(id)
   -- A handoff changes the body, so that the published message no longer describes the task.
@@ -148,9 +151,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
   is_delivered[task] = true
   local is_own = task.state == 'running' and task.holder == holder
-  if not task.finished_at and not is_own and lazy.agents.unavailability(holder, 'message') then
-    return { 'draining' }
-  end
+  if not task.finished_at and not is_own and policies.is_draining(holder) then return { 'draining' } end
   -- The claim uses up the message.
   if task.queued_for then
     task.queued_for = nil
@@ -199,13 +200,13 @@ write_after(function()
     answers[#answers + 1] = claim(unpack(ARGV, i, i + 9))
   end
   write_deliveries()
-  admit_freed(BUDGET, ready)
+  policies.admit(BUDGET, ready)
   if #ready > 0 then answers[#answers] = { 'released', answers[#answers], ready } end
 end, function()
   write_index('SADD', batch.held)
   write_index('ZREM', batch.not_ready)
   -- If a claim has failed, the room that earlier ones made is still unused.
-  admit_later()
+  policies.admit_later()
 end)
 flush_notices()
 return answers

@@ -10,6 +10,9 @@
 -- Each feature's keys.ts declares its keys, such as KEY.timers and KEY.task(id), and the fields of its hashes, such as
 -- TASK.state. `local task = HMGET(key, TASK.state, TASK.token)` reads fields into task.state and task.token, which are
 -- false if unset.
+--
+-- `policies.NAME(...)` runs the code that policies attach at that point (docs/internals/policies.md). A directive
+-- `@hook` declares each such point. A task that no policy concerns passes them all unchanged.
 
 -- @include base/redis/now
 -- @include base/redis/digits
@@ -17,7 +20,6 @@
 -- @include ids
 -- @include base/redis/lists
 -- @include core/queue/registry/instance-codec
--- @include core/queue/routes/route-codec
 -- @include entry-codec
 
 local RETENTION = tonumber(ARGV[3])
@@ -166,45 +168,16 @@ local function notify_watchers(id, owner, watched, json)
   end
 end
 
--- Whether the installation has none of the keys that restrict a task. The usual case takes one command.
-local restrictions, gate_keys, release_keys
-local function is_unrestricted()
-  restrictions = restrictions
-    or redis.call(
-      'EXISTS',
-      KEY.paused,
-      KEY.openBreakers,
-      KEY.releases,
-      KEY.draining,
-      KEY.health,
-      KEY.backlogCaps,
-      KEY.waitlists,
-      KEY.stalled
-    )
-  return restrictions == 0
-end
--- Whether a capability is paused or a breaker is open. Otherwise no gate can be closed.
-local function has_gates()
-  gate_keys = gate_keys or is_unrestricted() and 0 or redis.call('EXISTS', KEY.paused, KEY.openBreakers)
-  return gate_keys > 0
-end
-local function has_releases()
-  release_keys = release_keys or is_unrestricted() and 0 or redis.call('EXISTS', KEY.releases)
-  return release_keys > 0
-end
+-- @policies shared
 
--- Makes up to `budget` tasks ready that were waiting for the limit slots or locks released by this call.
--- -> the remaining budget
-local function admit_freed(budget, ready)
-  if is_loaded('limits') then budget = lazy.limits.admit_freed(budget, ready) end
-  if is_loaded('task_locks') then budget = lazy.task_locks.admit_new(budget, ready) end
-  return budget
-end
+-- Makes up to `budget` tasks ready that were waiting for something that this call has freed. -> the remaining budget
+-- @hook admit(budget, ready) return budget
 
 -- Leaves that to a manager, at the end of a script.
-local function admit_later()
-  if is_loaded('limits') then lazy.limits.admit_later() end
-end
+-- @hook admit_later()
+
+-- Writes what the policies have buffered within write_after.
+-- @hook flush()
 
 local is_buffering = false
 
@@ -214,30 +187,26 @@ local function write_after(act, write)
   is_buffering = true
   local is_done, problem = pcall(act)
   is_buffering = false
-  if is_loaded('limits') then lazy.limits.write_hashes() end
-  if is_loaded('backlog') then lazy.backlog.write_starts() end
+  policies.flush()
   write()
   -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
   if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
 end
 
--- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
-local function has_needs(task) return task.requires or task.version or task.release or has_releases() end
-local function route_for(id, task)
-  return (task.least_connections or has_needs(task)) and lazy.routes.route_of(task, lazy.pins.needs_of(id, task))
-end
+-- -> the route of a task that only some agents of its capability may run, and that therefore takes no queue | nil
+-- @hook route(id, task)
+
+-- The stored state of a task that is not running has changed, or a field that decides what it waits for.
+-- `task`: its record, if the caller has kept that current.
+-- @hook changed(id, task)
 
 -- @include ready-task
 
 -- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
 local function store_waiting(id, state, ...)
   redis.call('HSET', KEY.task(id), TASK.state, state, ...)
-  lazy.backlog.update(id)
+  policies.changed(id)
 end
-
--- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
-local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
-local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
 
 -- KEY.approvals indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which
 -- only tasks that need an approval have.
@@ -280,10 +249,13 @@ end
 local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
 local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
 
+-- A task has left this list.
+-- @hook unlisted(id, list)
+
 local function unlist(id, task)
   redis.call('ZREM', KEY.pickList(task.listed_in), id)
   redis.call('HDEL', KEY.task(id), TASK.listed_in)
-  if chosen_release(task.listed_in) then lazy.backlog.update(id) end
+  policies.unlisted(id, task.listed_in)
   task.listed_in = nil
 end
 
@@ -303,25 +275,19 @@ local function enlist(id, task, due_at, is_started, is_routed)
   redis.call('HSET', KEY.task(id), TASK.listed_in, task.listed_in)
 end
 
--- Started work keeps its age at limits and locks, except after every fourth failure.
-local function loses_age(task)
-  local failed = tonumber(task.failed_attempts) or 0
-  return failed > 0 and failed % 4 == 0
-end
-
 -- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
 local assign_directly
 
--- Makes a task ready and, unless a gate withholds it, adds it to `ready`, whose messages the caller must publish.
+-- A task is about to get a message. -> true if a policy has withheld it instead: it is then stored as ready, and
+-- TASK.withheld_by says why. A policy may also set `agent` to the one that gets the message.
+-- @hook publishing(id, task, agent) return false, agent
+
+-- Makes a task ready and, unless a policy withholds it, adds it to `ready`, whose messages the caller must publish.
 -- `is_diverted`: see describe.
 local function place_ready(id, task, ready, is_diverted)
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
-  if has_gates() and not lazy.gates.publish(id, task) then return end
-  local may_publish, agent = true, nil
-  if task.lost_alone then
-    may_publish, agent = lazy.suspects.invite(id, task)
-  end
-  if not may_publish then return end
+  local is_withheld, agent = policies.publishing(id, task)
+  if is_withheld then return end
   local described = describe(id, task, agent, is_diverted)
   ready[#ready + 1] = described
   if assign_directly and assign_directly(described) then return end
@@ -330,58 +296,34 @@ local function place_ready(id, task, ready, is_diverted)
   enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
   task.state = 'ready'
   redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
-  lazy.backlog.update(id, task)
+  policies.changed(id, task)
   redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
 end
 
--- The limits that agents declare on a capability (registry/declarations.lua) and the limit of a tenant that has a record,
--- as TASK.declared records them. Read once per call. -> '<capability> <limits>' | nil
-local declarations = {}
-local function declaration_of(capability, tenant)
-  if declarations[capability] == nil then
-    local declared = redis.call('HGET', KEY.declaredLimits, capability)
-    declarations[capability] = declared and capability .. ' ' .. declared
-  end
-  local declared, key = declarations[capability] or nil, tenant and 'tenant:' .. tenant
-  if key and declarations[key] == nil then
-    local of_tenant = HMGET(KEY.limit(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.paused_until)
-    declarations[key] = (of_tenant.concurrency or of_tenant.tokens or of_tenant.paused_until or false)
-      and redis.call('HEXISTS', KEY.tenants, tenant) == 1
-  end
-  return key and declarations[key] and (declared and declared .. ',' or capability .. ' ') .. key or declared
-end
+-- A task has nothing else to wait for. A policy that makes it wait must later call make_ready or place_ready.
+-- `unsaved`: for a task that is being submitted, the fields and values that the caller stores afterwards.
+-- -> the state in which it waits: 'limited', or 'ready' if it is withheld | nil
+-- @hook wait(id, task, unsaved)
 
-local function has_outdated_limits(task) return task.declared ~= declaration_of(task.capability, task.tenant) end
-
--- Makes a task ready, or limited if it must wait for its limits or locks. `task`: the result of read_task, if already
--- read.
+-- Makes a task ready, unless a policy makes it wait. `task`: the result of read_task, if already read.
 local function make_ready(id, ready, task)
   task = task or read_task(id)
-  if task.withheld_by then lazy.gates.forget(id, task) end
-  if task.limit and task.state == 'running' then lazy.limits.free_slots(id, task.limit) end
   -- A task that was withheld keeps its age.
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
-  if has_gates() and lazy.gates.withholds(id, task) then return end
-  if has_outdated_limits(task) then lazy.limits.apply_declared(id, task) end
-  local may_run
-  if task.limit then
-    may_run = lazy.limits.invite_or_wait(id, task)
-  else
-    may_run = not task.locks or lazy.task_locks.take_or_wait(id, task)
-  end
-  if may_run then
-    place_ready(id, task, ready)
-  else
-    store_waiting(id, 'limited')
-  end
+  local state = policies.wait(id, task)
+  if state then return store_waiting(id, state) end
+  place_ready(id, task, ready)
 end
+
+-- The dependencies, the approval and the turn of a task have all come.
+-- @hook unblocked(id, task)
 
 -- Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet.
 -- `task`: as for make_ready.
 local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and lazy.upstream(id, task) then return end
-  if task.waits_for_release then lazy.pins.to_run(id, task) end
+  policies.unblocked(id, task)
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('ZADD', KEY.timers, not_before, id)
@@ -441,12 +383,15 @@ local function is_archiving()
   return archives_until >= now
 end
 
+-- The last task of a run has ended.
+-- @hook run_ended(id)
+
 local function finish_run(id)
   local key = KEY.run(id)
   local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
   local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
   redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
-  if has_releases() then lazy.pins.run_ended(id) end
+  policies.run_ended(id)
   redis.call('ZADD', KEY.retention, now + RETENTION, id)
   if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
   redis.call('HDEL', KEY.underway, id)

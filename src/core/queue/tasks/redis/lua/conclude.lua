@@ -25,7 +25,7 @@ if death ~= '' then redis.call('HSET', KEY.task(id), TASK.deaths, death - 1) end
 local ready, parents = {}, {}
 end_task(id, state, reason, output ~= '' and output, err ~= '' and err, parents, task, field)
 local _, budget = release_dependents(parents, BUDGET, ready, {})
-admit_freed(budget, ready)
+policies.admit(budget, ready)
 resume_waiters(ready)
 flush_notices()
 return 1

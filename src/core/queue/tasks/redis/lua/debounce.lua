@@ -53,6 +53,6 @@ return function(holder, body, debounce, reply)
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))
   if task.state == 'scheduled' then redis.call('ZADD', KEY.timers, digits(starts), holder) end
-  lazy.backlog.update(holder)
+  policies.changed(holder)
   return true
 end

@@ -1,5 +1,5 @@
 -- Returns the ready tasks that were not published in time or are due for a recheck, most urgent class first. Each is
--- reserved for the caller for DISPATCH_MS. Tasks behind a closed gate are withheld instead.
+-- reserved for the caller for DISPATCH_MS. A policy may withhold it instead.
 --
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
@@ -9,14 +9,19 @@
 --     if its only message is its publisher's: the class of that message's queue}
 
 -- @include prelude
--- @include core/queue/routes/waiting
 
 local max = tonumber(ARGV[4])
 local found = {}
 -- rules/outbox.ts defines these.
 local LATE_CONFIRM_MS, REORDER_MS = 30000, 60000
 
-check_routes()
+-- A relay is about to read the tasks that are due. A policy may make more of them due.
+-- @hook relaying()
+
+-- A relay has found a ready task due. -> true if a policy withholds it, now or still
+-- @hook relayed(id, task)
+
+policies.relaying()
 
 local delivered = {}
 local function delivered_until(mark)
@@ -37,14 +42,12 @@ for class = 0, 3 do
   for i = 1, #entries, 2 do
     local id, score = entries[i], tonumber(entries[i + 1])
     local task = read_task(id)
+    local was_withheld = task.withheld_by
     if task.state ~= 'ready' then
       redis.call('ZREM', index, id)
-    elseif task.withheld_by then
-      lazy.gates.withhold(id, task, task.withheld_by)
-    elseif not has_gates() or lazy.gates.publish(id, task) then
+    elseif not policies.relayed(id, task) then
       -- Keep the fraction of the score, which encodes the confirm and the check count (rules/outbox.ts).
       local fraction = score % 1
-      if is_route(task.listed_in) and route_for(id, task) ~= task.listed_in then unlist(id, task) end
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       local checks = is_confirmed and (fraction - 0.5) * 2048 or 0
@@ -60,9 +63,9 @@ for class = 0, 3 do
         is_requeued and 1 or 0,
         queued_in,
       }
-    elseif score % 1 > 0 then
+    elseif not was_withheld and score % 1 > 0 then
       redis.call('HSET', KEY.task(id), TASK.queued_for, next_attempt(task))
-    elseif tonumber(task.queued_for) ~= next_attempt(task) then
+    elseif not was_withheld and tonumber(task.queued_for) ~= next_attempt(task) then
       -- Its sender may still report a confirm (dispatched.lua).
       redis.call('HSET', KEY.task(id), TASK.queued_for, UNCONFIRMED)
     end

@@ -34,8 +34,5 @@ local function decode_approval(entry) return string.match(entry, '^(%d+) (.+)$')
 local function encode_task_entry(id, detail) return id .. ' ' .. detail end
 local function decode_task_entry(entry) return string.match(entry, '^(%S*) ?(.*)$') end
 
--- A tenant's wait queue at a limit, as the audit names it: KEY.waiting without its kind. -> class, line, tenant
-local function decode_wait_queue(name) return string.match(name, '^p([0-3]):{(.-)}:(.*)$') end
-
 -- The ids above a task, from the top down, separated by spaces.
 local function path_of(task) return (task.ancestors or '') .. ' ' .. (task.parent or '') end

@@ -5,7 +5,6 @@
 
 -- @include common
 -- @include run-indexes
--- @include core/queue/budgets/forget-budget
 
 local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
 local visited, deleted = 0, 0
@@ -145,14 +144,17 @@ local function check_marks(id, run)
   redis.call('ZADD', KEY.sweeps, 'XX', 'LT', NOW, root)
 end
 
--- Call when a run's tasks are deleted. With PostgreSQL, the budget of a tree is deleted with its last run.
+-- With PostgreSQL: the last run of a tree has been deleted.
+-- @hook tree_deleted(root)
+
+-- Call when a run's tasks are deleted.
 local function forget_run(id)
   local indexes = has_postgres and redis.call('HGET', KEY.indexed, id)
   unindex_run(id)
   if not has_postgres then return end
   local function forget_if_empty(root)
     local tree = KEY.tree(root)
-    if redis.call('EXISTS', tree, KEY.task(root), KEY.run(root)) == 0 then forget_budget(root) end
+    if redis.call('EXISTS', tree, KEY.task(root), KEY.run(root)) == 0 then policies.tree_deleted(root) end
   end
   forget_if_empty(id)
   for root in string.gmatch(indexes or '', 'tree:{(.-)}') do
@@ -171,7 +173,8 @@ local function delete_run(id, run)
       -- Tasks that were never accepted did not end, so they may still be in these indexes.
       if run.state == 'open' then
         stop_asking(join(id, key), redis.call('HGET', KEY.task(join(id, key)), TASK.approval))
-        lazy.backlog.discard(join(id, key))
+        redis.call('HDEL', KEY.task(join(id, key)), TASK.state)
+        policies.changed(join(id, key))
       end
       delete(join(id, key))
     end

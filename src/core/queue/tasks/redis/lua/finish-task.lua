@@ -47,14 +47,16 @@ end
 -- batch may share a dependent.
 local blocked, open_count = {}, {}
 
+-- A task has been stored as ended, or is being deleted. `task`: its record from before. `is_stopping`: see end_task.
+-- @hook ended(id, task, is_stopping)
+
 -- Ends a task. If it may have dependents, adds its id to `parents`, which the caller passes to release_dependents.
 -- `output` and `err`: JSON or nil. `task`: the result of read_task, if already read. `field`: the name of `output` in
--- the outcome, if it is not 'output'. `is_stopping`: it keeps its locks and order key for its grace period.
+-- the outcome, if it is not 'output'. `is_stopping`: it keeps what it holds for its grace period (grace.lua).
 local function end_task(id, state, reason, output, err, parents, task, field, is_stopping)
   local key = KEY.task(id)
   task = task or read_task(id)
   redis.call('HSET', key, TASK.state, state, TASK.finished_at, NOW, TASK.reason, reason or '')
-  if task.state ~= 'running' or (task.counted_in or '') ~= '' then lazy.backlog.update(id) end
   ended_as[id], marks_of_ended[id] = state, task.untrusted
   if task.state == 'ready' then
     redis.call('ZREM', KEY.ready(task.priority), id)
@@ -74,7 +76,6 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     -- A reopened task waits for the same dependencies and approval.
     if not lazy.can_reopen(state, reason) then redis.call('UNLINK', KEY.open(id)) end
   end
-  if task.release then lazy.pins.ended(id, task.release) end
   if task.listed_in then lazy.unlist(id, task) end
   if task.cached then redis.call('UNLINK', KEY.endLog(id)) end
   if task.state == 'suspended' then
@@ -97,8 +98,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if task.start_by then redis.call('ZREM', KEY.expiring, id) end
   if task.unique then lazy.release_unique(id, task.unique) end
   if task.order_key and not is_stopping then lazy.order.leave(id, task.order_key) end
-  if task.limit then lazy.limits.leave_limit(id, task.limit, task.state, task.lender) end
-  if (task.locks or task.owns_tickets) and not is_stopping then lazy.task_locks.leave_all(id, task) end
+  policies.ended(id, task, is_stopping)
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
   -- Valid names contain no characters that need JSON escaping.

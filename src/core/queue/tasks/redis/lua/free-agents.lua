@@ -92,7 +92,7 @@ end
 local function find_free(id, task, may_buffer)
   local capability = task.capability
   if not may_assign(capability) then return nil end
-  local route = route_for(id, task)
+  local route = policies.route(id, task)
   if route and has_backlog(route) then return nil end
   local function load_at(agent)
     local load = load_of(agent, task.priority == '0' and agent.urgent or agent.slots)

@@ -51,7 +51,7 @@ local function move(given)
   else
     lazy.backlog.update(id)
   end
-  budget = admit_freed(budget, ready)
+  budget = policies.admit(budget, ready)
   return { 'done', ready }
 end
 

@@ -150,7 +150,7 @@ local function pick(request)
   -- As in claim.lua: without a lease, no manager would reclaim the task.
   is_leased[holder] = is_leased[holder] or redis.call('ZADD', KEY.instances, 'NX', 1, holder)
   local ready = {}
-  admit_freed(BUDGET, ready)
+  policies.admit(BUDGET, ready)
   if #ready > 0 then is_empty = {} end
   return { described, grant, ready }
 end
@@ -159,6 +159,6 @@ local answers = {}
 for i = 4, #ARGV, 6 do
   answers[#answers + 1] = pick(decode_request(unpack(ARGV, i, i + 5)))
 end
-admit_later()
+policies.admit_later()
 flush_notices()
 return answers

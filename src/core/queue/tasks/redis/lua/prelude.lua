@@ -1,14 +1,7 @@
 -- What a script needs to make tasks ready or end them: common.lua, and the modules that its functions load.
 
 -- @include common
--- @lazy core/queue/locks/task-locks
--- @lazy core/queue/admission/limits
 -- @lazy order
--- @lazy core/queue/admission/agents
--- @lazy core/queue/admission/gates
--- @lazy core/queue/admission/suspects
 -- @lazy upstream
 -- @lazy core/queue/admission/grace
--- @lazy core/queue/routes/routes
--- @lazy core/queue/releases/pins
--- @lazy core/queue/backlog/backlog
+-- @policies modules

@@ -1,4 +1,4 @@
--- Whether a task that has ended keeps its locks or its order key, because its handler may still be running.
+-- Whether a task that has ended is in its grace period, because its handler may still be running.
 --
 -- ARGV[4]: id
 -- Reply: 1 | 0

@@ -31,24 +31,7 @@
 local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
 if is_archived(id) then return { 'archived', id } end
 local key = KEY.task(id)
-local task = HMGET(
-  key,
-  TASK.state,
-  TASK.deaths,
-  TASK.reason,
-  TASK.deadline_at,
-  TASK.in_run,
-  TASK.unique,
-  TASK.failed_dependencies,
-  TASK.finished_at,
-  TASK.approval,
-  TASK.root,
-  TASK.retired_by,
-  TASK.order_key,
-  TASK.body_tail,
-  TASK.limit,
-  TASK.not_before
-)
+local task = read_task(id)
 if not task.state then return { 'unknown' } end
 local deaths = tonumber(task.deaths) or 0
 if death ~= '' and (deaths ~= tonumber(death) or task.state ~= 'dead') then
@@ -89,6 +72,9 @@ end
 if task.order_key and not lazy.order.has_room(task.order_key, 1) then return { 'order_full' } end
 if lazy.grace.lasts(id, task) then return { 'stopping' } end
 
+-- A task that had ended is unfinished again.
+-- @hook reopened(id)
+
 -- Reverts the changes that ending a task made to its record and its run, and exempts it from earlier cancellations.
 local function reopen(ended, in_run, deadline, root)
   root = root or run
@@ -96,14 +82,8 @@ local function reopen(ended, in_run, deadline, root)
   if marks then marks.exempt(root, ended) end
   local ended_key = KEY.task(ended)
   redis.call('UNLINK', KEY.outcome(ended))
-  redis.call('HDEL', ended_key, TASK.reason, TASK.finished_at, TASK.error, TASK.rejected_by)
-  local pin = HMGET(ended_key, TASK.release, TASK.capability)
-  -- An unused release may have been removed since.
-  if pin.release and lazy.routes.has_offered(pin.release, pin.capability) then
-    lazy.pins.reopened(ended, pin.release)
-  elseif pin.release then
-    lazy.pins.set(ended, pin, nil)
-  end
+  redis.call('HDEL', ended_key, TASK.reason, TASK.finished_at, TASK.error)
+  policies.reopened(ended)
   redis.call('ZREM', KEY.releasing, ended)
   if deadline then
     -- An expired deadline is removed, because it would end the task again immediately.

@@ -1,7 +1,6 @@
 #!lua flags=allow-oom
 -- Polled by managers. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
--- by an earlier call, and admits tasks whose gate has opened, whose limit has capacity, or that have acquired their
--- locks.
+-- by an earlier call, and runs the timers of the policies.
 --
 -- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
 -- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
@@ -11,15 +10,22 @@
 -- @include finish-task
 -- @include cancel-gate
 -- @include core/queue/admission/start
--- @lazy free-agents
 -- @include assign-ready
 
 local assigns = ARGV[5]
-local LIMIT_BATCH_SIZE, EARLY_MS = 50, 50
+local EARLY_MS = 50
 local max = tonumber(ARGV[4])
 if assigns == '1' then assign_directly = assign_task end
 -- A manager calls this script only while one of these indexes exists: see core/queue/pending-work/indexes.ts.
 local timers, releasing = KEY.timers, KEY.releasing
+
+-- A policy adds its sorted sets by due time. A manager wakes up for those in `timed`, and finds the others when it polls.
+-- @hook timers(timed, polled) return timed, polled
+
+-- A policy handles its due entries, making up to `budget` tasks ready. -> the remaining budget
+-- @hook due(budget, ready) return budget
+
+local timed, polled = policies.timers({ timers, KEY.suspended }, { releasing, KEY.stopping })
 
 -- -> 0 if an entry is due | -1 if there is none
 local function ms_until_first(indexes)
@@ -32,8 +38,8 @@ local function ms_until_first(indexes)
 end
 
 -- Most calls find only tasks that wait for a later time.
-if redis.call('EXISTS', releasing, KEY.stopping, KEY.gates, KEY.unlocked) == 0 then
-  local wait = ms_until_first({ timers, KEY.suspended, KEY.refills })
+if redis.call('EXISTS', unpack(polled)) == 0 then
+  local wait = ms_until_first(timed)
   if wait ~= 0 then return { {}, {}, 0, wait } end
 end
 
@@ -61,34 +67,15 @@ end
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due
 if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
-local has_stopping = redis.call('EXISTS', KEY.stopping) == 1
-if has_stopping then lazy.grace.finish_due(max) end
-local has_gate_checks = redis.call('EXISTS', KEY.gates) == 1
-if has_gate_checks then budget = lazy.gates.release_due(budget, ready) end
-for _, limit in ipairs(redis.call('ZRANGEBYSCORE', KEY.refills, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
-  if budget <= 0 then break end
-  budget = lazy.limits.check(limit, budget, ready)
-end
-if redis.call('EXISTS', KEY.unlocked) == 1 then budget = lazy.task_locks.admit(budget, ready) end
+if redis.call('EXISTS', KEY.stopping) == 1 then lazy.grace.finish_due(max) end
+budget = policies.due(budget, ready)
 resume_waiters(ready)
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', KEY.suspended, '-inf', now, 'LIMIT', 0, math.max(0, budget))) do
   if budget <= 0 then break end
   budget = budget - 1 - lazy.suspended.check_suspended(id, ready)
 end
-admit_later()
--- A task that has become due may wait at a gate.
-has_gate_checks = has_gate_checks or is_loaded('gates')
-local more = #due >= max
-  or redis.call('ZCOUNT', releasing, '-inf', now) > 0
-  or redis.call('ZCOUNT', KEY.suspended, '-inf', now) > 0
-  or redis.call('ZCOUNT', KEY.refills, '-inf', now) > 0
-  or redis.call('EXISTS', KEY.unlocked) == 1
-  or has_gate_checks and redis.call('ZCOUNT', KEY.gates, '-inf', now) > 0
-  or has_stopping and redis.call('ZCOUNT', KEY.stopping, '-inf', now) > 0
+policies.admit_later()
+local wait = ms_until_first(timed)
+local more = #due >= max or wait == 0 or ms_until_first(polled) == 0
 flush_notices()
-return {
-  ready,
-  ended,
-  more and 1 or 0,
-  ms_until_first({ timers, KEY.suspended, KEY.refills, has_gate_checks and KEY.gates or nil }),
-}
+return { ready, ended, more and 1 or 0, wait }

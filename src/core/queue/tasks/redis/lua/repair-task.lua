@@ -130,7 +130,7 @@ if state == 'limited' and queue_limit and lazy.limits.needs_check(queue_limit) t
   record_repair('refill')
 end
 
-local lock_place = lazy.grace.lock_place(id, task)
+local lock_place = lock_place_of(id, task)
 if state == 'limited' and task.limit and lazy.limits.needs_lane(task) then
   if not lazy.limits.is_in_lane(id, task) or task.waits_at == lazy.limits.LOCKS_PLACE and lock_place ~= 'waits' then
     if lazy.limits.rejoin_lane(id, read_task(id)) then place_ready(id, read_task(id), ready) end
@@ -257,6 +257,6 @@ elseif not is_run then
   put('retention', retention, is_alone_in_run and over and (score(retention) or now + RETENTION) or nil)
   put('runs', runs, is_alone_in_run and (score(runs) or tonumber(task.submitted_at) or now) or nil)
 end
-admit_later()
+policies.admit_later()
 flush_notices()
 return { repaired, ready }

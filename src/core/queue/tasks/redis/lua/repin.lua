@@ -38,6 +38,6 @@ else
   end
 end
 lazy.backlog.update(id)
-admit_freed(BUDGET, ready)
+policies.admit(BUDGET, ready)
 flush_notices()
 return { 'moved', ready }

@@ -8,11 +8,12 @@
 --   the maximum number of tasks to reclaim in this call
 --   only_ended: 1: do nothing if the instance's lease is valid | 0
 --   for a heartbeat: lease_ms, and the tasks that it lists. Only attempts that none has listed for that long are lost
--- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0, {{id, capability} of withheld suspects}
+-- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0, {{id, capability} of withheld tasks}
 
 -- @include prelude
 -- @lazy suspended
 -- @include finish-task
+-- @include end-attempt
 
 local holder, max_lost, max, only_ended, lease_ms = unpack(ARGV, 4, 8)
 -- The instance may have renewed its lease since the caller checked, and may still be running its tasks.
@@ -44,29 +45,23 @@ end
 
 local function pop_any() return redis.call('SPOP', held, max), redis.call('SCARD', held) > 0 end
 
-local function lost_too_often(lost, lost_alone)
-  local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
-  if lost_alone == 0 then return fact end
-  return fact
-    .. ' In '
-    .. lost_alone
-    .. ' of these attempts it was the only suspect on its agent, so it probably causes '
-    .. 'the crashes. Check the log and the memory limit of that agent, and fix the handler or the input before a replay.'
-end
+-- An attempt is lost, together with the tasks `ids`. `lost`: how many the task has now lost. `is_last`: it dies of that.
+-- -> a sentence for its error
+-- @hook lost(id, task, ids, lost, is_last) return ''
 
 local ready, ended, parents, withheld = {}, {}, {}, {}
 -- Sorted for determinism: if a dependent waits for several of these tasks, the first one decides how it ends.
 local ids, has_more = (lease_ms and pop_unlisted or pop_any)()
 table.sort(ids)
-local blamed = lazy.suspects.among(ids)
 for _, id in ipairs(ids) do
   local key = KEY.task(id)
   local task = read_task(id)
   if task.state == 'running' and task.holder == holder then
-    local lost = redis.call('HINCRBY', key, TASK.lost_attempts, 1)
-    if not is_suspect(task) then lazy.suspects.record_company(id, task, blamed) end
+    local lost = (tonumber(task.lost_attempts) or 0) + 1
+    local is_last = lost > tonumber(max_lost)
+    local advice = policies.lost(id, task, ids, lost, is_last)
     task.lost_attempts = lost
-    lazy.suspects.record_loss(id, task)
+    redis.call('HSET', key, TASK.lost_attempts, lost)
     add_to_history(
       id,
       task.attempt,
@@ -74,17 +69,14 @@ for _, id in ipairs(ids) do
       task.started_at,
       '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}'
     )
-    if lost > tonumber(max_lost) then
-      local err = '{"code":"AGENTS_LOST","message":"' .. lost_too_often(lost, task.lost_alone or 0) .. '"}'
-      lazy.suspects.forgive_company(id, task)
+    if is_last then
+      local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
+      local err = '{"code":"AGENTS_LOST","message":"' .. fact .. advice .. '"}'
       end_task(id, 'dead', 'agents_lost', nil, err, parents)
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
-      if not task.version then lazy.pins.keep_version(id, task) end
-      drop_timeout(id, task.timeout, task.deadline_at)
-      if task.locks or task.owns_tickets then lazy.task_locks.end_attempt(id, task) end
-      if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end
-      if lazy.suspects.put_back(id, task) then
+      end_attempt({ id = id, verdict = 'lose' }, task, true)
+      if policies.requeued(id, task) then
         withheld[#withheld + 1] = { id, task.capability }
       else
         make_ready(id, ready)
@@ -93,7 +85,7 @@ for _, id in ipairs(ids) do
   end
 end
 local more, budget = release_dependents(parents, BUDGET, ready, ended)
-admit_freed(budget, ready)
+policies.admit(budget, ready)
 resume_waiters(ready)
 if has_more then more = 1 end
 flush_notices()

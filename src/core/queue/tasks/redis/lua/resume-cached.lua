@@ -23,7 +23,7 @@ local function start()
   local may_continue = not is_changed
     and not is_suspect(task)
     and (not task.locks or lazy.task_locks.holds_under(id, task.locks, token))
-  lazy.suspended.stop_waiting(id)
+  lazy.suspended.stop_waiting(id, task)
   make_ready(id, ready, task)
   keeps_token[task] = true
   local is_only_ready_task = #ready == 1 and ready[1].id == id
@@ -44,7 +44,7 @@ else
   redis.call('HDEL', KEY.task(id), TASK.cached)
   if task.recalled then lazy.suspended.resume(id, ready) end
 end
-admit_freed(BUDGET, ready)
-admit_later()
+policies.admit(BUDGET, ready)
+policies.admit_later()
 flush_notices()
 return { grant or 'gone', ready }

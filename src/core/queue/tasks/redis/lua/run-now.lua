@@ -35,7 +35,7 @@ local function run_now(given)
 
   local ready = {}
   make_ready(id, ready, task)
-  budget = admit_freed(budget, ready)
+  budget = policies.admit(budget, ready)
   return { 'done', ready }
 end
 

@@ -64,6 +64,6 @@ else
   end
 end
 lazy.backlog.update(id)
-admit_freed(BUDGET, ready)
+policies.admit(BUDGET, ready)
 flush_notices()
 return { 'set', tonumber(previous), task.capability, ready, delayed }

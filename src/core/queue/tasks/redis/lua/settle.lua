@@ -10,7 +10,7 @@
 --   error: JSON
 --   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
 --   successors: capabilities for which the agent can start another task now: ',review,deploy,'
---   unstarted: 1 if the attempt ended before its handler. Unless it is suspended, its limits get their tokens back
+--   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
 --   {tasks that are now ready}
@@ -26,7 +26,6 @@
 -- @include finish-task
 -- @include cancel-gate
 -- @include core/queue/admission/start
--- @lazy free-agents
 -- @include assign-ready
 -- @lazy verdicts
 
@@ -101,6 +100,9 @@ local budget = BUDGET
 -- The tasks that are now ready, and by id those that were declined.
 local released, declined = {}, {}
 
+-- A verdict on a running task is valid, and about to be carried out.
+-- @hook settling(id, task, settlement)
+
 -- -> the outcome
 local function settle(settlement, changes)
   local id, verdict = settlement.id, settlement.verdict
@@ -109,15 +111,9 @@ local function settle(settlement, changes)
   -- A cached task resumes under the same token.
   local is_earlier = settlement.attempt and settlement.attempt ~= tonumber(task.attempt)
   if task.state ~= 'running' or task.token ~= settlement.token or is_earlier then return 'stale' end
-  if verdict == 'decline' then
-    declined[id] = true
-  elseif task.seat then
-    lazy.gates.check_now(SUSPECTS)
-  end
-  if settlement.is_unstarted then
-    if task.start_by then redis.call('HINCRBY', KEY.task(id), TASK.unstarted, 1) end
-    if task.limit and verdict ~= 'suspend' then lazy.limits.give_back(id, task) end
-  end
+  if verdict == 'decline' then declined[id] = true end
+  if settlement.is_unstarted and task.start_by then redis.call('HINCRBY', KEY.task(id), TASK.unstarted, 1) end
+  policies.settling(id, task, settlement)
   local carry_out = verdict == 'complete' and complete or lazy.verdicts[verdict]
   carry_out(settlement, task, changes)
   local ready = changes.ready
@@ -125,7 +121,7 @@ local function settle(settlement, changes)
     changes.more, budget = lazy.release_dependents(changes.parents, budget, ready, changes.ended)
   end
   -- After each settlement, so that its agent can take the admitted task without a message.
-  budget = admit_freed(budget, ready)
+  budget = policies.admit(budget, ready)
   resume_waiters(ready)
   if #ready > 0 and settlement.successors ~= '' then
     changes.successor, changes.grant = lazy.take_next(ready, settlement, task.holder)
@@ -151,5 +147,5 @@ end)
 for _, described in ipairs(released) do
   if may_assign and not declined[described.id] then lazy.assign_task(described) end
 end
-admit_later()
+policies.admit_later()
 return answers

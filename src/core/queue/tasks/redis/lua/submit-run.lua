@@ -12,7 +12,6 @@
 --   assigns: 1 if its initial tasks may be assigned to agents with free slots | 0
 --   indexes: as run-indexes.lua reads them
 --   same_tenant: RUN.same_tenant of a new run | 0
---   budgeted: 1 if a new run has a budget | 0
 --   lineage: the ancestors of its tasks, as cancel-gate.lua reads them
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
 --   watermark: as watermark.lua reads it
@@ -33,7 +32,7 @@
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark
---   {"capped", name, maximum}: see caps.lua
+--   {"refused", ...}: see refusal.lua
 --   {"no_run"}: the run to append to does not exist
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
@@ -50,16 +49,15 @@
 -- @include cancel-gate
 -- @include core/queue/dead-letters/names
 -- @include core/queue/admission/start
--- @lazy free-agents
 -- @include assign-ready
--- @lazy core/queue/backlog/caps
+-- @include refusal
 
-local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered, watermark =
-  unpack(ARGV, 4, 17)
-local subjects, shared = unpack(ARGV, 18, 19)
+local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, lineage, ordered, watermark =
+  unpack(ARGV, 4, 16)
+local subjects, shared = unpack(ARGV, 17, 18)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 20 + shared
+local FIRST_RECORD = 19 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
 local status = redis.call('HGET', run_key, RUN.state)
@@ -146,8 +144,13 @@ end
 local full = above_watermark(watermark)
 if full then return full end
 
-local capped = subjects ~= '' and not is_unrestricted() and lazy.caps.refusal_of_any(subjects)
-if capped then return capped end
+for _, subject in ipairs(subjects == '' and {} or cjson.decode(subjects)) do
+  local refusal = policies.refusal({ capability = subject[1], tenant = subject[2], labels = labels }, {})
+  if refusal then return refusal end
+end
+
+-- A run has got its record. `first`: the id of its first task, which is stored.
+-- @hook run_opened(run, first)
 
 if mode == 'new' then
   redis.call(
@@ -172,7 +175,6 @@ if mode == 'new' then
     RUN.never_continues,
     1
   )
-  if budgeted == '1' then redis.call('HSET', run_key, RUN.budgeted, 1) end
   if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
   redis.call('ZADD', KEY.runs, now, run)
   -- If the submitter dies partway, the run is deleted after ten minutes.
@@ -180,16 +182,7 @@ if mode == 'new' then
 elseif mode == 'append' then
   if not status then
     -- A standalone task becomes the first task of a run.
-    local task = HMGET(
-      KEY.task(run),
-      TASK.state,
-      TASK.owner,
-      TASK.submitted_at,
-      TASK.digest,
-      TASK.parent,
-      TASK.labels,
-      TASK.budgeted
-    )
+    local task = HMGET(KEY.task(run), TASK.state, TASK.owner, TASK.submitted_at, TASK.digest, TASK.parent, TASK.labels)
     local is_over = task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled'
     local has_failed = is_over and task.state ~= 'completed'
     redis.call(
@@ -210,7 +203,7 @@ elseif mode == 'append' then
       RUN.labels,
       not task.parent and task.labels or '{}'
     )
-    if task.budgeted and not task.parent then redis.call('HSET', run_key, RUN.budgeted, 1) end
+    policies.run_opened(run, run)
     redis.call('HSET', KEY.task(run), TASK.in_run, 1)
     redis.call('RPUSH', members, '')
   end
@@ -222,22 +215,9 @@ if indexes ~= '' then index_run(run, redis.call('ZSCORE', KEY.runs, run) or NOW,
 -- Deletes a task that already exists although its run is new. This happens if Redis was emptied, the task was restored
 -- from its message, and its run is then resubmitted. Reports on the old task are rejected as stale.
 local function discard(id)
-  local task = HMGET(
-    KEY.task(id),
-    TASK.state,
-    TASK.priority,
-    TASK.holder,
-    TASK.reserved_agent,
-    TASK.unique,
-    TASK.limit,
-    TASK.locks,
-    TASK.owns_tickets,
-    TASK.approval,
-    TASK.order_key,
-    TASK.listed_in
-  )
+  local task = read_task(id)
   if task.listed_in then unlist(id, task) end
-  lazy.backlog.discard(id)
+  redis.call('HDEL', KEY.task(id), TASK.state)
   stop_asking(id, task.approval)
   unindex_run(id)
   redis.call('ZREM', KEY.ready(task.priority), id)
@@ -249,8 +229,7 @@ local function discard(id)
   if task.reserved_agent then redis.call('SREM', KEY.reserved(task.reserved_agent), id) end
   if task.unique then release_unique(id, task.unique) end
   if task.order_key then lazy.order.leave(id, task.order_key) end
-  if task.limit then lazy.limits.leave_limit(id, task.limit, task.state) end
-  if task.locks or task.owns_tickets then lazy.task_locks.leave_all(id, task) end
+  policies.ended(id, task)
   redis.call(
     'UNLINK',
     KEY.task(id),
@@ -309,8 +288,11 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
 local SHARED_SIZE = #record
+-- A task of a run has been stored, with the first `size` of these fields and values.
+-- @hook accepted_in_run(id, fields, size)
+
 local i = FIRST_RECORD
 while ARGV[i] do
   local kind = ARGV[i]
@@ -319,16 +301,14 @@ while ARGV[i] do
     local id = join(run, key)
     local fields, dependencies, following = layout(i)
     local size = SHARED_SIZE + dependencies - 1 - fields
-    local may_be_pinned = has_releases()
     for j = SHARED_SIZE + 1, size do
       local field_or_value = ARGV[fields + j - SHARED_SIZE - 1]
       record[j] = field_or_value
-      if field_or_value == TASK.release then may_be_pinned = true end
     end
     if mode ~= 'append' and redis.call('EXISTS', KEY.task(join(run, key))) == 1 then discard(id) end
     redis.call('HSET', KEY.task(join(run, key)), unpack(record, 1, size))
     redis.call('SET', KEY.body(join(run, key)), body)
-    if may_be_pinned then lazy.pins.inherit(id, to_task({ unpack(record, 1, size) })) end
+    policies.accepted_in_run(id, record, size)
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', KEY.deadlines, deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1)
@@ -338,7 +318,7 @@ while ARGV[i] do
       if not waits then ask_for_approval(id, now) end
       waits = true
     end
-    if approval ~= '' or order_key ~= '' then lazy.backlog.update(id) end
+    if approval ~= '' or order_key ~= '' then policies.changed(id) end
     if mode == 'append' then
       if not waits then free[#free + 1] = id end
     elseif following == dependencies and not waits then
@@ -357,6 +337,7 @@ if may_continue then
   link_letters(run)
 end
 if #keys > 0 then redis.call('RPUSH', members, unpack(keys)) end
+if mode == 'new' and keys[1] then policies.run_opened(run, join(run, keys[1])) end
 for dependency, list in pairs(new_dependents) do
   redis.call('RPUSH', KEY.dependents(join(run, dependency)), unpack(list))
 end
@@ -391,5 +372,5 @@ elseif is_loaded('order') then
   -- A discarded task held an order key. A manager dispatches its successor.
   lazy.order.advance({})
 end
-admit_later()
+policies.admit_later()
 return { 'accepted', ready, ended, more }

@@ -10,13 +10,14 @@
 -- @include prelude
 -- @include cancel-gate
 -- @include core/queue/admission/start
--- @include core/queue/budgets/descendants
--- @lazy free-agents
 -- @lazy debounce
 -- @include core/ports/archive/marks
 -- @lazy merges
 -- @include base/redis/watermark
 -- @include accept
+
+-- Adds `count` to the descendants of a root. -> false if they would exceed `max`, in which case nothing changes
+-- @hook descendants(root, count, max) return true
 
 local answers = {}
 local i = 4
@@ -35,13 +36,13 @@ write_after(function()
     -- A task that is already stored is a duplicate, even if its parent was cancelled since.
     elseif top and redis.call('EXISTS', KEY.task(id)) == 0 then
       answers[#answers + 1] = { 'tree_cancelled', top }
-    elseif max and not count_descendants(root, 1, max) then
+    elseif max and not policies.descendants(root, 1, max) then
       answers[#answers + 1] = { 'too_many' }
     else
       local answer = accept(submission, watermark, lineage)
-      admit_later()
+      policies.admit_later()
       answers[#answers + 1] = answer
-      if max and type(answer) == 'table' then count_descendants(root, -1, max) end
+      if max and type(answer) == 'table' then policies.descendants(root, -1, max) end
     end
   end
 end, write_accepted)

@@ -3,9 +3,8 @@
 --
 -- The holder of a cached task still has its code in memory, and gets the first chance to resume it (resume-cached.lua).
 --
--- A target is what a task waits for: a task id, '#run:<id>', '#vote:<id>', '#budget:<root>:<round>',
--- '#approval:<key>', '#handoff:<number>', '#event:<name>', '#inbox:<name>' or '#lock:<ticket>'. The last five are
--- answered directly to the task.
+-- A target is what a task waits for: a task id, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>',
+-- '#event:<name>' or '#inbox:<name>'. The last four are answered directly to the task. Policies add further kinds.
 
 -- @include common
 
@@ -20,12 +19,22 @@ local RECALL_MS = 5000
 local CACHED_LOG_MS = 25 * 3600 * 1000
 -- The maximum number of tasks resumed per call. A manager resumes the rest immediately.
 local RESUME_BATCH_SIZE = 250
--- Longer than the interval at which the task that asks for a larger budget suspends again.
-local BUDGET_WAITERS_MS = 2 * 24 * 3600 * 1000
+
+-- Whether the end of such a target is told to the one task that waits for it, so that it needs no list of waiters.
+-- @hook is_answered(kind)
+
+-- -> whether a target of a policy's own kind has ended | nil: no policy knows the kind
+-- @hook is_over(kind, name)
+
+-- A task has begun to wait for these targets. `asks`: one of them is an approval.
+-- @hook suspended(id, targets, asks)
+
+-- A task is no longer suspended.
+-- @hook resumed(id, task)
 
 local function is_answered_to_task(target)
   local kind = decode_target(target)
-  return kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'inbox' or kind == 'lock'
+  return kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'inbox' or policies.is_answered(kind)
 end
 
 -- -> whether the target has finished or expired, and whether it is itself waiting for tasks
@@ -35,16 +44,14 @@ local function is_satisfied(id, target)
     local state = redis.call('HGET', KEY.run(run), RUN.state)
     return not state or state == 'completed' or state == 'failed'
   end
-  local ticket = target_named('lock', target)
-  if ticket then return not lazy.task_locks.is_waiting(ticket) end
+  local is_over = policies.is_over(decode_target(target))
+  if is_over ~= nil then return is_over end
   if is_answered_to_task(target) then return redis.call('HEXISTS', KEY.once(id), target) == 1 end
   local vote = target_named('vote', target)
   if vote then
     local key = KEY.vote(vote)
     return redis.call('EXISTS', key) == 0 or redis.call('HEXISTS', key, VOTE.decision) == 1
   end
-  local root, round = string.match(target_named('budget', target) or '', '^(.+):(%d+)$')
-  if root then return (tonumber(redis.call('HGET', KEY.budget(root), 'round')) or 0) > tonumber(round) end
   local state = redis.call('HGET', KEY.task(target), TASK.state)
   return is_final(state), state == 'suspended' or state == 'blocked' or target == id
 end
@@ -67,14 +74,15 @@ end
 local function notify_holder(id, holder) notify(holder, '{"kind":"recall","id":"' .. id .. '"}') end
 
 -- Clears a task's suspension state, except its targets.
-local function stop_waiting(id)
+local function stop_waiting(id, task)
   redis.call('ZREM', KEY.suspended, id)
-  redis.call('HDEL', KEY.task(id), TASK.resumes_at, TASK.resumes_on, TASK.awaits_budget, TASK.recalled)
+  redis.call('HDEL', KEY.task(id), TASK.resumes_at, TASK.resumes_on, TASK.recalled)
+  policies.resumed(id, task)
 end
 
 -- Clears all of it. The holder of a cached task is told, so that it frees the memory.
 local function forget_waiting(id, task)
-  stop_waiting(id)
+  stop_waiting(id, task)
   if task.cached then notify_holder(id, task.holder) end
   forget_targets(id, task)
 end
@@ -121,18 +129,12 @@ local function add_targets(id, targets)
       redis.call('HSET', KEY.task(target), TASK.awaited, 1)
     end
     if not is_answered_to_task(target) then redis.call('ZADD', KEY.waiters(target), 'NX', now, id) end
-    if decode_target(target) == 'budget' then
-      redis.call('HSET', KEY.task(id), TASK.awaits_budget, 1)
-      -- The round of a budget never ends if its tree is cancelled.
-      redis.call('PEXPIRE', KEY.waiters(target), BUDGET_WAITERS_MS)
-    end
     asks = asks or decode_target(target) == 'approval'
   end
+  policies.suspended(id, targets, asks)
   if not asks then return end
   -- A reader of the index would miss a task whose entry moves.
   if (tonumber(redis.call('HGET', KEY.task(id), TASK.approval)) or 0) == 0 then ask_for_approval(id, now) end
-  -- The task that asks for a larger budget resumes to update its question, which no rate may delay.
-  redis.call('HDEL', KEY.task(id), TASK.awaits_budget)
 end
 
 -- Stores all targets of a task. -> false: the task need not wait, or would deadlock
@@ -266,12 +268,11 @@ local function resume_waiters(ready)
   awaited_ends = {}
 end
 
--- The grant of a lock makes a check due, and is then usually the last entry in the log of a task with many targets.
+-- A policy that ends a target makes a check due, and the target is then usually the last entry in the log of a task with many targets.
 -- -> a list of that target, if it lets the task resume | nil
-local function logged_grant(id, task)
+local function logged_end(id, task)
   local last = task.resumes_on == 'any' and redis.call('LRANGE', KEY.endLog(id), -1, -1)[1]
-  local _, ended = decode_end(last or '')
-  local target = ended and decode_target(ended) == 'lock' and ended
+  local _, target = decode_end(last or '')
   local resumes = target and redis.call('SISMEMBER', KEY.open(id), target) == 1 and is_satisfied(id, target)
   return resumes and { target } or nil
 end
@@ -288,7 +289,7 @@ local function check_suspended(id, ready)
   end
   local resumes_at = tonumber(task.resumes_at or '')
   local is_due = resumes_at and resumes_at <= now
-  local targets = is_due and {} or logged_grant(id, task) or redis.call('SMEMBERS', KEY.open(id))
+  local targets = is_due and {} or logged_end(id, task) or redis.call('SMEMBERS', KEY.open(id))
   if not is_due and (#targets == 0 and resumes_at or missing(id, targets, task.resumes_on == 'any')) then
     schedule_check(id, resumes_at, #targets)
   elseif task.cached and not task.recalled then

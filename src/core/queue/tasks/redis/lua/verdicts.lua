@@ -6,23 +6,26 @@
 -- @include finish-task
 -- @include cancel-gate
 -- @include core/queue/admission/start
+-- @include end-attempt
 -- @lazy suspended
--- @lazy free-agents
 
 -- If the broker has not returned a retry this long after it was due, a manager makes the task ready.
 local BACKSTOP_MS = 2000
 -- The longest delay that the broker supports (base/bus/delay-ladder.ts).
 local LADDER_TOP_MS = 26214300
 
+-- Whether a policy must see the task when its retry is due, before it gets a message.
+-- @hook needs_timer(id, task)
+
 -- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
--- `timers` if the delay is too long for the broker, or if its agent, limit or locks must be checked when it is due.
--- Likewise after a bus-only agent, which would take a returning message even behind a closed gate.
+-- `timers` if the delay is too long for the broker, or if a policy needs that.
+-- Likewise after a bus-only agent, which would take a returning message even if a policy withholds its task.
 -- -> its description, if its message must be delayed in the broker | nil
 local function delay(id, ms)
   local key = KEY.task(id)
   local due_at = now + ms
   local task = read_task(id)
-  if ms > LADDER_TOP_MS or task.limit or task.locks or is_bus_only(task.holder) or route_for(id, task) then
+  if ms > LADDER_TOP_MS or is_bus_only(task.holder) or policies.needs_timer(id, task) then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', KEY.timers, due_at, id)
     store_waiting(id, 'retrying')
@@ -42,17 +45,6 @@ local function count_failure(settlement, task)
   end
   redis.call('HINCRBY', key, TASK.failed_attempts, 1)
   add_to_history(settlement.id, task.attempt, task.holder, task.started_at, settlement.error)
-end
-
--- Ends the attempt but not its task. `has_run`: its handler has started.
-local function end_attempt(settlement, task, has_run)
-  local id = settlement.id
-  redis.call('SREM', KEY.held(task.holder), id)
-  drop_timeout(id, task.timeout, task.deadline_at)
-  if has_run and not task.version then lazy.pins.keep_version(id, task) end
-  if task.locks or task.owns_tickets then
-    lazy.task_locks.end_attempt(id, task, settlement.keeps_locks, settlement.cached)
-  end
 end
 
 -- Lets the handler of a task with a single attempt run again, unless an earlier run was interrupted
@@ -82,20 +74,16 @@ function verdicts.put_off(settlement, task, changes)
   if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
   if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
   redis.call('HSET', KEY.task(id), TASK.error, settlement.error)
-  if task.limit then lazy.limits.free_slots(id, task.limit) end
   changes.delayed, changes.delay_ms = delay(id, delay_ms), delay_ms
 end
 
 function verdicts.retry(settlement, task, changes)
   verdicts.put_off(settlement, task, changes)
-  if changes.is_late then return end
-  count_failure(settlement, task)
-  lazy.agents.record_failure(settlement.id, task)
+  if not changes.is_late then count_failure(settlement, task) end
 end
 
 function verdicts.suspend(settlement, task, changes)
   local id, key = settlement.id, KEY.task(settlement.id)
-  if has_releases() then lazy.pins.to_holder(id) end
   end_attempt(settlement, task, true)
   allow_rerun(settlement)
   redis.call('HINCRBY', key, TASK.suspensions, 1)
@@ -104,9 +92,7 @@ function verdicts.suspend(settlement, task, changes)
   if task.failed_on then redis.call('HDEL', key, TASK.failed_on) end
   if lazy.suspended.suspend(id, task, settlement, settlement.delay_ms and digits(settlement.delay_ms) or '') then
     lazy.suspended.keep_results(id, settlement.reads)
-    if task.limit then lazy.limits.free_slots(id, task.limit) end
   else
-    if task.limit then redis.call('HSET', key, TASK.resumes, 1) end
     make_ready(id, changes.ready)
   end
 end
@@ -121,10 +107,8 @@ function verdicts.decline(settlement, task, changes)
   local id = settlement.id
   end_attempt(settlement, task, false)
   allow_rerun(settlement)
-  if task.limit then lazy.limits.give_back(id, task) end
-  lazy.free_agents.use_queues(task.capability)
   redis.call('HINCRBY', KEY.task(id), TASK.attempt, -1)
-  if not (task.lost_alone and lazy.suspects.put_back(id, task)) then make_ready(id, changes.ready) end
+  if not policies.requeued(id, task) then make_ready(id, changes.ready) end
 end
 
 return verdicts

@@ -1,0 +1,26 @@
+// Attaches the backlog's caps and waitlists to the kernel.
+
+import { backlogFull } from '../../queue/backlog/caps.js';
+import { ticketOf } from '../../queue/backlog/waitlist/store.js';
+import type { Policy } from '../../queue/policy.js';
+import { refusalError } from '../../queue/policy.js';
+import type { SubmitRequest } from '../../queue/submit/request.js';
+import { writesFirst } from '../../queue/submit/request.js';
+import type { NewTask } from '../../queue/submit/store.js';
+
+export const backlogPolicy: Policy = {
+  name: 'backlog',
+  hooks: 'core/policies/backlog/hooks',
+  // The script that stores the tasks checks the caps too, but its refusal would come too late.
+  provision({ tasks }, { request, records, entrance }) {
+    if (!writesFirst(request) || !entrance.watermark || isUncapped(request, records[0]!)) return undefined;
+    return tasks.fullCap(records).then((refused) => refused && refusalError(refused));
+  },
+  refusalError: ([name, max]) => backlogFull({ name: String(name), max: Number(max) }),
+  keepsRefused: async ({ tasks }, published) =>
+    (await tasks.changeTicket(ticketOf(published), { kind: 'drop' })) !== undefined,
+};
+
+/** No cap refuses such a task: see caps.ts. */
+const isUncapped = ({ message }: SubmitRequest, { orderKey, unique, waitlisted }: NewTask): boolean =>
+  waitlisted?.isUncapped === true || (message !== undefined && (orderKey ?? unique?.debounce) !== undefined);

@@ -1,0 +1,41 @@
+-- Attaches pauses and breakers to the task scripts: a task behind a closed gate is withheld (gates.lua).
+
+-- @include core/policies/restrictions
+-- @lazy core/queue/admission/gates
+
+function hooks.wait(id, task, unsaved)
+  if task.withheld_by then lazy.gates.forget(id, task) end
+  if has_gates() and lazy.gates.withholds(id, task) then return 'ready' end
+end
+
+function hooks.publishing(id, task, agent)
+  if has_gates() and not lazy.gates.publish(id, task) then return true end
+end
+
+function hooks.relayed(id, task)
+  if task.withheld_by then
+    lazy.gates.withhold(id, task, task.withheld_by)
+    return true
+  end
+  if has_gates() and not lazy.gates.publish(id, task) then return true end
+end
+
+function hooks.obstacle(id, task, instance)
+  if task.withheld_by or has_gates() and lazy.gates.blocking_start(id, task) then return 'gate' end
+end
+
+function hooks.obstructed(id, task, holder, obstacle)
+  if obstacle == 'gate' then
+    return lazy.gates.withhold(id, task, lazy.gates.blocking_start(id, task) or task.withheld_by)
+  end
+end
+
+function hooks.started(id, task, holder, token, unsaved, note)
+  if has_gates() then lazy.gates.started(id, task) end
+end
+
+function hooks.timers(timed, polled) table.insert(timed, KEY.gates) end
+
+function hooks.due(budget, ready)
+  if redis.call('EXISTS', KEY.gates) == 1 then budget = lazy.gates.release_due(budget, ready) end
+end

@@ -1,0 +1,19 @@
+// The Redis implementation of gate-store.ts.
+
+import { jsonForLua } from '../../../base/redis/script.js';
+import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
+import { taskScript } from '../../queue/tasks/redis/scripts.js';
+import type { GateStore } from './gate-store.js';
+
+const scripts = {
+  setGates: taskScript('core/queue/admission/set-gates'),
+};
+
+export function redisGates({ execute }: TaskConnection) {
+  return {
+    async setGates(...[{ paused, breakers }]: Parameters<GateStore['setGates']>): Promise<void> {
+      const states = breakers.flatMap(([name, state]) => [name, jsonForLua(state)]);
+      await execute(scripts.setGates, [paused.length, ...paused, ...states]);
+    },
+  };
+}

@@ -1,0 +1,51 @@
+// The Redis implementation of store.ts.
+
+import { batchedOn } from '../../../base/redis/in-process.js';
+import type { Argument, Reply } from '../../../base/redis/script.js';
+import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
+import { BATCH } from '../../queue/tasks/redis/connection.js';
+import type { GrantReply, ReadyReply } from '../../queue/tasks/redis/replies.js';
+import { grant, readyTask, readyTasks } from '../../queue/tasks/redis/replies.js';
+import { taskReader, taskScript } from '../../queue/tasks/redis/scripts.js';
+import type { PickCounts } from '../../queue/tasks/rules/pick-lists.js';
+import { NO_PICKS } from '../../queue/tasks/rules/pick-lists.js';
+import type { Openings, Picked, PickRequest, PickScope, RoutingStore } from './store.js';
+
+const scripts = {
+  pick: taskScript('pick'),
+  setOpenings: taskScript('set-openings'),
+  countPicks: taskReader('count-picks'),
+};
+
+export function redisRouting({ redis, execute }: TaskConnection) {
+  async function pickBatch(items: readonly PickRequest[]): Promise<(Picked | undefined)[]> {
+    const args: Argument[] = [];
+    for (const { holder, kind, priority, agent, capabilities, failing = [] } of items)
+      args.push(holder, kind, priority, agent, failing.join(' '), capabilities.join(' '));
+    return ((await execute(scripts.pick, args)) as Reply[]).map(picked);
+  }
+
+  return {
+    async setOpenings({ agent, instance, capabilities }: Openings): Promise<boolean> {
+      const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
+      return (await execute(scripts.setOpenings, [agent, instance, ...openings])) === 1;
+    },
+
+    async countPicks({ agent, holder = '', capabilities }: PickScope): ReturnType<RoutingStore['countPicks']> {
+      return pickCounts(await execute(scripts.countPicks, [agent, holder, ...capabilities]));
+    },
+
+    pick: batchedOn(redis, BATCH, pickBatch),
+  };
+}
+
+function pickCounts(reply: Reply): PickCounts {
+  const [started, addressed, capabilities] = reply as [] | [number[], number[], string[]];
+  return started === undefined ? NO_PICKS : { started, addressed: addressed!, capabilities: capabilities! };
+}
+
+function picked(reply: Reply): Picked | undefined {
+  const [described, granted, ready] = reply as [] | [ReadyReply, GrantReply, Reply];
+  if (described === undefined) return undefined;
+  return { task: readyTask(described), grant: grant(described[0], granted!), ready: readyTasks(ready!) };
+}

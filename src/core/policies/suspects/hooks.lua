@@ -1,0 +1,40 @@
+-- Attaches the isolation of tasks that may be crashing their agents to the task scripts (suspects.lua).
+
+-- @lazy core/queue/admission/suspects
+
+-- A task that has lost this many agents may be crashing them, and waits at this gate: see gates.lua.
+local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
+local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
+
+function hooks.publishing(id, task, agent)
+  if task.lost_alone then
+    local may_publish
+    may_publish, agent = lazy.suspects.invite(id, task)
+    if not may_publish then return true end
+  end
+end
+
+function hooks.obstacle(id, task, instance)
+  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then return 'suspect' end
+end
+
+function hooks.obstructed(id, task, holder, obstacle)
+  if obstacle == 'suspect' then return lazy.gates.withhold(id, task, SUSPECTS) end
+end
+
+function hooks.started(id, task, holder, token, unsaved, note)
+  if task.lost_alone and is_suspect(task) then lazy.suspects.started(id, task, holder) end
+end
+
+function hooks.settling(id, task, settlement)
+  if task.seat and settlement.verdict ~= 'decline' then lazy.gates.check_now(SUSPECTS) end
+end
+
+function hooks.lost(id, task, ids, lost, is_last)
+  local advice = lazy.suspects.record_lost(id, task, ids, lost, is_last)
+  if advice then return advice end
+end
+
+function hooks.requeued(id, task)
+  if task.lost_alone and lazy.suspects.put_back(id, task) then return true end
+end

@@ -1,0 +1,134 @@
+// The Redis implementation of store.ts.
+
+import { batchedOn } from '../../../base/redis/in-process.js';
+import type { Argument, Reply } from '../../../base/redis/script.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import { BATCH } from '../tasks/redis/connection.js';
+import type { Building, GrantReply, ReadyReply, Released } from '../tasks/redis/replies.js';
+import { grant, readyTask, readyTasks, releasedTasks } from '../tasks/redis/replies.js';
+import { taskReader, taskScript } from '../tasks/redis/scripts.js';
+import { addSettlement } from '../tasks/redis/settlement.js';
+import type { SettleAnswer } from '../tasks/store-types.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { markJson } from '../tasks/untrusted/rules.js';
+import type { AttemptStore, CachedAnswer, CachedTask, ClaimAnswer, ClaimRequest, Settlement } from './store.js';
+
+const scripts = {
+  claim: taskScript('claim'),
+  settle: taskScript('settle'),
+  resumeCached: taskScript('resume-cached'),
+  progress: taskScript('progress'),
+  addToolError: taskScript('add-tool-error'),
+  markUntrusted: taskScript('mark-untrusted'),
+  resetFailureCount: taskScript('reset-failure-count'),
+  extend: taskScript('extend'),
+  isStopping: taskReader('read-stopping'),
+  rescue: taskScript('rescue'),
+};
+
+export function redisAttempts({ redis, execute }: TaskConnection) {
+  async function claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
+    const args: Argument[] = [];
+    for (const claim of items) {
+      const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } = claim;
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
+      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '');
+    }
+    const replies = (await execute(scripts.claim, args)) as Reply[];
+    return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
+  }
+
+  async function settleBatch(items: readonly Settlement[]): Promise<SettleAnswer[]> {
+    const args: Argument[] = [items.some(({ assigns }) => assigns === true) ? 1 : 0];
+    for (const settlement of items) addSettlement(args, settlement);
+    return ((await execute(scripts.settle, args)) as Reply[]).map(settleAnswer);
+  }
+
+  return {
+    claim: batchedOn(redis, BATCH, claimBatch),
+
+    settle: batchedOn(redis, BATCH, settleBatch),
+
+    async resumeCached({ id, token, holder, priority, drops }: CachedTask): Promise<CachedAnswer> {
+      return cachedAnswer(id, await execute(scripts.resumeCached, [id, token, holder, priority ?? '', drops ? 1 : 0]));
+    },
+
+    async progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean> {
+      return (await execute(scripts.progress, [id, token, fraction, note ?? ''])) === 1;
+    },
+
+    async addToolError(id: string, token: number, line: string): Promise<boolean> {
+      return (await execute(scripts.addToolError, [id, token, line])) === 1;
+    },
+
+    async markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean> {
+      return (await execute(scripts.markUntrusted, [id, token, markJson(mark)])) === 1;
+    },
+
+    async resetFailureCount(id: string, token: number): Promise<boolean> {
+      return (await execute(scripts.resetFailureCount, [id, token])) === 1;
+    },
+
+    async extend(id: string, token: number, ms: number): Promise<boolean> {
+      return (await execute(scripts.extend, [id, token, Math.round(ms)])) === 1;
+    },
+
+    async isStopping(id: string): Promise<boolean> {
+      return (await execute(scripts.isStopping, [id])) === 1;
+    },
+
+    async rescue(
+      ...[holder, maxLost, limit, spare, heartbeat]: Parameters<AttemptStore['rescue']>
+    ): ReturnType<AttemptStore['rescue']> {
+      const renewal = heartbeat === undefined ? [] : [heartbeat.leaseMs, ...heartbeat.holding];
+      const reply = await execute(scripts.rescue, [holder, maxLost, limit, spare === true ? 1 : 0, ...renewal]);
+      const { ready, ended, more } = releasedTasks(reply as Released);
+      const suspects = ((reply as Reply[])[3] as [string, string][]).map(([id, capability]) => ({ id, capability }));
+      return { rescued: ready, ended, more, ...(suspects.length > 0 && { suspects }) };
+    },
+  };
+}
+
+function claimAnswer(id: string, reply: Reply): ClaimAnswer {
+  if (typeof reply === 'string') return Object.assign(grant(id, reply), { outcome: 'granted' as const });
+  const [outcome, ...rest] = reply as [string, ...Reply[]];
+  switch (outcome) {
+    case 'traced':
+      return Object.assign(claimAnswer(id, rest[0]!), { traceparent: rest[1] as string });
+    case 'released':
+      return { ...claimAnswer(id, rest[0]!), ready: readyTasks(rest[1]!) };
+    case 'held': {
+      const [by, second] = rest as [string, number];
+      return { outcome, by, ...(second === 1 ? { second: true } : {}) };
+    }
+    case 'draining':
+      return { outcome };
+    case 'obsolete': {
+      const [state] = rest as [string];
+      return { outcome, state };
+    }
+    default:
+      return { outcome: 'unknown' };
+  }
+}
+
+function cachedAnswer(id: string, reply: Reply): CachedAnswer {
+  const [outcome, released] = reply as ['held' | 'gone' | GrantReply, Reply];
+  const ready = readyTasks(released);
+  if (outcome === 'held' || outcome === 'gone') return { outcome, ready };
+  return { outcome: 'granted', grant: grant(id, outcome), ready };
+}
+
+function settleAnswer(reply: Reply): SettleAnswer {
+  if (reply === 'settled') return { outcome: 'settled', ready: [], ended: [], more: false };
+  const [outcome, ready, ended, more, next, delayed, late] = reply as [
+    ...[outcome: SettleAnswer['outcome'], ...Released],
+    ...[next: [ReadyReply, GrantReply] | 0, delayed: [task: ReadyReply, afterMs: number] | 0, late: number],
+  ];
+  const answer: Building<SettleAnswer> = releasedTasks([ready, ended, more]);
+  answer.outcome = outcome;
+  if (next !== 0) answer.next = { task: readyTask(next[0]), grant: grant(next[0][0], next[1]) };
+  if (late === 1) answer.late = true;
+  if (delayed !== 0) answer.delayed = { task: readyTask(delayed[0]), afterMs: delayed[1] };
+  return answer;
+}

@@ -1,0 +1,86 @@
+// The Redis implementation of task-store.ts.
+
+import type { Reply } from '../../../base/redis/script.js';
+import { unlessArchived } from '../../ports/archive/refusal.js';
+import { span } from '../tasks/redis/arguments.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import { readyTasks } from '../tasks/redis/replies.js';
+import { taskScript } from '../tasks/redis/scripts.js';
+import type { DeadTaskStore, Redrive, RedriveAnswer, TaskDeath } from './task-store.js';
+
+const scripts = {
+  redrive: taskScript('redrive'),
+  retire: taskScript('retire'),
+  deleteRejected: taskScript('delete-rejected'),
+  reserveDeadLetters: taskScript('reserve-dead-letters'),
+  markDeadLettersPublished: taskScript('dead-letters-published'),
+};
+
+export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean) {
+  return {
+    async redrive(redrive: Redrive): Promise<RedriveAnswer> {
+      const { id, death, body, capability, assignedTo, unique, needsApproval, premises = [] } = redrive;
+      const agent = assignedTo === null ? '-' : (assignedTo ?? '');
+      const key = unique === undefined ? ['', ''] : [unique.digest, span(unique)];
+      const reply = await execute(scripts.redrive, [
+        id,
+        death ?? '',
+        body ?? '',
+        capability ?? '',
+        agent,
+        ...key,
+        needsApproval ? 1 : '',
+        JSON.stringify(premises),
+      ]);
+      return redriveAnswer(unlessArchived(reply) as Reply[]);
+    },
+
+    async retire(id: string, workflow: string): ReturnType<DeadTaskStore['retire']> {
+      const [outcome, state] = (await execute(scripts.retire, [id, workflow])) as [
+        'retired' | 'unknown' | 'not_dead',
+        string,
+      ];
+      return outcome === 'not_dead' ? { outcome, state } : { outcome };
+    },
+
+    async deleteRejected(id: string): Promise<boolean> {
+      return (await execute(scripts.deleteRejected, [1, Number(hasPostgres), id])) === 1;
+    },
+
+    async reserveDeadLetters(limit: number, inHand: readonly string[] = []): Promise<readonly TaskDeath[]> {
+      const found = (await execute(scripts.reserveDeadLetters, [limit, ...inHand])) as [string, number, 0 | 1][];
+      return found.map(([id, death, isRetired]) => (isRetired === 1 ? { id, death, isRetired: true } : { id, death }));
+    },
+
+    async markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void> {
+      if (deaths.length > 0)
+        await execute(
+          scripts.markDeadLettersPublished,
+          deaths.flatMap(({ id, death, isRetired }) => [id, death, isRetired ? 1 : 0]),
+        );
+    },
+  };
+}
+
+function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
+  switch (outcome) {
+    case 'redriven': {
+      const [ready] = rest as [Reply];
+      return { outcome, ready: readyTasks(ready) };
+    }
+    case 'superseded': {
+      const [state, deaths] = rest as [string, number];
+      return { outcome, state, deaths };
+    }
+    case 'retired':
+      return { outcome, workflow: rest[0] as string };
+    case 'deduplicated':
+      return { outcome, id: rest[0] as string };
+    case 'not_dead': {
+      const [state] = rest as [string];
+      return { outcome, state };
+    }
+    default:
+      return { outcome: outcome as 'more' | 'changed' | 'fell' | 'order_full' | 'stopping' | 'unknown' };
+  }
+}

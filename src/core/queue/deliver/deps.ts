@@ -1,0 +1,32 @@
+// What the dispatcher and its relay share.
+
+import type { Bus } from '../../../base/bus/port.js';
+import type { Clock } from '../../../base/time/clock.js';
+import type { Emitter } from '../../emitter.js';
+import type { AgentStore } from '../registry/store.js';
+import type { AssignedSender } from '../tasks/dispatch/assigned/sender.js';
+import type { QueueStore } from '../tasks/store.js';
+import type { ReadyTask } from '../tasks/store-types.js';
+
+export interface DispatcherDeps {
+  readonly bus: Bus;
+  readonly tasks: QueueStore;
+  readonly agents: AgentStore;
+  readonly clock: Clock;
+  readonly prefix: string;
+  /** Whether task messages carry CloudEvents binary-mode headers. */
+  readonly cloudEvents: boolean;
+  readonly emitter: Emitter;
+  /** Ends a task whose message the broker will never accept. */
+  readonly giveUp: (id: string, error: unknown) => Promise<void>;
+  /** Sends tasks that are already assigned to an agent. */
+  readonly assigned: AssignedSender;
+}
+
+/**
+ * checks: how many times the task was checked for a lost message before this copy (core/queue/tasks/rules/outbox.ts).
+ * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
+ * task is therefore sent to the inbox of a free agent, if there is one.
+ * isLost: its earlier message is known to be gone.
+ */
+export type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };

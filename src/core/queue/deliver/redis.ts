@@ -1,0 +1,50 @@
+// The Redis implementation of store.ts.
+
+import type { PriorityClass } from '../../../base/priority.js';
+import type { Argument, Reply } from '../../../base/redis/script.js';
+import { CHUNK_TASKS } from '../tasks/redis/arguments.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import { readyTask } from '../tasks/redis/replies.js';
+import { taskScript } from '../tasks/redis/scripts.js';
+import type { ConfirmedMessage, DispatchStore } from './store.js';
+
+const scripts = {
+  dispatched: taskScript('dispatched'),
+  due: taskScript('due'),
+};
+
+export function redisDispatch({ execute }: TaskConnection) {
+  return {
+    async dispatched(tasks: Parameters<DispatchStore['dispatched']>[0], recheckMs: number): Promise<void> {
+      for (let from = 0; from < tasks.length; from += CHUNK_TASKS) {
+        const args: Argument[] = [recheckMs];
+        for (const task of tasks.slice(from, from + CHUNK_TASKS)) {
+          const { id, priority, attempt = '', deaths = 0, checks = 0 } = task;
+          args.push(priority, id, attempt, deaths, messageKind(task), checks);
+        }
+        await execute(scripts.dispatched, args);
+      }
+    },
+
+    async due(limit: number): ReturnType<DispatchStore['due']> {
+      type Row = [Reply, number, number, number, number, number, PriorityClass?];
+      const replies = (await execute(scripts.due, [limit])) as Row[];
+      return replies.map(([task, confirmed, checks, overtakenByMs, isRecent, isRequeued, queuedIn]) => ({
+        task: readyTask(task),
+        confirmed: confirmed === 1,
+        checks,
+        ...(overtakenByMs > 0 && { overtakenByMs }),
+        ...(isRecent === 1 && { isRecent: true }),
+        ...(isRequeued === 1 && { isRequeued: true }),
+        ...(queuedIn !== undefined && { queuedIn }),
+      }));
+    },
+  };
+}
+
+/** The argument `kind` of dispatched.lua. */
+function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string {
+  if (isGone === true) return 'gone';
+  if (waits === true) return 'waits';
+  return isNew === true ? 'new' : '';
+}

@@ -1,0 +1,73 @@
+// Decodes the replies of the scripts that accept tasks.
+
+import type { Reply } from '../../../base/redis/script.js';
+import type { Building } from '../tasks/redis/replies.js';
+import type { Grant, ReadyTask } from '../tasks/store-types.js';
+import type { AboveWatermark, NewTask, Refused, SubmitAnswer, SubmitContext } from './store.js';
+
+/** The reply of watermark.lua. */
+export const fullAnswer = ([, used, max, lossy]: readonly Reply[]): AboveWatermark => ({
+  outcome: 'full',
+  memory: { used: Number(used), max: Number(max), lossy: lossy as string | undefined },
+});
+
+/** A reply of the hook in refusal.lua. */
+export const refusedAnswer = ([, policy, ...details]: readonly Reply[]): Refused => ({
+  outcome: 'refused',
+  policy: policy as string,
+  details: details as Refused['details'],
+});
+
+export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext): SubmitAnswer {
+  if (typeof reply !== 'string') {
+    if (Array.isArray(reply) && reply[0] === 'tree_cancelled') return { outcome: reply[0], top: reply[1] as string };
+    if (Array.isArray(reply) && reply[0] === 'full') return fullAnswer(reply);
+    if (Array.isArray(reply) && reply[0] === 'refused') return refusedAnswer(reply);
+    if (Array.isArray(reply) && reply[0] === 'duplicate' && typeof reply[1] === 'string')
+      return { outcome: reply[0], traceparent: reply[1] };
+    const [outcome, id] = reply as
+      | ['deduplicated' | 'merged', string]
+      | ['duplicate' | 'conflict' | 'order_full' | 'too_many', undefined];
+    if (outcome === 'merged') return { outcome: 'deduplicated', id, isRepeat: true };
+    return outcome === 'deduplicated' ? { outcome, id } : { outcome };
+  }
+  if (reply === 'waits') return { outcome: 'accepted' };
+  const ready = describe(task, context);
+  if (task.hasMessage === true) ready.hasMessage = true;
+  if (reply === 'routed')
+    return { outcome: 'accepted', ready: { ...ready, assignedTo: undefined, leastConnections: true } };
+  const [, holder, token, level] = reply.split(' ');
+  if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token), level) };
+  return { outcome: 'accepted', ready };
+}
+
+/** The first attempt of a task that was assigned to an agent at submission. */
+function firstGrant(
+  { id, maxAttempts, deadlineAt, lineage }: NewTask,
+  token: number,
+  level: string | undefined,
+): Grant {
+  const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
+  if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
+  if (level === '1') granted.defaults = '0.3';
+  if (lineage?.untrusted !== undefined) granted.untrusted = lineage.untrusted;
+  return granted;
+}
+
+/** Builds the ready task from the submission, so that the script need not return it. */
+function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
+  const ready: Building<ReadyTask> = {
+    id: task.id,
+    capability: task.capability,
+    priority: task.priority,
+    attempt: 1,
+    body: task.body,
+    traceparent: context.traceparent,
+    root: context.root,
+    hops: context.hops,
+    assignedTo: task.assignedTo,
+  };
+  if (task.leastConnections === true) ready.leastConnections = true;
+  if (task.reply !== undefined) ready.reply = task.reply;
+  return ready;
+}

@@ -1,0 +1,65 @@
+import { scanMembers } from '../../../base/redis/scan-members.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { Purge, Reviewed } from '../../ports/retention/contract.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import type { Released } from '../tasks/redis/replies.js';
+import { releasedTasks } from '../tasks/redis/replies.js';
+import { taskScript } from '../tasks/redis/scripts.js';
+import type { EndedRun, ReleaseAnswer } from './store.js';
+
+const scripts = {
+  release: taskScript('release'),
+  popFinishedRuns: taskScript('pop-finished-runs'),
+  expire: taskScript('expire'),
+  review: taskScript('review'),
+  reviewMerges: taskScript('review-merges'),
+};
+
+/** The number of tasks that one call of a purge deletes. */
+const PURGE_BATCH_SIZE = 250;
+
+export function redisUpkeep({ redis, keys, execute }: TaskConnection, hasPostgres: boolean) {
+  return {
+    async release(limit: number, assigns = false): Promise<ReleaseAnswer> {
+      return releaseAnswer(
+        (await execute(scripts.release, [limit, assigns ? 1 : 0])) as Parameters<typeof releaseAnswer>[0],
+      );
+    },
+
+    async popFinishedRuns(limit: number): Promise<readonly EndedRun[]> {
+      return ((await execute(scripts.popFinishedRuns, [limit])) as string[]).map((ending) => JSON.parse(ending));
+    },
+
+    async expire(limit: number): Promise<number> {
+      return (await execute(scripts.expire, [limit, Number(hasPostgres)])) as number;
+    },
+
+    async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+      const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0, ` ${purge?.drained?.join(' ') ?? ''} `];
+      for await (const ids of scanMembers(redis, keys.retention)) {
+        while (ids.length > 0) {
+          const reply = await execute(scripts.review, [PURGE_BATCH_SIZE, Number(hasPostgres), ...terms, ...ids]);
+          const [done, runs, tasks, needed, replayable, queued] = reply as [
+            number,
+            number,
+            number,
+            number,
+            number,
+            number,
+          ];
+          ids.splice(0, done);
+          yield { deleted: { runs, tasks }, kept: { needed, replayable, queued } };
+        }
+      }
+      if (!purge?.dryRun)
+        for await (const ids of scanMembers(redis, keys.mergeChecks)) await execute(scripts.reviewMerges, ids);
+      const count = () => Promise.all([redis.zcard(keys.runs), redis.zcard(keys.retention)]);
+      const [all, finished] = await withStoreErrors(count, 'review');
+      yield { kept: { unfinished: Math.max(0, all - finished) } };
+    },
+  };
+}
+
+function releaseAnswer([ready, ended, more, nextInMs]: [...Released, nextInMs: number]): ReleaseAnswer {
+  return { ...releasedTasks([ready, ended, more]), ...(nextInMs < 0 ? {} : { nextInMs }) };
+}

@@ -1,0 +1,74 @@
+// The Redis implementation of store.ts.
+
+import type { Redis } from 'ioredis';
+import { Channels } from '../../../base/redis/channels.js';
+import type { Reply } from '../../../base/redis/script.js';
+import type { Cancel } from '../../../base/time/clock.js';
+import { CHUNK_TASKS } from '../tasks/redis/arguments.js';
+import type { TaskConnection } from '../tasks/redis/connection.js';
+import { readyTasks } from '../tasks/redis/replies.js';
+import { taskReader, taskScript } from '../tasks/redis/scripts.js';
+import type { StoreNotice, TaskReader, TaskTimes, TaskWaitStore } from './store.js';
+
+const scripts = {
+  taskTimes: taskScript('task-times'),
+  watch: taskReader('watch'),
+  resumeFor: taskScript('resume'),
+  wake: taskScript('wake'),
+  waitOf: taskReader('read-wait'),
+};
+
+/** Parses the notices in a message. A task outcome is published in its stored form, without `kind`. */
+function noticesOf(text: string): StoreNotice[] {
+  const notices = JSON.parse(text) as { kind?: StoreNotice['kind'] }[];
+  for (const notice of notices) notice.kind ??= 'ended';
+  return notices as StoreNotice[];
+}
+
+export function redisWaits({ keys, execute, batched }: TaskConnection, subscriber: Redis) {
+  const notices = new Channels(subscriber, noticesOf);
+  const readTimes = batched(scripts.taskTimes);
+  const watch = batched(scripts.watch);
+
+  return {
+    async resumeFor(target: string): ReturnType<TaskWaitStore['resumeFor']> {
+      return readyTasks(await execute(scripts.resumeFor, [target]));
+    },
+
+    async wake(id: string, target = ''): ReturnType<TaskWaitStore['wake']> {
+      return readyTasks(await execute(scripts.wake, [id, target]));
+    },
+
+    async taskTimes(ids: readonly string[], reader?: TaskReader): ReturnType<TaskWaitStore['taskTimes']> {
+      const replies: Reply[] = [];
+      for (let from = 0; from < ids.length; from += CHUNK_TASKS) {
+        const args = [reader?.id ?? '', reader?.instance ?? '', ...ids.slice(from, from + CHUNK_TASKS)];
+        replies.push(...((await readTimes(args)) as Reply[]));
+      }
+      return replies.map(taskTimes);
+    },
+
+    async waitOf(id: string, maxTargets: number): ReturnType<TaskWaitStore['waitOf']> {
+      const [any, targets] = (await execute(scripts.waitOf, [id, maxTargets])) as [number?, string[]?];
+      return targets === undefined ? undefined : { targets: targets.sort(), any: any === 1 };
+    },
+
+    async watch(id: string, watcher: string): ReturnType<TaskWaitStore['watch']> {
+      const [outcome, ending] = (await watch([id, watcher])) as [string, string];
+      if (outcome === 'final') return JSON.parse(ending);
+      if (outcome === 'run') return { run: id, status: ending as 'completed' | 'failed' };
+      return outcome as 'pending' | 'unknown';
+    },
+
+    onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel> {
+      return notices.listen(keys.instanceChannel(instance), listener);
+    },
+  };
+}
+
+/** One item of the reply of task-times.lua. */
+function taskTimes(reply: Reply): TaskTimes | undefined {
+  if (reply === 0) return undefined;
+  const [submittedAt, finishedAt] = reply as [string, string];
+  return { submittedAt: Number(submittedAt), ...(finishedAt !== '' && { finishedAt: Number(finishedAt) }) };
+}

@@ -1,0 +1,47 @@
+// The kernel's commands, and those with which operators and approvers change a waiting task.
+
+import { ladderAtLeastMs } from '../../base/bus/delay-ladder.js';
+import type { Priority } from '../../base/priority.js';
+import { PRIORITIES, toClass } from '../../base/priority.js';
+import type { BudgetStore } from '../queue/budgets/store.js';
+import type { ChargeStore } from '../queue/costs/store.js';
+import type { QueueCommandsDeps } from '../queue/deps.js';
+import type { Journal } from '../queue/journal/store.js';
+import { TaskApprovals } from '../queue/tasks/approvals/approvals.js';
+import { QueueCommands } from '../queue/tasks/commands.js';
+import { PriorityFixed, TaskNotFound } from '../queue/tasks/errors.js';
+import type { TaskStore } from '../stores.js';
+
+export interface TaskCommandsDeps extends QueueCommandsDeps {
+  readonly tasks: TaskStore;
+  readonly budgets: BudgetStore;
+  readonly charges?: ChargeStore | undefined;
+  readonly journal: Journal;
+}
+
+export class TaskCommands extends QueueCommands {
+  readonly #deps: TaskCommandsDeps;
+  readonly approvals: TaskApprovals;
+
+  constructor(deps: TaskCommandsDeps) {
+    super(deps);
+    this.#deps = deps;
+    this.approvals = new TaskApprovals(deps, this);
+  }
+
+  /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
+  async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
+    const { tasks, backup, emitter } = this.#deps;
+    let answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'unknown' && (await backup?.recover(id)))
+      answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
+    if (answer.outcome === 'unknown') throw TaskNotFound(id);
+    const { capability, ready, delayed } = answer;
+    if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
+    this.release(ready);
+    const previous = PRIORITIES[answer.previous];
+    if (previous !== priority) emitter.emit('task.priority_changed', { task: id, capability, priority, previous, by });
+    return previous;
+  }
+}

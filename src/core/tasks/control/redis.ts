@@ -1,0 +1,71 @@
+// The Redis implementation of store.ts.
+
+import type { PriorityClass } from '../../../base/priority.js';
+import type { Reply } from '../../../base/redis/script.js';
+import type { AsSelected } from '../../queue/tasks/cancellation/store.js';
+import { asSelected } from '../../queue/tasks/redis/cancellation.js';
+import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
+import { readyTask, readyTasks } from '../../queue/tasks/redis/replies.js';
+import { taskScript } from '../../queue/tasks/redis/scripts.js';
+import { answerFields } from '../../queue/tasks/rules/approvals.js';
+import type { ApprovalAnswer } from '../../queue/tasks/store-types.js';
+import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore, TaskMove } from './store.js';
+
+const scripts = {
+  move: taskScript('move'),
+  runNow: taskScript('run-now'),
+  setPriority: taskScript('set-priority'),
+  approve: taskScript('approve'),
+};
+
+function backlogAnswer(reply: Reply): BacklogAnswer {
+  const [outcome, ready = []] = reply as [BacklogAnswer['outcome'], Reply?];
+  return { outcome, ready: readyTasks(ready) };
+}
+
+export function redisControl({ execute, batched }: TaskConnection) {
+  // The calls that a repair makes for each task.
+  const move = batched(scripts.move);
+  const runNow = batched(scripts.runNow);
+
+  return {
+    async setPriority(id: string, priority: PriorityClass): ReturnType<TaskControlStore['setPriority']> {
+      return priorityAnswer(await execute(scripts.setPriority, [id, priority]));
+    },
+
+    async move({ id, judgedBody, capability, body, ...conditions }: TaskMove): Promise<BacklogAnswer> {
+      return backlogAnswer(await move([id, judgedBody, capability, body, ...asSelected(conditions)]));
+    },
+
+    async runNow(id: string, conditions: AsSelected = {}): Promise<BacklogAnswer> {
+      return backlogAnswer(await runNow([id, ...asSelected(conditions)]));
+    },
+
+    async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
+      const shown = [given.question, given.risk, given.decision].map((value) => JSON.stringify(value) ?? '');
+      const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
+      if (given.isByAgent === true) args.push(1);
+      return approvalAnswered(await execute(scripts.approve, args));
+    },
+  };
+}
+
+function priorityAnswer(reply: Reply): PriorityAnswer {
+  const [outcome, ...rest] = reply as [PriorityAnswer['outcome'], ...Reply[]];
+  if (outcome === 'refused') return { outcome, state: rest[0] as string };
+  if (outcome !== 'set') return { outcome };
+  const [previous, capability, ready, delayed] = rest as [PriorityClass, string, Reply, 0 | [Reply, number]];
+  const answer = { outcome, previous, capability, ready: readyTasks(ready) };
+  return delayed === 0 ? answer : { ...answer, delayed: { task: readyTask(delayed[0]), afterMs: delayed[1] } };
+}
+
+/** The reply of approve.lua. */
+function approvalAnswered(reply: Reply): ApprovalAnswered {
+  const [outcome, ready, capability, pairs] = reply as [ApprovalAnswered['outcome'], Reply, string, string[]];
+  const answers = pairs.flatMap((key, i) => (i % 2 === 0 ? [{ key, text: pairs[i + 1]! }] : []));
+  if (outcome === 'ambiguous') {
+    const open = answers.map(({ key, text }) => ({ key, question: JSON.parse(text) ?? undefined }));
+    return { outcome, ready: [], capability, open };
+  }
+  return { outcome, ready: readyTasks(ready), capability, ...(answers.length > 0 && { answers }) };
+}

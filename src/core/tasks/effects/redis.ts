@@ -1,0 +1,139 @@
+// The Redis implementation of store.ts.
+
+import type { Reply } from '../../../base/redis/script.js';
+import { jsonForLua } from '../../../base/redis/script.js';
+import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
+import { readyTasks } from '../../queue/tasks/redis/replies.js';
+import { taskScript } from '../../queue/tasks/redis/scripts.js';
+import { requestFields, requestList } from '../../queue/tasks/rules/approvals.js';
+import { loggedEnds } from '../../queue/tasks/rules/end-log.js';
+import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/tasks/rules/reserved-keys.js';
+import type {
+  AwaitedTask,
+  EffectStore,
+  FollowedEnds,
+  FollowRequest,
+  HandoffAnswer,
+  HandoffAnswered,
+  HandoffRecorded,
+  HandoffRequest,
+  Observation,
+  Observed,
+  ObservedTask,
+  OnceAnswer,
+  Transfer,
+} from './store.js';
+
+const scripts = {
+  once: taskScript('once'),
+  forget: taskScript('forget'),
+  observe: taskScript('observe'),
+  follow: taskScript('follow'),
+  handOff: taskScript('hand-off'),
+  answerHandoff: taskScript('answer-handoff'),
+};
+
+const transferArguments = (transfer: Transfer | undefined): string[] => [
+  transfer?.capability ?? '',
+  transfer?.agent ?? '',
+  transfer?.body ?? '',
+];
+
+export function redisEffects({ execute, batched }: TaskConnection) {
+  // The calls that every step of a workflow makes.
+  const once = batched(scripts.once);
+  const forget = batched(scripts.forget);
+  const observe = batched(scripts.observe);
+  const follow = batched(scripts.follow);
+
+  return {
+    async once(...[id, token, key, result]: Parameters<EffectStore['once']>): Promise<OnceAnswer> {
+      const args = [id, token, key, result ?? '', MAX_EFFECTS, MAX_CALL_RECORDS];
+      const [outcome, kept] = (await once(args)) as [string, string];
+      if (outcome === 'kept') return { outcome, result: kept };
+      return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };
+    },
+
+    async forget(id: string, effectKeys: readonly string[]): Promise<void> {
+      await forget([id, ...effectKeys]);
+    },
+
+    async observe(observation: Observation): Promise<Observed> {
+      const { id, token, tasks = [], keys: effectKeys = [], approvals, withdrawn, pins, agentRelease } = observation;
+      const list = approvals === undefined ? '' : requestList(approvals);
+      const requested =
+        withdrawn === undefined ? list : `{"added":${list || '[]'},"withdrawn":${jsonForLua(withdrawn)}}`;
+      const args = [
+        id,
+        token ?? '',
+        requested,
+        pins ? 1 : 0,
+        agentRelease ?? '',
+        tasks.join(' '),
+        effectKeys.length,
+        ...effectKeys,
+        ...requestFields(approvals ?? []).flat(),
+      ];
+      return observed(await observe(args));
+    },
+
+    async follow({ reader, ids, cursor = '' }: FollowRequest): ReturnType<EffectStore['follow']> {
+      return followedEnds(await follow([reader, cursor, ...ids]), ids);
+    },
+
+    async handOff({ id, token, maxHandoffs, request, transfer }: HandoffRequest): Promise<HandoffRecorded> {
+      const how = [transfer?.answer ?? '', ...transferArguments(transfer)];
+      const [outcome, number] = (await execute(scripts.handOff, [id, token, maxHandoffs, request, ...how])) as [
+        string,
+        number,
+      ];
+      return outcome === 'noted' ? { outcome, number } : { outcome: outcome as 'stale' | 'full' };
+    },
+
+    async answerHandoff({ id, number, answer, transfer }: HandoffAnswer): Promise<HandoffAnswered> {
+      const how = [transfer === undefined ? 0 : 1, ...transferArguments(transfer)];
+      const [outcome, ready] = (await execute(scripts.answerHandoff, [id, number, answer, ...how])) as [string, Reply];
+      return { outcome: outcome as HandoffAnswered['outcome'], ready: readyTasks(ready) };
+    },
+  };
+}
+
+/** The reply of observe.lua. */
+function observed(reply: Reply): Observed {
+  const [outcome, now, state, capability, attempt, submittedAt, woken, values, lost, release, cachedBy, tasks] =
+    reply as [
+      ...[outcome: Observed['outcome'], now: string, state: ObservedTask['state'], capability: string],
+      ...[attempt: number, submittedAt: string, woken: number, values: string[], lost: number, release: string],
+      ...[cachedBy: string, tasks: Reply[]],
+    ];
+  if (outcome !== 'seen') return { outcome };
+  return {
+    outcome,
+    now: Number(now),
+    state,
+    capability,
+    attempt,
+    submittedAt: Number(submittedAt),
+    isWoken: woken === 1,
+    ...(release !== '' && { release }),
+    ...(tasks.length > 0 && { tasks: tasks.map(awaitedTask) }),
+    ...(cachedBy !== '' && { cachedBy }),
+    ...(lost > 0 && { hasLostAgents: true }),
+    values: values.map((value) => (value === '' ? undefined : value)),
+  };
+}
+
+function awaitedTask(reply: Reply): AwaitedTask | undefined {
+  if (reply === 0) return undefined;
+  const [submittedAt, finishedAt, outcome] = reply as [string, string?, string?];
+  const ended = outcome !== undefined && { finishedAt: Number(finishedAt), outcome: JSON.parse(outcome) };
+  return { submittedAt: Number(submittedAt), ...ended };
+}
+
+function followedEnds(reply: Reply, ids: readonly string[]): FollowedEnds {
+  const [cursor, isComplete, entries, ofIds] = reply as [string, number, string[], (string | 0)[]];
+  const ends = loggedEnds(entries);
+  for (const [i, end] of ofIds.entries())
+    ends.push([ids[i]!, end === 0 ? 'unknown' : end === '' ? 'pending' : Number(end)]);
+  return { cursor, isComplete: isComplete === 1, ends };
+}
