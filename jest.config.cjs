@@ -35,7 +35,7 @@ const common = {
     '^muster/chat/browser$': '<rootDir>/src/integrations/chat/browser/index.ts',
     '^muster/client$': '<rootDir>/src/interfaces/client/index.ts',
     '^muster/coding$': '<rootDir>/src/integrations/coding/index.ts',
-    '^muster/adapter$': '<rootDir>/src/core/runtime/adapter/public.ts',
+    '^muster/adapter$': '<rootDir>/src/core/adapter/public.ts',
     '^muster/a2a$': '<rootDir>/src/integrations/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/integrations/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/integrations/langgraph/index.ts',

@@ -12,9 +12,9 @@ const { values: flags, positionals } = parseArgs({
 });
 const load = (path) => require(resolve(positionals[0] ?? join(__dirname, '..'), 'dist', path));
 const { keysFor } = load('app/catalog.js');
-const { RedisAgentStore } = load('core/queue/registry/redis-store.js');
-const { redisTaskStore } = load('core/queue/tasks/redis/store.js');
-const { RedisWorkflowStore } = load('core/runtime/workflows/redis-store.js');
+const { RedisAgentStore } = load('core/registry/redis-store.js');
+const { redisTaskStore } = load('core/tasks/redis-store.js');
+const { RedisWorkflowStore } = load('core/workflows/histories/redis-store.js');
 
 /** By the size of a batch. Enough for many cycles of Lua's garbage collector. */
 const TASKS = { 1: 300, 20: 1000 };

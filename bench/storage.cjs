@@ -8,7 +8,7 @@ const { parseArgs } = require('node:util');
 const Redis = require('ioredis');
 const { agent, capability, connect, serve } = require('../dist/index.js');
 const { listExecutions } = require('../dist/modules/views/search/executions.js');
-const { labelDigest } = require('../dist/core/queue/tasks/redis/run-indexes.js');
+const { labelDigest } = require('../dist/core/queue/task/run-indexes.js');
 const { startServices } = require('../dist/interfaces/local/services.js');
 const { requestOffers } = require('./muster/request.cjs');
 

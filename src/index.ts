@@ -33,57 +33,61 @@ export type {
 } from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
 export { validate } from './base/validation/validate.js';
-export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
-export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
-export type { BlobContent } from './core/queue/blobs/contract.js';
-export type { BreakerOptions } from './core/queue/breakers/dependency-call.js';
+export type { Artifacts } from './core/data/artifacts/client.js';
+export type { Artifact, ArtifactOptions } from './core/data/artifacts/contract.js';
+export type { BlobContent } from './core/data/blobs/contract.js';
+export { applyEntries } from './core/data/output/apply-entries.js';
+export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './core/data/output/contract.js';
+export type { LogLine, LogOptions } from './core/data/output/logs/contract.js';
+export type { TopicEvent, TopicHandler } from './core/messaging/events/topics.js';
+export type { RequestOptions } from './core/messaging/requests/requests.js';
+export type { Strategy } from './core/messaging/requests/rules.js';
+export type { EventRetryPolicy } from './core/messaging/subscriptions/contract.js';
+export { deliveryOf, type EventDelivery } from './core/messaging/subscriptions/handler.js';
+export type { Subscribed, SubscribeOptions } from './core/messaging/subscriptions/subscribe.js';
+export { type Topic, type TypedEvent, topic } from './core/messaging/subscriptions/topic.js';
+export type { BreakerOptions } from './core/policies/breakers/dependency-call.js';
 export type {
   Amounts,
   Budget,
   OnBudgetSpent,
   RaisedBudget,
   ReserveOptions,
-} from './core/queue/budgets/contract.js';
-export type { Reservation } from './core/queue/budgets/reservations.js';
-export type { CostQuery } from './core/queue/costs/client.js';
-export type { CostReport } from './core/queue/costs/contract.js';
-export type { TopicEvent, TopicHandler } from './core/queue/events/topics.js';
-export type { LimitOptions, Limits } from './core/queue/limits/client.js';
-export type { Limit } from './core/queue/limits/contract.js';
-export type { NamedLimit } from './core/queue/limits/uses.js';
-export type { LockOptions, LockQuery, Locks } from './core/queue/locks/client.js';
-export type { Lock, LockMode } from './core/queue/locks/contract.js';
-export type { HeldLock } from './core/queue/locks/keeper.js';
-export { applyEntries } from './core/queue/output/apply-entries.js';
-export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './core/queue/output/contract.js';
-export type { LogLine, LogOptions } from './core/queue/output/logs/contract.js';
+} from './core/policies/budgets/contract.js';
+export type { Reservation } from './core/policies/budgets/reservations.js';
+export type { Budgets, RaiseOptions } from './core/policies/budgets/tasks/client.js';
+export type { CostQuery } from './core/policies/costs/client.js';
+export type { CostReport } from './core/policies/costs/contract.js';
+export type { LimitOptions, Limits } from './core/policies/limits/client.js';
+export type { Limit } from './core/policies/limits/contract.js';
+export type { NamedLimit } from './core/policies/limits/uses.js';
+export type { LockOptions, LockQuery, Locks } from './core/policies/locks/client.js';
+export type { Lock, LockMode } from './core/policies/locks/contract.js';
+export type { HeldLock } from './core/policies/locks/keeper.js';
+export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
+export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
+export type { Cancelled, CancelledTree } from './core/queue/graph/cancellation/sweep.js';
+export type { Untrusted } from './core/queue/task/untrusted/contract.js';
 export type {
   AgentCard,
   AgentMatch,
   AgentQuery,
   AgentRecord,
   CapabilityRecord,
-} from './core/queue/registry/contract.js';
-export type { RequestOptions } from './core/queue/requests/requests.js';
-export type { Strategy } from './core/queue/requests/rules.js';
-export type { Schedules } from './core/queue/schedules/client.js';
-export type { Schedule, ScheduleSpec } from './core/queue/schedules/contract.js';
-export type { EventRetryPolicy } from './core/queue/subscriptions/contract.js';
-export { deliveryOf, type EventDelivery } from './core/queue/subscriptions/handler.js';
-export type { Subscribed, SubscribeOptions } from './core/queue/subscriptions/subscribe.js';
-export { type Topic, type TypedEvent, topic } from './core/queue/subscriptions/topic.js';
-export type { Budgets, RaiseOptions } from './core/queue/tasks/budget/client.js';
-export type { Cancelled, CancelledTree } from './core/queue/tasks/cancellation/sweep.js';
-export type { CapabilityOptions } from './core/queue/tasks/capability-contract.js';
-export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './core/queue/tasks/contract.js';
-export type { Untrusted } from './core/queue/tasks/untrusted/contract.js';
-export type { LabelFilter, TaskListOptions } from './core/queue/tasks/views/list.js';
-export type { ReadyForWork } from './core/queue/tasks/views/ready.js';
-export type { AgentOptions } from './core/runtime/agent/agent-options.js';
-export type { Context, Log } from './core/runtime/agent/attempt/context.js';
-export { type Capability, capability, type Handler, type Offer } from './core/runtime/agent/capability.js';
-export type { AskCallerOptions, Decision, DecisionOptions } from './core/runtime/agent/durable/step-options.js';
-export type { Stored } from './core/runtime/agent/durable/values.js';
+} from './core/registry/contract.js';
+export type { Schedules } from './core/schedules/client.js';
+export type { Schedule, ScheduleSpec } from './core/schedules/contract.js';
+export type { CapabilityOptions } from './core/tasks/capability-contract.js';
+export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './core/tasks/contract.js';
+export type { LabelFilter, TaskListOptions } from './core/tasks/views/list.js';
+export type { ReadyForWork } from './core/tasks/views/ready.js';
+export type { AgentOptions } from './core/worker/agent-options.js';
+export type { Context, Log } from './core/worker/attempt/context.js';
+export { type Capability, capability, type Handler, type Offer } from './core/worker/capability.js';
+export type { OutcomeOptions, RecentOutcome } from './core/worker/outcomes/contract.js';
+export { describeOutcomes } from './core/worker/outcomes/describe.js';
+export type { AskCallerOptions, Decision, DecisionOptions } from './core/workflows/engine/step-options.js';
+export type { Stored } from './core/workflows/engine/values.js';
 export type {
   CodeStepOptions,
   FanOutOptions,
@@ -91,12 +95,8 @@ export type {
   Inbox,
   StepOptions,
   TaskStepOptions,
-} from './core/runtime/agent/workflow/flow.js';
-export { type Workflow, type WorkflowOptions, workflow } from './core/runtime/agent/workflow/workflow.js';
-export type { Artifacts } from './core/runtime/artifacts/client.js';
-export type { Artifact, ArtifactOptions } from './core/runtime/artifacts/contract.js';
-export type { OutcomeOptions, RecentOutcome } from './core/runtime/outcomes/contract.js';
-export { describeOutcomes } from './core/runtime/outcomes/describe.js';
+} from './core/workflows/flow/flow.js';
+export { type Workflow, type WorkflowOptions, workflow } from './core/workflows/flow/workflow.js';
 export type {
   Conversation,
   ForkOptions,
@@ -104,8 +104,8 @@ export type {
   PostOptions,
   StateChange,
   Workflows,
-} from './core/runtime/workflows/client.js';
-export type { WorkflowState, WorkflowStep } from './core/runtime/workflows/contract.js';
+} from './core/workflows/histories/client.js';
+export type { WorkflowState, WorkflowStep } from './core/workflows/histories/contract.js';
 export type { StreamResponseOptions, StreamTokenOptions } from './integrations/ai/web/contract.js';
 export type {
   ChatConversation,
@@ -162,8 +162,8 @@ declare const jest: unknown;
 if (typeof jest !== 'undefined') {
   require('./app/memory-stores.js');
   require('./app/manager/manager.js');
-  require('./core/runtime/agent/durable/task-steps.js');
-  require('./core/runtime/agent/workflow/run.js');
+  require('./core/workflows/engine/task-steps.js');
+  require('./core/workflows/flow/run.js');
 }
 
 export type { PublishOptions } from './app/client/client.js';

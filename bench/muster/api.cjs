@@ -1,10 +1,10 @@
 // The HTTP API, as `muster api` runs it, in a process of its own.
 const { actor } = require('../actor.cjs');
-const { ApiKeys } = require('../../dist/core/queue/access/api-keys.js');
-const { RedisKeyStore } = require('../../dist/core/queue/access/redis-store.js');
+const { ApiKeys } = require('../../dist/core/access/api-keys.js');
+const { RedisKeyStore } = require('../../dist/core/access/redis-store.js');
 const { serveApi } = require('../../dist/interfaces/api/serve.js');
 const { systemClock, systemNames } = require('../../dist/base/time/clock.js');
-const { RedisJournal } = require('../../dist/core/queue/journal/redis-store.js');
+const { RedisJournal } = require('../../dist/core/journal/redis-store.js');
 const { openRedis } = require('../../dist/base/redis/client.js');
 const { keysFor } = require('../../dist/app/catalog.js');
 

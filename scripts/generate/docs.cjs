@@ -2,7 +2,11 @@
 const { spawnSync } = require('node:child_process');
 const { join } = require('node:path');
 
-const TESTS = ['test/contracts/', 'test/interfaces/cli/reference.test.ts', 'test/core/queue/breakers/counted.test.ts'];
+const TESTS = [
+  'test/contracts/',
+  'test/interfaces/cli/reference.test.ts',
+  'test/core/policies/breakers/counted.test.ts',
+];
 
 const jest = join(__dirname, '../../node_modules/jest/bin/jest.js');
 const env = { ...process.env, UPDATE_DOCS: '1' };

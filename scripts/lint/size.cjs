@@ -5,7 +5,7 @@ const { parse } = require('@babel/parser');
 const { openTree } = require('./tree.cjs');
 
 const LIMITS = 'scripts/lint/size-limits.json';
-const TASK_KEYS = 'src/core/queue/tasks/keys.ts';
+const TASK_KEYS = 'src/core/queue/task/keys.ts';
 
 /** The lexical elements of Lua 5.1. At each position, the first alternative that matches applies. */
 const LUA_TOKEN = new RegExp(

@@ -58,11 +58,11 @@ const BARE_ERRORS = [
   'core/queue/policy.ts',
   // The reason of an aborted signal.
   'app/agent/agent.ts',
-  'core/runtime/agent/durable/late-message.ts',
+  'core/workflows/engine/late-message.ts',
   // Stored in a history, and never shown to code.
-  'core/runtime/agent/durable/lock-sections.ts',
+  'core/workflows/engine/lock-sections.ts',
   // The copy of an error that a step threw.
-  'core/runtime/agent/durable/values.ts',
+  'core/workflows/engine/values.ts',
   // The same two, for the steps of HTTP agents.
   'interfaces/http-agents/steps/commands.ts',
   'interfaces/http-agents/steps/completions.ts',
@@ -107,7 +107,7 @@ module.exports = function lintSource(tree) {
     ),
     'Read the environment through base/process/config.ts': uses(except(ENVIRONMENT), /\bprocess\.env\b/g),
     'Throw only errors from the error table': uses(except(BARE_ERRORS), /\bnew (Type|Range)?Error\(/g),
-    'An integration may not use client.instance. Use core/runtime/adapter/ or app/integrations.ts': uses(
+    'An integration may not use client.instance. Use core/adapter/ or app/integrations.ts': uses(
       sources.filter(({ file }) => file.startsWith('integrations/')),
       // In the record of an agent, `instance` is an id.
       /(?<!\bagent)\.instance\b|\{[^{}]*\binstance\b[^;()=]*\}(?: = [\w.#]*(?:client|context)\b|: Client\b)/g,

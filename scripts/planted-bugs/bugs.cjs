@@ -3,7 +3,7 @@
 // The name of a further bug has a suffix after a hyphen.
 // Choose a new bug from the manual and the source, before you read the tests that should find it.
 const TASK_SCRIPTS = 'src/core/queue/tasks/redis/lua';
-const TASK_STORE = 'core/queue/tasks/redis-store.live.test.ts';
+const TASK_STORE = 'core/tasks/redis-store.live.test.ts';
 
 module.exports = {
   G1: {
@@ -32,10 +32,10 @@ module.exports = {
   },
   G4: {
     effect: 'A second manager acts on an occurrence of a schedule that has already fired',
-    file: 'src/core/queue/schedules/schedule-fire.lua',
+    file: 'src/core/schedules/schedule-fire.lua',
     correct: 'expected ~= decided_on',
     faulty: 'not expected',
-    test: 'core/queue/schedules/redis-store.live.test.ts',
+    test: 'core/schedules/redis-store.live.test.ts',
     title: 'however many managers',
   },
   G5: {
@@ -56,26 +56,26 @@ module.exports = {
   },
   G7: {
     effect: 'A shared lock is granted beside an exclusive holder',
-    file: 'src/core/queue/locks/locks.lua',
+    file: 'src/core/policies/locks/locks.lua',
     correct: "return mode == 'shared' and holder.mode == 'shared'",
     faulty: "return mode == 'shared'",
-    test: 'core/queue/locks/redis-store.live.test.ts',
+    test: 'core/policies/locks/redis-store.live.test.ts',
     title: 'admits all shared requests',
   },
   G8: {
     effect: "A killed agent's tasks wait until its lease expires",
-    file: 'src/core/queue/registry/silent.lua',
+    file: 'src/core/registry/silent.lua',
     correct: "redis.call('ZADD', KEY.instances, GONE, instance)",
     faulty: "redis.call('ZADD', KEY.instances, 'NX', GONE, instance)",
-    test: 'core/queue/registry/redis-store.live.test.ts',
+    test: 'core/registry/redis-store.live.test.ts',
     title: 'reports a disconnected process',
   },
   G9: {
     effect: 'The dead letter of a message that is not UTF-8 has other bytes',
-    file: 'src/core/queue/tasks/attempts/dead-letter.ts',
+    file: 'src/core/queue/dead-letters/message.ts',
     correct: 'body: message.body,',
     faulty: 'body: Buffer.from(message.body.toString()),',
-    test: 'core/queue/tasks/bad-input.live.test.ts',
+    test: 'core/tasks/bad-input.live.test.ts',
     title: 'that sends Latin-1 as a task has',
   },
   G10: {
@@ -96,7 +96,7 @@ module.exports = {
   },
   G12: {
     effect: 'An API key with a restriction of a later version is accepted without it',
-    file: 'src/core/queue/access/redis-store.ts',
+    file: 'src/core/access/redis-store.ts',
     correct: 'keyRecord.safeParse(JSON.parse(text)).data',
     faulty: 'shown.safeParse(JSON.parse(text)).data',
     test: 'access/keys.live.test.ts',
@@ -115,7 +115,7 @@ module.exports = {
     file: 'src/modules/views/why/rules/queued.ts',
     correct: 'id === undefined ? offers(agent, capability) : isProcessOf(agent, id)',
     faulty: 'offers(agent, capability)',
-    test: 'core/queue/dispatch/all-clear.test.ts',
+    test: 'core/queue/deliver/all-clear.test.ts',
     title: 'routed by assigned',
   },
   Once: {
@@ -136,7 +136,7 @@ module.exports = {
   },
   Own: {
     effect: "A tenant's key reads the tasks of other tenants",
-    file: 'src/core/queue/tasks/scope.ts',
+    file: 'src/core/tasks/scope.ts',
     correct: '(tenant && tenants.includes(tenant))',
     faulty: '(tenant && tenants.length > 0)',
     test: 'access/scopes.live.test.ts',
@@ -144,7 +144,7 @@ module.exports = {
   },
   Cap: {
     effect: "A tenant's monthly budget starts again every day",
-    file: 'src/core/queue/budgets/budget-common.lua',
+    file: 'src/core/policies/budgets/budget-common.lua',
     correct: "terms.per == 'day' and day or string.sub(day, 1, 7)",
     faulty: 'day',
     test: 'modules/tenancy/tenants/store.live.test.ts',
@@ -152,10 +152,10 @@ module.exports = {
   },
   Truth: {
     effect: 'A charge that is reported twice is counted twice',
-    file: 'src/core/queue/costs/record-cost.lua',
+    file: 'src/core/policies/costs/record-cost.lua',
     correct: "charge.estimate or 1, 'NX', 'PX', kept_ms",
     faulty: "charge.estimate or 1, 'PX', kept_ms",
-    test: 'core/queue/costs/redis-store.live.test.ts',
+    test: 'core/policies/costs/redis-store.live.test.ts',
     title: 'counts an open charge once',
   },
   Recovery: {
@@ -176,7 +176,7 @@ module.exports = {
   },
   Messages: {
     effect: 'An event that fails on its last attempt is dropped without a dead letter',
-    file: 'src/core/queue/subscriptions/held-event.ts',
+    file: 'src/core/messaging/subscriptions/held-event.ts',
     correct: 'await ports.bus.publish(deadEventMessage(deps, message, about));',
     faulty: '',
     test: 'promises/messages/messages.test.ts',
@@ -184,10 +184,10 @@ module.exports = {
   },
   'G8-draining': {
     effect: 'New work waits for a release whose agents are all draining',
-    file: 'src/core/queue/routes/routes.lua',
+    file: 'src/core/policies/routing/routes.lua',
     correct: "and redis.call('SISMEMBER', KEY.draining, agent) == 0",
     faulty: '',
-    test: 'core/queue/releases/releases.live.test.ts',
+    test: 'core/policies/releases/releases.live.test.ts',
     title: 'all agents of the newest are draining',
   },
   'Cap-failover': {

@@ -8,4 +8,4 @@ installDependencies();
 const weed = onPath('weed') ?? join(condaEnvironment('seaweedfs', ['seaweedfs'], ['weed']), 'bin/weed');
 const env = { ...process.env, MUSTER_TEST_WEED: weed };
 const jest = join(root, 'node_modules/jest/bin/jest.js');
-process.exitCode = run(process.execPath, [jest, 'test/core/queue/blobs/seaweedfs.test.ts'], { env });
+process.exitCode = run(process.execPath, [jest, 'test/core/data/blobs/seaweedfs.test.ts'], { env });

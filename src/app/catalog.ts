@@ -11,35 +11,35 @@ import type { Counts } from '../base/telemetry/define-event.js';
 import type { MetricSpec } from '../base/telemetry/define-metric.js';
 import { telemetryKeys } from '../base/telemetry/keys.js';
 import type * as generalMetrics from '../base/telemetry/metrics.js';
+import * as accessErrors from '../core/access/errors.js';
 import { CORE_EVENTS, CORE_KEYS, type EventData } from '../core/catalog.js';
+import * as artifactErrors from '../core/data/artifacts/errors.js';
+import * as blobErrors from '../core/data/blobs/errors.js';
+import * as outputErrors from '../core/data/output/errors.js';
+import { InputUnavailable } from '../core/data/values/errors.js';
+import type * as eventMetrics from '../core/messaging/events/metrics.js';
+import * as requestErrors from '../core/messaging/requests/errors.js';
+import * as subscriptionErrors from '../core/messaging/subscriptions/errors.js';
+import type * as subscriptionMetrics from '../core/messaging/subscriptions/metrics.js';
+import * as breakerErrors from '../core/policies/breakers/errors.js';
+import type * as breakerMetrics from '../core/policies/breakers/metrics.js';
+import * as budgetErrors from '../core/policies/budgets/errors.js';
 import { POLICIES } from '../core/policies/index.js';
+import * as limitErrors from '../core/policies/limits/errors.js';
+import type * as limitMetrics from '../core/policies/limits/metrics.js';
+import * as lockErrors from '../core/policies/locks/errors.js';
+import type * as lockMetrics from '../core/policies/locks/metrics.js';
 import * as archiveErrors from '../core/ports/archive/errors.js';
 import * as recoveryErrors from '../core/ports/recovery/errors.js';
-import * as accessErrors from '../core/queue/access/errors.js';
-import * as blobErrors from '../core/queue/blobs/errors.js';
-import * as breakerErrors from '../core/queue/breakers/errors.js';
-import type * as breakerMetrics from '../core/queue/breakers/metrics.js';
-import * as budgetErrors from '../core/queue/budgets/errors.js';
 import * as letterErrors from '../core/queue/dead-letters/errors.js';
 import type * as letterMetrics from '../core/queue/dead-letters/metrics.js';
-import type * as eventMetrics from '../core/queue/events/metrics.js';
-import * as limitErrors from '../core/queue/limits/errors.js';
-import type * as limitMetrics from '../core/queue/limits/metrics.js';
-import * as lockErrors from '../core/queue/locks/errors.js';
-import type * as lockMetrics from '../core/queue/locks/metrics.js';
-import * as outputErrors from '../core/queue/output/errors.js';
 import { attachPolicies } from '../core/queue/policy.js';
-import * as registryErrors from '../core/queue/registry/errors.js';
-import type * as registryMetrics from '../core/queue/registry/metrics.js';
-import * as requestErrors from '../core/queue/requests/errors.js';
-import * as scheduleErrors from '../core/queue/schedules/errors.js';
-import * as subscriptionErrors from '../core/queue/subscriptions/errors.js';
-import type * as subscriptionMetrics from '../core/queue/subscriptions/metrics.js';
-import * as taskErrors from '../core/queue/tasks/errors.js';
-import type * as taskMetrics from '../core/queue/tasks/metrics.js';
-import { InputUnavailable } from '../core/queue/values/errors.js';
-import * as artifactErrors from '../core/runtime/artifacts/errors.js';
-import * as workflowErrors from '../core/runtime/workflows/errors.js';
+import * as taskErrors from '../core/queue/task/errors.js';
+import type * as taskMetrics from '../core/queue/task/metrics.js';
+import * as registryErrors from '../core/registry/errors.js';
+import type * as registryMetrics from '../core/registry/metrics.js';
+import * as scheduleErrors from '../core/schedules/errors.js';
+import * as workflowErrors from '../core/workflows/histories/errors.js';
 import * as modelErrors from '../integrations/ai/models/errors.js';
 import { modelEvents } from '../integrations/ai/models/events.js';
 import { modelKeys } from '../integrations/ai/models/keys.js';
@@ -228,31 +228,31 @@ type MetricFile = Readonly<Record<string, MetricSpec>> & { readonly counts?: Cou
  */
 export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readonly counts: Counts<typeof EVENTS> } {
   const files: readonly MetricFile[] = [
-    require('../core/queue/tasks/metrics.js'),
-    require('../core/queue/limits/metrics.js'),
-    require('../core/queue/schedules/metrics.js'),
-    require('../core/queue/registry/metrics.js'),
-    require('../core/queue/requests/metrics.js'),
-    require('../core/queue/breakers/metrics.js'),
-    require('../core/queue/locks/metrics.js'),
+    require('../core/queue/task/metrics.js'),
+    require('../core/policies/limits/metrics.js'),
+    require('../core/schedules/metrics.js'),
+    require('../core/registry/metrics.js'),
+    require('../core/messaging/requests/metrics.js'),
+    require('../core/policies/breakers/metrics.js'),
+    require('../core/policies/locks/metrics.js'),
     require('../core/queue/dead-letters/metrics.js'),
     require('../modules/collaboration/sessions/metrics.js'),
-    require('../core/queue/events/metrics.js'),
-    require('../core/queue/subscriptions/metrics.js'),
+    require('../core/messaging/events/metrics.js'),
+    require('../core/messaging/subscriptions/metrics.js'),
     require('../modules/collaboration/votes/metrics.js'),
-    require('../core/queue/blobs/metrics.js'),
+    require('../core/data/blobs/metrics.js'),
     require('../modules/storage/archive/metrics.js'),
     require('../modules/collaboration/threads/metrics.js'),
     require('../modules/collaboration/handoffs/metrics.js'),
     require('../modules/automation/autonomy/metrics.js'),
     require('../modules/automation/releases/metrics.js'),
     require('../modules/views/backlog/metrics.js'),
-    require('../core/runtime/workflows/metrics.js'),
+    require('../core/workflows/histories/metrics.js'),
     require('../integrations/langgraph/graphs/metrics.js'),
     require('../modules/automation/triggers/metrics.js'),
     require('../modules/database/outbox/metrics.js'),
-    require('../core/queue/costs/metrics.js'),
-    require('../core/queue/budgets/metrics.js'),
+    require('../core/policies/costs/metrics.js'),
+    require('../core/policies/budgets/metrics.js'),
     require('../integrations/ai/models/metrics.js'),
     require('../base/telemetry/metrics.js'),
   ];

@@ -74,7 +74,7 @@ function connectModules(ports: Ports, instance: () => Instance): Modules {
     },
     openApproval(data, from) {
       const { openApproval } =
-        require('../core/queue/tasks/approvals/by-event.js') as typeof import('../core/queue/tasks/approvals/by-event.js');
+        require('../core/tasks/approvals/by-event.js') as typeof import('../core/tasks/approvals/by-event.js');
       return openApproval(instance(), data, from);
     },
     async replayDeadTask(id, by) {

@@ -1,6 +1,7 @@
-// Gives each integration its own stores. core/runtime/adapter/ has the services that they share.
-import { submitTask } from '../core/queue/tasks/client.js';
-import { historiesOf } from '../core/runtime/adapter/history.js';
+// Gives each integration its own stores. core/adapter/ has the services that they share.
+
+import { historiesOf } from '../core/adapter/history.js';
+import { submitTask } from '../core/tasks/client.js';
 import type { ChatDeps } from '../integrations/chat/conversations/ports.js';
 import type { Instance } from './instance.js';
 import type { Stores } from './stores.js';

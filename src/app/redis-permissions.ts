@@ -1,12 +1,7 @@
 // Asks Redis what a login may access. Its name would not tell, and administrators may write their own rules.
 import type { Redis } from 'ioredis';
 import { type Command, mayRun } from '../base/redis/commands.js';
-import {
-  approvalsGrant,
-  destinationGrant,
-  type Permissions,
-  type Protected,
-} from '../core/queue/permissions/permissions.js';
+import { approvalsGrant, destinationGrant, type Permissions, type Protected } from '../core/permissions.js';
 import type { Keys } from './catalog.js';
 
 export function redisPermissions(redis: Redis, keys: Keys): Permissions {

@@ -1,7 +1,7 @@
 // The stores as a scoped caller reads them. A task that it may see can wait for, or descend from, one that it may not.
 import { overlay } from '../base/overlay.js';
-import type { Scope } from '../core/queue/access/contract.js';
-import { findInScope, idsInScope, isTreeInScope } from '../core/queue/tasks/scope.js';
+import type { Scope } from '../core/access/contract.js';
+import { findInScope, idsInScope, isTreeInScope } from '../core/tasks/scope.js';
 import type { StoreReader } from './stores.js';
 
 /** Replaces the id of a task in an explanation. */

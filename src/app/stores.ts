@@ -9,18 +9,18 @@ import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import { type Clock, type Random, systemClock, systemRandom } from '../base/time/clock.js';
+import type { Values } from '../core/data/values/values.js';
+import { RedisFormatStore } from '../core/formats/redis-store.js';
+import type { Chain } from '../core/journal/chain.js';
+import type { Journal } from '../core/journal/store.js';
+import type { Outbox } from '../core/ledger/outbox.js';
+import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from '../core/pending-work.js';
+import { RedisBreakerStore } from '../core/policies/breakers/redis-store.js';
 import type { RetentionPolicy, RetentionStore } from '../core/ports/retention/store.js';
-import { RedisBreakerStore } from '../core/queue/breakers/redis-store.js';
-import { RedisFormatStore } from '../core/queue/formats/redis-store.js';
-import type { Chain } from '../core/queue/journal/chain.js';
-import type { Journal } from '../core/queue/journal/store.js';
-import type { Outbox } from '../core/queue/ledger/outbox.js';
-import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from '../core/queue/pending-work/indexes.js';
-import { RedisAgentStore } from '../core/queue/registry/redis-store.js';
-import { redisTaskStore } from '../core/queue/tasks/redis/store.js';
-import type { Values } from '../core/queue/values/values.js';
-import { brokerStateOf } from '../core/runtime/outages/alarms.js';
+import { RedisAgentStore } from '../core/registry/redis-store.js';
 import type { CoreStores, Reading } from '../core/stores.js';
+import { redisTaskStore } from '../core/tasks/redis-store.js';
+import { brokerStateOf } from '../core/worker/outages/alarms.js';
 import type { AnswerCache } from '../integrations/ai/models/store.js';
 import type { ConversationStore } from '../integrations/chat/conversations/store.js';
 import type { GraphStore } from '../integrations/langgraph/graphs/store.js';
@@ -140,12 +140,11 @@ function atFirstUse<Store extends object>(load: () => Store): Store {
 
 /** @internal */
 export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnections, 'subscriber'>): Journal & Chain {
-  const { RedisJournal } =
-    require('../core/queue/journal/redis-store.js') as typeof import('../core/queue/journal/redis-store.js');
+  const { RedisJournal } = require('../core/journal/redis-store.js') as typeof import('../core/journal/redis-store.js');
   const stream = new RedisJournal(redis, keys, undefined, { outboxes, isCopied: postgres !== undefined });
   if (postgres === undefined) return stream;
   const { PostgresJournal } =
-    require('../core/queue/journal/postgres-store.js') as typeof import('../core/queue/journal/postgres-store.js');
+    require('../core/journal/postgres-store.js') as typeof import('../core/journal/postgres-store.js');
   return new PostgresJournal(postgres, stream);
 }
 
@@ -197,12 +196,12 @@ export function commonStores(connections: StoreConnections): Stores {
     tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
     schedules: atFirstUse(() => {
       const { RedisScheduleStore } =
-        require('../core/queue/schedules/redis-store.js') as typeof import('../core/queue/schedules/redis-store.js');
+        require('../core/schedules/redis-store.js') as typeof import('../core/schedules/redis-store.js');
       return new RedisScheduleStore(redis, keys, options);
     }),
     limits: atFirstUse(() => {
       const { RedisLimitStore } =
-        require('../core/queue/limits/redis-store.js') as typeof import('../core/queue/limits/redis-store.js');
+        require('../core/policies/limits/redis-store.js') as typeof import('../core/policies/limits/redis-store.js');
       return new RedisLimitStore(redis, keys);
     }),
     agents: new RedisAgentStore(redis, subscriber, keys, { clock, random }),
@@ -215,22 +214,22 @@ export function commonStores(connections: StoreConnections): Stores {
     breakers: new RedisBreakerStore(redis, subscriber, keys),
     locks: atFirstUse(() => {
       const { RedisLockStore } =
-        require('../core/queue/locks/redis-store.js') as typeof import('../core/queue/locks/redis-store.js');
+        require('../core/policies/locks/redis-store.js') as typeof import('../core/policies/locks/redis-store.js');
       return new RedisLockStore(redis, subscriber, keys);
     }),
     releases: atFirstUse(() => {
       const { RedisReleaseStore } =
-        require('../core/queue/releases/redis-store.js') as typeof import('../core/queue/releases/redis-store.js');
+        require('../core/policies/releases/redis-store.js') as typeof import('../core/policies/releases/redis-store.js');
       return new RedisReleaseStore(redis, keys);
     }),
     subscriptions: atFirstUse(() => {
       const { RedisSubscriptionStore } =
-        require('../core/queue/subscriptions/redis-store.js') as typeof import('../core/queue/subscriptions/redis-store.js');
+        require('../core/messaging/subscriptions/redis-store.js') as typeof import('../core/messaging/subscriptions/redis-store.js');
       return new RedisSubscriptionStore(redis, keys);
     }),
     relays: atFirstUse(() => {
       const { redisRelayStore } =
-        require('../core/queue/relays/redis-store.js') as typeof import('../core/queue/relays/redis-store.js');
+        require('../core/messaging/relays/redis-store.js') as typeof import('../core/messaging/relays/redis-store.js');
       return redisRelayStore(redis, keys);
     }),
     letters: atFirstUse(() => {
@@ -285,26 +284,26 @@ export function commonStores(connections: StoreConnections): Stores {
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } =
-        require('../core/queue/budgets/redis-store.js') as typeof import('../core/queue/budgets/redis-store.js');
+        require('../core/policies/budgets/redis-store.js') as typeof import('../core/policies/budgets/redis-store.js');
       return new RedisBudgetStore(redis, keys, { hasPostgres, clock });
     }),
     costs: atFirstUse(() => {
       const { RedisCostStore } =
-        require('../core/queue/costs/redis-store.js') as typeof import('../core/queue/costs/redis-store.js');
+        require('../core/policies/costs/redis-store.js') as typeof import('../core/policies/costs/redis-store.js');
       return new RedisCostStore(redis, keys);
     }),
     ...(postgres && {
       charges: atFirstUse(() => {
         const { PostgresChargeStore } =
-          require('../core/queue/costs/postgres-store.js') as typeof import('../core/queue/costs/postgres-store.js');
+          require('../core/policies/costs/postgres-store.js') as typeof import('../core/policies/costs/postgres-store.js');
         const { RedisOutbox } =
-          require('../core/queue/ledger/redis-outbox.js') as typeof import('../core/queue/ledger/redis-outbox.js');
+          require('../core/ledger/redis-outbox.js') as typeof import('../core/ledger/redis-outbox.js');
         return new PostgresChargeStore(postgres, [new RedisOutbox(redis, keys), ...outboxes]);
       }),
     }),
     blobIndex: atFirstUse(() => {
       const { RedisBlobIndex } =
-        require('../core/queue/blobs/redis-store.js') as typeof import('../core/queue/blobs/redis-store.js');
+        require('../core/data/blobs/redis-store.js') as typeof import('../core/data/blobs/redis-store.js');
       return new RedisBlobIndex(redis, keys);
     }),
     answers: atFirstUse(() => {
@@ -314,13 +313,13 @@ export function commonStores(connections: StoreConnections): Stores {
     }),
     output: atFirstUse(() => {
       const { RedisOutputStore } =
-        require('../core/queue/output/redis-store.js') as typeof import('../core/queue/output/redis-store.js');
+        require('../core/data/output/redis-store.js') as typeof import('../core/data/output/redis-store.js');
       return new RedisOutputStore(redis, subscriber, keys, options);
     }),
     journal: atFirstUse(() => journalOf(connections)),
     apiKeys: atFirstUse(() => {
       const { RedisKeyStore } =
-        require('../core/queue/access/redis-store.js') as typeof import('../core/queue/access/redis-store.js');
+        require('../core/access/redis-store.js') as typeof import('../core/access/redis-store.js');
       return new RedisKeyStore(redis, keys);
     }),
     tenants: atFirstUse(() => {
@@ -344,13 +343,13 @@ export function commonStores(connections: StoreConnections): Stores {
     }),
     workflows: atFirstUse(() => {
       const { RedisWorkflowStore } =
-        require('../core/runtime/workflows/redis-store.js') as typeof import('../core/runtime/workflows/redis-store.js');
+        require('../core/workflows/histories/redis-store.js') as typeof import('../core/workflows/histories/redis-store.js');
       const inRedis = new RedisWorkflowStore(redis, keys);
       if (postgres === undefined) return inRedis;
       const { PostgresWorkflowStore } =
-        require('../core/runtime/workflows/postgres-store.js') as typeof import('../core/runtime/workflows/postgres-store.js');
+        require('../core/workflows/histories/postgres-store.js') as typeof import('../core/workflows/histories/postgres-store.js');
       const { JoinedWorkflowStore } =
-        require('../core/runtime/workflows/joined-store.js') as typeof import('../core/runtime/workflows/joined-store.js');
+        require('../core/workflows/histories/joined-store.js') as typeof import('../core/workflows/histories/joined-store.js');
       const remainder = remainderIn(redis, keys.workflowChecks, keys.workflow, 'workflows');
       return new JoinedWorkflowStore(new PostgresWorkflowStore(postgres), inRedis, remainder);
     }),
@@ -396,7 +395,7 @@ export function commonStores(connections: StoreConnections): Stores {
     }),
     mismatches: atFirstUse(() => {
       const { RedisMismatchStore } =
-        require('../core/runtime/mismatches/redis-store.js') as typeof import('../core/runtime/mismatches/redis-store.js');
+        require('../core/workflows/mismatches/redis-store.js') as typeof import('../core/workflows/mismatches/redis-store.js');
       return new RedisMismatchStore(redis, keys);
     }),
     overviews: atFirstUse(() => {

@@ -1,7 +1,7 @@
 // The stores as an HTTP or MCP agent reads them while it works for a tenant: by the names that its writes have used.
 import { overlay } from '../base/overlay.js';
 import type { CallerContext } from '../core/context/caller-context.js';
-import { isForeign, requireOwn, storedName } from '../core/queue/tasks/tenant-names.js';
+import { isForeign, requireOwn, storedName } from '../core/queue/submit/tenant-names.js';
 import { ownerOf, storedTriggerName } from '../modules/automation/triggers/owner.js';
 import type { StoreReader } from './stores.js';
 

@@ -13,42 +13,42 @@ import type { Postgres } from '../base/postgres/client.js';
 import { breakerRules, type Config } from '../base/process/config.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
+import type { Blobs } from './data/blobs/blobs.js';
+import type { Wakeups } from './data/output/wakeups.js';
+import type { OutputWriter } from './data/output/writer.js';
+import { Values } from './data/values/values.js';
 import { createEmitter, type Emitter } from './emitter.js';
+import { newestFormat } from './formats/store.js';
+import { currentActor } from './journal/actor.js';
+import { Listeners } from './messaging/events/listeners.js';
+import { Losses } from './messaging/events/losses.js';
+import { EventFeed } from './messaging/events/publish.js';
+import type { FeedStore } from './messaging/events/store.js';
+import { TopicPublisher } from './messaging/events/topics.js';
+import { RequestBreakers } from './messaging/requests/breakers.js';
+import { Mailbox } from './messaging/requests/mailbox.js';
+import { Requests } from './messaging/requests/requests.js';
+import { Breakers } from './policies/breakers/breakers.js';
+import { limitsOf } from './policies/breakers/capability.js';
+import { watchGates } from './policies/breakers/gate-watch.js';
+import type { LockKeeper } from './policies/locks/keeper.js';
+import { releaseOf } from './policies/releases/rules.js';
 import type { Modules } from './ports/modules.js';
-import { watchGates } from './queue/admission/gate-watch.js';
-import type { Blobs } from './queue/blobs/blobs.js';
-import { Breakers } from './queue/breakers/breakers.js';
-import { limitsOf } from './queue/breakers/capability.js';
-import { Listeners } from './queue/events/listeners.js';
-import { Losses } from './queue/events/losses.js';
-import { EventFeed } from './queue/events/publish.js';
-import type { FeedStore } from './queue/events/store.js';
-import { TopicPublisher } from './queue/events/topics.js';
-import { newestFormat } from './queue/formats/store.js';
-import { currentActor } from './queue/journal/actor.js';
-import type { LockKeeper } from './queue/locks/keeper.js';
-import type { Wakeups } from './queue/output/wakeups.js';
-import type { OutputWriter } from './queue/output/writer.js';
-import { Registry } from './queue/registry/registry.js';
-import { releaseOf } from './queue/releases/rules.js';
-import { RequestBreakers } from './queue/requests/breakers.js';
-import { Mailbox } from './queue/requests/mailbox.js';
-import { Requests } from './queue/requests/requests.js';
-import { ArrivalOrder } from './queue/tasks/dispatch/arrival-order.js';
-import { AssignedSender } from './queue/tasks/dispatch/assigned/sender.js';
-import { Dispatcher } from './queue/tasks/dispatch/dispatcher.js';
-import { TaskReader } from './queue/tasks/dispatch/task-queues.js';
-import type { OfferWatch } from './queue/tasks/dispatch/unoffered-warnings.js';
-import { Outcomes } from './queue/tasks/outcomes.js';
-import { PendingTasks } from './queue/tasks/pending.js';
-import { traceTaskEvents } from './queue/tasks/trace-events.js';
-import { Watermark } from './queue/tasks/watermark.js';
-import { Values } from './queue/values/values.js';
-import { recordAlarms } from './runtime/outages/alarms.js';
-import type { WorkflowBackup } from './runtime/workflows/backup.js';
-import { historyRecorder } from './runtime/workflows/outside.js';
+import { ArrivalOrder } from './queue/deliver/arrival-order.js';
+import { AssignedSender } from './queue/deliver/assigned/sender.js';
+import { Dispatcher } from './queue/deliver/dispatcher.js';
+import { TaskReader } from './queue/deliver/task-queues.js';
+import type { OfferWatch } from './queue/deliver/unoffered-warnings.js';
+import { Watermark } from './queue/submit/watermark.js';
+import { traceTaskEvents } from './queue/task/trace-events.js';
+import { Outcomes } from './queue/waits/outcomes.js';
+import { Registry } from './registry/registry.js';
 import type { CoreStores } from './stores.js';
 import { TaskCommands } from './tasks/commands.js';
+import { PendingTasks } from './tasks/pending.js';
+import { recordAlarms } from './worker/outages/alarms.js';
+import type { WorkflowBackup } from './workflows/histories/backup.js';
+import { historyRecorder } from './workflows/histories/outside.js';
 
 /** The address of Redis, for threads that open their own connection. */
 export interface RedisPlace {
@@ -87,7 +87,7 @@ export interface ProcessPorts {
   readonly lostSpans?: () => number;
   /** Bytes in use, by store; undefined in memory. */
   readonly storageUse?: () => Promise<Record<string, number>>;
-  /** Set in the private world of a check or rehearsal: by task, its Trial (agent/durable/trial.ts). */
+  /** Set in the private world of a check or rehearsal: by task, its Trial (engine/trial.ts). */
   readonly trials?: ReadonlyMap<string, object>;
   close(): Promise<void>;
 }
@@ -187,7 +187,7 @@ export abstract class CoreInstance {
     this.taskQueues = new TaskReader({ bus, clock, prefix, emitter });
     if (ports.postgres !== undefined) {
       const { WorkflowBackup } =
-        require('./runtime/workflows/backup.js') as typeof import('./runtime/workflows/backup.js');
+        require('./workflows/histories/backup.js') as typeof import('./workflows/histories/backup.js');
       this.backup = new WorkflowBackup(this);
       this.#detachRecovery = ports.recovery?.attach(this);
     }
@@ -328,7 +328,7 @@ export abstract class CoreInstance {
   /** The locks of this process. Loaded lazily, because most processes have none. */
   get locks(): LockKeeper {
     if (this.#locks === undefined) {
-      const { LockKeeper } = require('./queue/locks/keeper.js') as typeof import('./queue/locks/keeper.js');
+      const { LockKeeper } = require('./policies/locks/keeper.js') as typeof import('./policies/locks/keeper.js');
       const { emitter, ports, id, config } = this;
       const { locks: store, clock, names } = ports;
       this.#locks = new LockKeeper({ store, clock, names, emitter, instance: id, leaseMs: config.MUSTER_LEASE_MS });
@@ -339,7 +339,7 @@ export abstract class CoreInstance {
   /** The blob store. Loaded lazily, because most values are small. */
   get blobs(): Blobs {
     if (this.#blobs === undefined) {
-      const { Blobs } = require('./queue/blobs/blobs.js') as typeof import('./queue/blobs/blobs.js');
+      const { Blobs } = require('./data/blobs/blobs.js') as typeof import('./data/blobs/blobs.js');
       this.#blobs = new Blobs(this.ports, this.config);
     }
     return this.#blobs;
@@ -348,7 +348,7 @@ export abstract class CoreInstance {
   /** Writes the chunks and log lines of this process. Loaded lazily. */
   get outputWriter(): OutputWriter {
     if (this.#outputWriter === undefined) {
-      const { OutputWriter } = require('./queue/output/writer.js') as typeof import('./queue/output/writer.js');
+      const { OutputWriter } = require('./data/output/writer.js') as typeof import('./data/output/writer.js');
       const { output: store, clock } = this.ports;
       this.#outputWriter = new OutputWriter({ store, clock, emitter: this.emitter, isClosed: () => this.closed });
     }
@@ -358,7 +358,7 @@ export abstract class CoreInstance {
   /** Wakes the readers of chunks and log lines. Loaded lazily. */
   get outputWakeups(): Wakeups {
     if (this.#outputWakeups === undefined) {
-      const { Wakeups } = require('./queue/output/wakeups.js') as typeof import('./queue/output/wakeups.js');
+      const { Wakeups } = require('./data/output/wakeups.js') as typeof import('./data/output/wakeups.js');
       this.#outputWakeups = new Wakeups(this.ports.output, this.ports.clock, this.emitter);
     }
     return this.#outputWakeups;

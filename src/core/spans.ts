@@ -28,7 +28,7 @@ import {
 } from '../base/telemetry/tracing.js';
 import type { Random } from '../base/time/clock.js';
 import type { EmittedRecord } from './catalog.js';
-import type { TaskMessage } from './queue/tasks/contract.js';
+import type { TaskMessage } from './tasks/contract.js';
 
 /** What the span of an attempt shows besides the task's message. */
 export interface AttemptTrace {

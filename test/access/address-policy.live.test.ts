@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { STORED_HEADER } from '../../src/base/bus/names.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import type { Finding } from '../../src/interfaces/cli/commands/doctor/findings.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';

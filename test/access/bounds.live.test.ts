@@ -2,9 +2,9 @@
 
 import { keysFor } from '../../src/app/catalog.js';
 import type { Client } from '../../src/app/client/client.js';
-import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../src/core/queue/access/open.js';
-import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import { ApiKeys } from '../../src/core/access/api-keys.js';
+import { openAccess } from '../../src/core/access/open.js';
+import { RedisKeyStore } from '../../src/core/access/redis-store.js';
 import { type Asking, type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
 

@@ -1,5 +1,5 @@
 // Separate users on RabbitMQ only, as `muster access apply` creates them without --redis. All share one Redis user.
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { LockedWorld } from './locked-world.js';
 
 jest.setTimeout(300_000);

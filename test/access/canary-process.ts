@@ -4,7 +4,7 @@
 import { agent } from '../../src/app/agent/define.js';
 import { connect } from '../../src/app/client/connect.js';
 import { serve } from '../../src/app/client/serve.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 
 async function main(): Promise<void> {
   const manager = await serve();

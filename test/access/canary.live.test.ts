@@ -9,7 +9,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/time/clock.js';
-import { Access } from '../../src/core/queue/access/authenticator.js';
+import { Access } from '../../src/core/access/authenticator.js';
 import { muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';

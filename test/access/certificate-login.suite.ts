@@ -2,7 +2,7 @@
 import { connect } from '../../src/app/client/connect.js';
 import { isRefusal, reason } from '../../src/base/bus/amqp-errors.js';
 import { dial } from '../../src/base/bus/dial.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { json } from '../interfaces/cli/terminal.js';
 import type { Settings } from '../support/world.js';
 import { LockedWorld, type SecureServices } from './locked-world.js';

@@ -3,11 +3,11 @@ import type { Redis } from 'ioredis';
 import { openRedis } from '../../src/base/redis/client.js';
 import { systemNames } from '../../src/base/time/clock.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
-import { Access } from '../../src/core/queue/access/authenticator.js';
-import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
-import type { KeyStore } from '../../src/core/queue/access/store.js';
-import { RedisJournal } from '../../src/core/queue/journal/redis-store.js';
+import { ApiKeys } from '../../src/core/access/api-keys.js';
+import { Access } from '../../src/core/access/authenticator.js';
+import { RedisKeyStore } from '../../src/core/access/redis-store.js';
+import type { KeyStore } from '../../src/core/access/store.js';
+import { RedisJournal } from '../../src/core/journal/redis-store.js';
 import { sharedRedisUrl } from '../support/shared-servers.js';
 import { testKeys } from '../support/test-keys.js';
 

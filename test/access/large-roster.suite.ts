@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { deliveryOf } from '../../src/index.js';
 import { json, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';

@@ -1,8 +1,8 @@
 // Webhooks, topic triggers, guests, guards and notifications, with the least-privilege user of each role.
 
 import type { Client } from '../../src/app/client/client.js';
-import { findGuard } from '../../src/core/queue/tasks/untrusted/guard.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { findGuard } from '../../src/core/policies/untrusted/guard.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { Guest } from '../../src/modules/tenancy/exposure/guest.js';
 import { type Environment, muster } from '../interfaces/cli/terminal.js';
 import { openReceiver, type Receiver, url_env } from '../modules/automation/notifications/support.js';

@@ -13,7 +13,7 @@ import { agent as defineAgent } from '../../src/app/agent/define.js';
 import { keysFor } from '../../src/app/catalog.js';
 import type { Client } from '../../src/app/client/client.js';
 import { deadLetterQueue, exchangeName, inboxQueue, malformedQueue, taskQueue } from '../../src/base/bus/topology.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { type Environment, json, muster } from '../interfaces/cli/terminal.js';
 import { missing } from '../protocol/foreign.js';
 import { eventually } from '../support/eventually.js';

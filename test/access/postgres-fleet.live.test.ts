@@ -1,11 +1,11 @@
 // With their roles in PostgreSQL, agents and managers do what they do with a single login.
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { PostgresWorkflowStore } from '../../src/core/runtime/workflows/postgres-store.js';
+import { PostgresWorkflowStore } from '../../src/core/workflows/histories/postgres-store.js';
 import { type Client, workflow } from '../../src/index.js';
 import { PostgresConversationStore } from '../../src/integrations/chat/conversations/postgres-store.js';
 import { PostgresGraphStore } from '../../src/integrations/langgraph/graphs/postgres-store.js';
 import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
-import { testWorkflowStore } from '../core/runtime/workflows/store.suite.js';
+import { testWorkflowStore } from '../core/workflows/histories/store.suite.js';
 import { addAnswered, named } from '../integrations/chat/conversations/stored.js';
 import { RETENTION_MS, testGraphStore } from '../integrations/langgraph/graphs/store.suite.js';
 import { failing, offers } from '../modules/storage/archive/work.js';

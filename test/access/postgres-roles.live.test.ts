@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ALL_TABLES } from '../../src/app/tables.js';
 import type { Feature } from '../../src/base/postgres/tables.js';
 import { loadConfig } from '../../src/base/process/config.js';
-import { WORKFLOW_TABLES } from '../../src/core/runtime/workflows/postgres-store.js';
+import { WORKFLOW_TABLES } from '../../src/core/workflows/histories/postgres-store.js';
 import { postgresLoginFindings } from '../../src/interfaces/cli/commands/doctor/postgres-login.js';
 import { openDatabase } from '../../src/modules/database/tables.js';
 import { postgresProblems } from '../../src/modules/views/overview/postgres.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { agent, type Client, capability, connect } from 'muster';
-import { DirectoryBlobStore } from '../../src/core/queue/blobs/directory-store.js';
+import { DirectoryBlobStore } from '../../src/core/data/blobs/directory-store.js';
 
 let client: Client;
 let folder: string;

@@ -2,8 +2,8 @@
 // As an administrator: the tests concern the keys of the API, not the logins of the servers.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ApiKeys, type KeyRequest } from '../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../src/core/queue/access/open.js';
+import { ApiKeys, type KeyRequest } from '../../src/core/access/api-keys.js';
+import { openAccess } from '../../src/core/access/open.js';
 import { capability, workflow } from '../../src/index.js';
 import { ROUTES } from '../../src/interfaces/api/routes.js';
 import { environmentOf, muster } from '../interfaces/cli/terminal.js';

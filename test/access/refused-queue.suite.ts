@@ -2,7 +2,7 @@
 
 import { referenceAgents } from '../../samples/src/agents.js';
 import { probesOf } from '../../src/app/telemetry/health.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { startReferenceAgent } from '../../src/interfaces/cli/samples/start.js';
 import { aRepository } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';

@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { WebSocket } from 'ws';
 import { keysFor } from '../../src/app/catalog.js';
-import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
-import { ROLES } from '../../src/core/queue/access/contract.js';
-import { openAccess } from '../../src/core/queue/access/open.js';
-import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
-import { ownersOfParent } from '../../src/core/queue/tasks/parent.js';
+import { ApiKeys } from '../../src/core/access/api-keys.js';
+import { ROLES } from '../../src/core/access/contract.js';
+import { openAccess } from '../../src/core/access/open.js';
+import { RedisKeyStore } from '../../src/core/access/redis-store.js';
+import { ownersOfParent } from '../../src/core/queue/submit/parent.js';
 import { capability, workflow } from '../../src/index.js';
 import type { Route } from '../../src/interfaces/api/route.js';
 import { ROUTES } from '../../src/interfaces/api/routes.js';
@@ -144,7 +144,7 @@ describe('objects of an agent', () => {
     postWorkflowMessage: [submittedWorkflow, { inbox: 'chat' }],
   };
   const owned = FEATURES.flatMap(operationsOf)
-    // test/core/queue/tasks/parent.live.test.ts covers who may name a parent.
+    // test/core/tasks/parent.live.test.ts covers who may name a parent.
     .filter(({ owners }) => owners !== undefined && owners !== ownersOfParent)
     .map(({ id }) => id);
 

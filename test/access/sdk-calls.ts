@@ -1,6 +1,6 @@
 // One successful call of every method of the client, in an order in which each finds what it needs.
 
-import { deadLetterIdOf } from '../../src/core/queue/tasks/attempts/dead-letter.js';
+import { deadLetterIdOf } from '../../src/core/queue/dead-letters/message.js';
 import { type Client, capability, NonRetryableError, workflow } from '../../src/index.js';
 import { addAnswered, named } from '../integrations/chat/conversations/stored.js';
 import { eventually } from '../support/eventually.js';

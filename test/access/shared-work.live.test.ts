@@ -1,8 +1,8 @@
 // How agents share state, vote, address each other, ask people and leave, with the logins of a deployment.
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { referenceAgents } from '../../samples/src/agents.js';
-import { openAccess } from '../../src/core/queue/access/open.js';
-import type { TopicEvent } from '../../src/core/queue/events/topics.js';
+import { openAccess } from '../../src/core/access/open.js';
+import type { TopicEvent } from '../../src/core/messaging/events/topics.js';
 import { type Client, capability, workflow } from '../../src/index.js';
 import { muster } from '../interfaces/cli/terminal.js';
 import { callerOver } from '../interfaces/mcp/clients.js';

@@ -5,7 +5,7 @@ import { type agent, type Client, NonRetryableError, type Offer } from 'muster';
 import { chatHandler } from 'muster/chat';
 import { chatTransport } from 'muster/chat/browser';
 import { scriptedModel } from 'muster/testing';
-import { openAccess } from '../../src/core/queue/access/open.js';
+import { openAccess } from '../../src/core/access/open.js';
 import { muster } from '../interfaces/cli/terminal.js';
 import { killPythons, ROOT, spawnPython } from '../python/support.js';
 import { DeployedWorld } from '../support/deployed-world.js';

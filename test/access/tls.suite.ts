@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import { connect } from '../../src/app/client/connect.js';
 import { refusePlaintext } from '../../src/base/process/config.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { environmentOf, json, muster } from '../interfaces/cli/terminal.js';
 import { dial } from '../support/event-socket.js';
 import { serving } from '../support/http.js';

@@ -1,10 +1,10 @@
 // Token authentication against a real issuer on loopback: valid tokens, and invalid tokens of every kind.
 
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Access } from '../../src/core/queue/access/authenticator.js';
-import { Issuer } from '../../src/core/queue/access/issuer.js';
-import type { KeyStore } from '../../src/core/queue/access/store.js';
-import { Tokens } from '../../src/core/queue/access/tokens.js';
+import { Access } from '../../src/core/access/authenticator.js';
+import { Issuer } from '../../src/core/access/issuer.js';
+import type { KeyStore } from '../../src/core/access/store.js';
+import { Tokens } from '../../src/core/access/tokens.js';
 import { eventually } from '../support/eventually.js';
 import { ec, hmac, IssuerServer, inSeconds, type Recipe, rsa, type Signer, tokenOf } from './issuer-server.js';
 

@@ -2,11 +2,11 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { validateRunSpec } from '../../src/core/queue/tasks/prepare.js';
-import { validateRun } from '../../src/core/queue/tasks/rules/graph.js';
+import { validateRunSpec } from '../../src/core/queue/submit/prepare.js';
+import { validateRun } from '../../src/core/queue/submit/rules/graph.js';
 
 const PROGRAM = `
-  const { decodeRun } = require('./src/core/queue/tasks/dispatch/read-message.ts');
+  const { decodeRun } = require('./src/core/queue/deliver/read-message.ts');
   const task = (n) => '{"key":"k' + n + '","capability":"mail"}';
   for (const tasks of [Array.from({ length: 100000 }, (_, n) => task(n)).join(), '{},'.repeat(5e6) + '{}', task(1)])
     try {

@@ -1,7 +1,7 @@
 import { readCapabilities } from '../../src/base/names.js';
 import { checkColocated, colocatedId, globalNeed, isSpread, partitionOf, spreadId } from '../../src/base/partitions.js';
 import { partitionPrefix, slotOf } from '../../src/base/redis/slot.js';
-import { runIdOfKey } from '../../src/core/queue/tasks/prepare.js';
+import { runIdOfKey } from '../../src/core/queue/submit/prepare.js';
 
 const RUN = '1mad33jyj000r77wnsxn';
 

@@ -3,7 +3,7 @@
 import { appendFileSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { EventRecord } from '../../src/app/catalog.js';
-import type { Task } from '../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../src/core/tasks/contract.js';
 import type { FaultKind } from './plan.js';
 import type { Use } from './register.js';
 

@@ -1,8 +1,8 @@
 // The load of a chaos run: one client that submits the planned operations and records the responses. Ids derive from
 // the plan, so a submission can be identified even if its response is lost.
 import type { Client } from '../../src/app/client/client.js';
-import type { RunSpec, TaskSpec } from '../../src/core/queue/tasks/contract.js';
-import { runIdOfKey } from '../../src/core/queue/tasks/prepare.js';
+import { runIdOfKey } from '../../src/core/queue/submit/prepare.js';
+import type { RunSpec, TaskSpec } from '../../src/core/tasks/contract.js';
 import { type DeadLetter, DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
 import type { TaskStep } from '../support/fleet-process.js';
 import { type PlannedTask, remember } from './history.js';

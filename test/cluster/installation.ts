@@ -1,7 +1,7 @@
 // The chart, installed in a namespace, and what its users do with it: Helm, a publisher, the HTTP API and the CLI.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Task } from '../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../src/core/tasks/contract.js';
 import { eventually } from '../support/eventually.js';
 import type { Namespace, Pod, Session } from './namespace.js';
 

@@ -1,8 +1,8 @@
 // What the cluster test checks, in order. Each step resolves with a summary of what it saw.
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AgentRecord } from '../../src/core/queue/registry/contract.js';
-import type { Task } from '../../src/core/queue/tasks/contract.js';
+import type { AgentRecord } from '../../src/core/registry/contract.js';
+import type { Task } from '../../src/core/tasks/contract.js';
 import type { Overview } from '../../src/modules/views/overview/contract.js';
 import type { ShownTask } from '../../src/modules/views/tasks/contract.js';
 import type { Installation } from './installation.js';

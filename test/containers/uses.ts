@@ -1,7 +1,7 @@
 // What a user does with an installation: from outside, and with the CLI in a manager's container.
 import { randomUUID } from 'node:crypto';
 import { connect } from 'amqplib';
-import type { Task } from '../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../src/core/tasks/contract.js';
 import { eventually } from '../support/eventually.js';
 import type { Container } from './container.js';
 

@@ -5,8 +5,8 @@ import { z } from 'zod';
 import { EVENT_NAMES, errorTable, KEYS, keysFor } from '../../src/app/catalog.js';
 import { SHARED_NAMES, settings } from '../../src/base/process/config.js';
 import { hashes } from '../../src/base/redis/fields.js';
-import { TASK_REASONS } from '../../src/core/queue/tasks/contract.js';
-import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/core/queue/tasks/rules/class-order.js';
+import { TASK_REASONS } from '../../src/core/tasks/contract.js';
+import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/core/tasks/rules/class-order.js';
 import { generated, isPage, table } from '../support/generated.js';
 
 const root = path.resolve(__dirname, '../..');

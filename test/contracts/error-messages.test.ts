@@ -4,7 +4,7 @@ import path from 'node:path';
 import { errorTable } from '../../src/app/catalog.js';
 import type { MusterError } from '../../src/base/errors/muster-error.js';
 import { redactText } from '../../src/base/telemetry/redact.js';
-import { withoutReassurance } from '../../src/core/queue/tasks/attempts/begun-work.js';
+import { withoutReassurance } from '../../src/core/queue/attempt/begun-work.js';
 
 const src = path.resolve(__dirname, '../../src');
 type Definition = (...args: unknown[]) => MusterError;

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { agent, capability, NonRetryableError, RetryAfterError, workflow } from 'muster';
-import { final, offer, outcome, result, start, useManualWorld, world } from '../core/runtime/agent/manual-workflows.js';
+import { final, offer, outcome, result, start, useManualWorld, world } from '../core/worker/manual-workflows.js';
 import { examplesOf } from '../support/examples.js';
 
 useManualWorld();

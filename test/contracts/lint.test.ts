@@ -22,17 +22,17 @@ const FILES = {
   'src/unknown/a.ts': "import '../interfaces/local/a.js';",
   'src/modules/unknown/a.ts': 'export default new Error(process.env.A + Date.now());',
   'src/modules/database/a.ts': "import type { A } from '../../app/instance.js';",
-  'src/core/queue/locks/rules.ts':
+  'src/core/policies/locks/rules.ts':
     "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
-  'src/integrations/ai/a.ts': "import '../../core/runtime/agent/a.js';\nimport '../../core/runtime/adapter/trials.js';",
+  'src/integrations/ai/a.ts': "import '../../core/worker/a.js';\nimport '../../core/adapter/trials.js';",
   'src/integrations/chat/conversations/a.ts':
     "import type { A } from '../../../app/instance.js';\nclient.instance;\nconst { instance } = context.client;",
   'src/core/ports/client.ts': "import type { A } from '../../app/client/client.js';",
-  'src/app/client/client.ts': "import type { A } from '../../core/runtime/agent/b.js';",
-  'src/core/runtime/agent/b.ts': "import type { A } from '../../ports/client.js';",
+  'src/app/client/client.ts': "import type { A } from '../../core/worker/b.js';",
+  'src/core/worker/b.ts': "import type { A } from '../../ports/client.js';",
   'src/integrations/changes/a.ts': "import type { A } from '../../app/agent/agent.js';",
-  'src/core/queue/locks/a.lua': "redis.call('SCAN', ARGV[2])",
-  'src/core/queue/tasks/keys.ts': "export const TASK = defineHash('TASK', { a: text('a'), b: text('b') });",
+  'src/core/policies/locks/a.lua': "redis.call('SCAN', ARGV[2])",
+  'src/core/queue/task/keys.ts': "export const TASK = defineHash('TASK', { a: text('a'), b: text('b') });",
   'scripts/lint/size-limits.json': JSON.stringify({
     codeTokens: { limit: 10, reason: 'a' },
     taskFields: { limit: 1, reason: 'a' },
@@ -80,15 +80,15 @@ it.each([
   ['later layer', IMPORTS.map((_, i) => `api/import-${i}.ts -> interfaces/cli/a.ts`)],
   ['import must resolve', ['unknown/a.ts -> interfaces/local/a.ts']],
   ['position in LAYERS', [' unknown is not listed', 'modules/unknown is not listed']],
-  ['core may import only', ['core/queue/locks/rules.ts -> app/instance.ts']],
-  ['later layer', ['core/queue/locks/rules.ts -> core/queue/tasks/a.ts']],
+  ['core may import only', ['core/policies/locks/rules.ts -> app/instance.ts']],
+  ['later layer', ['core/policies/locks/rules.ts -> core/queue/tasks/a.ts']],
   ['later layer', ['integrations/changes/a.ts -> app/agent/agent.ts']],
   ['later layer', ['conversations/a.ts -> app/instance.ts']],
   ['import the instance', ['conversations/a.ts -> app/instance.ts']],
   ['use client.instance', ['a.ts: .instance', 'a.ts: { instance } = context.client']],
   ['close a cycle', ['core/ports/client.ts -> app/client/client.ts']],
   ['module may not import', ['modules/database/a.ts -> app/instance.ts']],
-  ['from the runtime only', ['ai/a.ts -> core/runtime/agent/a.ts', 'ai/a.ts -> core/runtime/adapter/trials.ts']],
+  ['from the runtime only', ['ai/a.ts -> core/worker/a.ts', 'ai/a.ts -> core/adapter/trials.ts']],
   ['local servers', ['unknown/a.ts']],
   ['only public entry points', ['a.ts -> src/index.js', 'a.ts -> muster/dist/a.js']],
   ['internal members', ['samples/src/a.ts: .instance']],
@@ -127,7 +127,7 @@ describe('the limits on size', () => {
   /** The violations of a checkout whose src/ has this file, which may have `tokens` tokens. */
   function exceeded(name: string, text: string, tokens: number, reason = 'a'): string[] {
     const limits = { codeTokens: { limit: TOKENS_OF_KEYS + tokens, reason }, taskFields: { limit: 0, reason: 'a' } };
-    const sources = { 'src/core/queue/tasks/keys.ts': KEYS, [`src/${name}`]: text };
+    const sources = { 'src/core/queue/task/keys.ts': KEYS, [`src/${name}`]: text };
     const files: Record<string, string> = { ...sources, 'scripts/lint/size-limits.json': JSON.stringify(limits) };
     const filesIn = (folder: string) => Object.keys(sources).filter((path) => path.startsWith(folder));
     return Object.values(lintSize({ files: filesIn, read: (path: string) => files[path] })).flat();

@@ -10,7 +10,7 @@ describeUnless(missingProgram('luacheck', hasLuacheck()))('luacheck', () => {
   it('finds nothing in any script', () => {
     const files = readdirSync(join(__dirname, '../../src'), { recursive: true, encoding: 'utf8' });
     const paths = files.filter((file) => file.endsWith('.lua')).map((file) => file.slice(0, -'.lua'.length));
-    expect(paths).toContain('core/queue/tasks/redis/lua/settle');
+    expect(paths).toContain('core/queue/attempt/settle');
     expect(luacheck(paths, luaText)).toEqual([]);
   }, 300_000);
 

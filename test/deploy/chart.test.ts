@@ -6,7 +6,7 @@ import { parse } from 'yaml';
 import { taskQueue } from '../../src/base/bus/topology.js';
 import { AGENT_PATTERN } from '../../src/base/names.js';
 import { loadConfig } from '../../src/base/process/config.js';
-import { senderProblem } from '../../src/core/queue/access/identity.js';
+import { senderProblem } from '../../src/core/access/identity.js';
 import { variableOf } from '../../src/interfaces/cli/commands/access/secrets-file.js';
 import { brokerUsers } from '../../src/modules/tenancy/server-users/broker-users.js';
 import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';

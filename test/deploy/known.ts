@@ -3,7 +3,7 @@
 import { parse } from 'yaml';
 import { deployableAgents } from '../../samples/src/agents.js';
 import { settings } from '../../src/base/process/config.js';
-import { poolUser, senderProblem } from '../../src/core/queue/access/identity.js';
+import { poolUser, senderProblem } from '../../src/core/access/identity.js';
 import { variableOf } from '../../src/interfaces/cli/commands/access/secrets-file.js';
 import { createProgram } from '../../src/interfaces/cli/main.js';
 import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';

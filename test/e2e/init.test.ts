@@ -7,7 +7,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import type { Task } from '../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../src/core/tasks/contract.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../support/browser.js';
 import { eventually } from '../support/eventually.js';
 import { aFolder, root } from '../support/muster-program.js';

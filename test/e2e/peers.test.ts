@@ -41,7 +41,7 @@ await client.close();
 /** Loads Muster's own schemas, most of which the program does not need. */
 const SCHEMAS = `
 const { z } = require('zod');
-const contracts = Object.entries(require('./node_modules/muster/dist/core/queue/tasks/contract.js'));
+const contracts = Object.entries(require('./node_modules/muster/dist/core/tasks/contract.js'));
 for (const [, schema] of contracts) if (schema?._zod) z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
 require('./node_modules/muster/dist/interfaces/operations/catalog.js');
 `;

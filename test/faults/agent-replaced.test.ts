@@ -1,5 +1,5 @@
 // If two processes use one agent id, the newer one wins. The older one exits instead of repeatedly reclaiming the id.
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 

@@ -2,7 +2,7 @@
 
 import { keysFor } from '../../src/app/catalog.js';
 import { instanceQueue } from '../../src/base/bus/topology.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 

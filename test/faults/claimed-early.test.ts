@@ -7,9 +7,9 @@ import { type Manager, startManager } from '../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
 import type { TaskStore } from '../../src/core/stores.js';
+import { setPaused } from '../../src/core/tasks/views/queues.js';
+import { capability } from '../../src/core/worker/capability.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'early', MUSTER_ASSIGN: 'off' }, '/');
 

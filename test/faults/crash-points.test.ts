@@ -1,8 +1,8 @@
 // Processes that die or pause exactly between two steps: between commit and publish, between settlement and ack, or
 // during a rescue. Each victim signals itself at its crash point, and the other processes must recover.
 import { readFileSync } from 'node:fs';
-import type { RunSpec, TaskSpec } from '../../src/core/queue/tasks/contract.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { RunSpec, TaskSpec } from '../../src/core/tasks/contract.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { expectAllDoneOnce } from '../support/at-rest.js';
 import type { CrashPoint } from '../support/crash-point.js';
 import { eventually } from '../support/eventually.js';

@@ -12,8 +12,8 @@ import { BrokerUnavailable, StoreUnavailable } from '../../src/base/errors/error
 import { loadConfig } from '../../src/base/process/config.js';
 import type { Cancel } from '../../src/base/time/clock.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { reportsOf } from '../../src/core/tasks/bus-only/reports.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { serving } from '../support/http.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'starts' }, '/');

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { keysFor } from '../../src/app/catalog.js';
 import { openRedis } from '../../src/base/redis/client.js';
-import { RedisLockStore } from '../../src/core/queue/locks/redis-store.js';
-import type { LockRequest, NoticeConnection } from '../../src/core/queue/locks/store.js';
+import { RedisLockStore } from '../../src/core/policies/locks/redis-store.js';
+import type { LockRequest, NoticeConnection } from '../../src/core/policies/locks/store.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { eventually } from '../support/eventually.js';
 

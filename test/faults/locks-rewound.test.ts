@@ -3,7 +3,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { eventually } from '../support/eventually.js';
 import { watchRefusal } from '../support/redis-refusal.js';

@@ -9,9 +9,9 @@ import { type MemoryPorts, MemoryWorld, portsOf } from '../../src/app/memory-sto
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import type { AgentStore } from '../../src/core/queue/registry/store.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { AgentStore } from '../../src/core/registry/store.js';
 import type { TaskStore } from '../../src/core/stores.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { takeStoreDown } from '../support/embedded.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'lost' }, '/');

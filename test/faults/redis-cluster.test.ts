@@ -10,7 +10,7 @@ import { aclRules, type RedisUser, redisUsers } from '../../src/modules/tenancy/
 import type { RosterAgent } from '../../src/modules/tenancy/server-users/roster.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { Authority } from '../access/certificates.js';
-import { OFFERS, settled } from '../core/runtime/workflows/recorded.js';
+import { OFFERS, settled } from '../core/workflows/histories/recorded.js';
 import { environmentOf, json, muster } from '../interfaces/cli/terminal.js';
 import { drawn, play, report } from '../support/both-stores.js';
 import { eventually } from '../support/eventually.js';

@@ -1,7 +1,7 @@
 // A month of deployments on real servers. The mailer's releases are Python replicas of one agent, and Redis is lost once.
 // As an administrator: the test empties a Redis of its own.
 import { startServices } from '../../src/interfaces/local/services.js';
-import { Month } from '../core/queue/releases/month.js';
+import { Month } from '../core/policies/releases/month.js';
 import { killPythons, spawnPython } from '../python/support.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';

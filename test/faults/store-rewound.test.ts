@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { keysFor } from '../../src/app/catalog.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';

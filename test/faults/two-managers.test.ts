@@ -1,5 +1,5 @@
 // Two managers share one store: each dependent is released exactly once, even if a manager dies while releasing.
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { type World, world } from '../support/world.js';
 
 jest.setTimeout(240_000);

@@ -1,6 +1,6 @@
 // Connections that break at the worst moments (before the n-th confirm, on an ack, or between a script's execution and
 // its response), and links that silently drop traffic. On real RabbitMQ and Redis, with protocol-aware proxies.
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { AmqpProxy, isConfirm, isConsumerAck, isDelivery, isPublishTo } from '../support/amqp-proxy.js';
 import { expectAllDoneOnce } from '../support/at-rest.js';
 import { eventually } from '../support/eventually.js';

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../src/core/worker/capability.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import { freePorts } from '../../src/interfaces/local/ports.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { audit } from '../../src/modules/views/audit/run.js';

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Channel } from 'amqplib';
 import { exchangeName, malformedQueue, submitQueue, taskQueue, unroutedQueue } from '../../src/base/bus/topology.js';
-import { inboxName } from '../../src/core/queue/tasks/dispatch/agent-queues.js';
+import { inboxName } from '../../src/core/queue/deliver/agent-queues.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';

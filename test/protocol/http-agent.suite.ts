@@ -3,7 +3,7 @@
 import type { EventName, EventRecord } from '../../src/app/catalog.js';
 import type { Client } from '../../src/app/client/client.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
-import type { AgentRecord } from '../../src/core/queue/registry/contract.js';
+import type { AgentRecord } from '../../src/core/registry/contract.js';
 import { HttpClaims } from '../../src/interfaces/http-agents/claims.js';
 import { eventually } from '../support/eventually.js';
 import { type Answered, type Caller, serving } from '../support/http.js';

@@ -1,9 +1,9 @@
 // An application in Python: the outbox and transactional steps with psycopg, and the deployment of a listener.
 import { join } from 'node:path';
 import { storeReader } from '../../src/app/stores.js';
-import type { TopicEvent } from '../../src/core/queue/events/topics.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import type { TopicEvent } from '../../src/core/messaging/events/topics.js';
+import { capability } from '../../src/core/worker/capability.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import { explain } from '../../src/modules/views/why/read.js';
 import { type Application, application } from '../modules/database/application.js';
 import { eventually } from '../support/eventually.js';

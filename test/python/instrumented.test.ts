@@ -1,6 +1,6 @@
 // A Python application that traces sees its own statements, and its transactions are unharmed.
 import { join } from 'node:path';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { bodiesOf } from '../app/telemetry/hosts/run.js';
 import { type Application, application } from '../modules/database/application.js';
 import { type Caller, serving } from '../support/http.js';

@@ -7,7 +7,7 @@ import {
   type RecentOutcome,
   type RunningAgent,
 } from '../../src/index.js';
-import { offers } from '../core/runtime/outcomes/property.js';
+import { offers } from '../core/worker/outcomes/property.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { killPythons, startAgent } from './support.js';

@@ -3,8 +3,8 @@
 import { agent } from '../../src/app/agent/define.js';
 import type { Client } from '../../src/app/client/client.js';
 import { connect } from '../../src/app/client/connect.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../src/core/worker/capability.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { killPythons, startAgent } from './support.js';

@@ -2,10 +2,10 @@
 // spent plus reserved never exceeds the limit, and no reservation is left to block the rest of the budget.
 
 import type { Client } from '../../src/app/client/client.js';
-import type { OnBudgetSpent } from '../../src/core/queue/budgets/contract.js';
-import type { StoredBudget } from '../../src/core/queue/budgets/store.js';
-import { tenantBudget } from '../../src/core/queue/budgets/tenant.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { OnBudgetSpent } from '../../src/core/policies/budgets/contract.js';
+import type { StoredBudget } from '../../src/core/policies/budgets/store.js';
+import { tenantBudget } from '../../src/core/policies/budgets/tenant.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { drawFaults } from '../../src/interfaces/testing/simulation/faults.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';

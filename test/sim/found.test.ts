@@ -3,7 +3,7 @@
 import { agent } from '../../src/app/agent/define.js';
 import type { Client } from '../../src/app/client/client.js';
 import type { ManualClock } from '../../src/base/time/manual-clock.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
 import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';

@@ -3,8 +3,8 @@ import { getEventListeners } from 'node:events';
 import { agent } from '../../src/app/agent/define.js';
 import { COPY_HEADER } from '../../src/base/bus/names.js';
 import { capabilityTopology, inboxQueue, taskQueue } from '../../src/base/bus/topology.js';
-import type { ReadyTask } from '../../src/core/queue/tasks/store-types.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { ReadyTask } from '../../src/core/queue/task/store-types.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { ManualWorld } from '../../src/interfaces/testing/index.js';
 
 let world: ManualWorld;

@@ -2,8 +2,8 @@
 // attempts.
 
 import { NotSupported } from '../../src/base/errors/errors.js';
-import type { Context } from '../../src/core/runtime/agent/attempt/context.js';
-import { capability, type Offer } from '../../src/core/runtime/agent/capability.js';
+import type { Context } from '../../src/core/worker/attempt/context.js';
+import { capability, type Offer } from '../../src/core/worker/capability.js';
 import type { Self, SimulatedAgent } from '../../src/interfaces/testing/simulation/fleet.js';
 
 export const BEHAVIOURS = ['return', 'fail', 'give_up', 'crash', 'hang', 'ignore', 'progress', 'ask', 'wait'] as const;

@@ -1,6 +1,6 @@
 // Agents whose tasks all write to one resource under one lock. Some acquire it in their handler, and others declare it
 // at submission.
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import type { Self, SimulatedAgent } from '../../src/interfaces/testing/simulation/fleet.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import type { Operation, SimulationPlan } from '../../src/interfaces/testing/simulation/simulate.js';

@@ -4,8 +4,8 @@
 import { agent } from '../../src/app/agent/define.js';
 import type { Delivery } from '../../src/base/bus/port.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
-import { agentCard } from '../../src/core/queue/registry/contract.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { agentCard } from '../../src/core/registry/contract.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
 
 let world: ManualWorld;

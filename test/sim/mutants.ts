@@ -4,7 +4,7 @@
 import type { Ports } from '../../src/app/instance.js';
 import type { Delivery } from '../../src/base/bus/port.js';
 import type { Clock } from '../../src/base/time/clock.js';
-import { ASSIGNED } from '../../src/core/queue/tasks/dispatch/assigned/message.js';
+import { ASSIGNED } from '../../src/core/queue/deliver/assigned/message.js';
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { withMethods } from '../support/embedded.js';
 import type { PlanChoice } from './plan.js';

@@ -1,8 +1,8 @@
 // The workload of our simulations: client operations generated from the seed. To add a kind of operation, add an entry
 // to `kinds`.
 import type { Client } from '../../src/app/client/client.js';
-import type { SubmitOptions } from '../../src/core/queue/tasks/client.js';
-import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
+import type { SubmitOptions } from '../../src/core/tasks/client.js';
+import type { RunSpec } from '../../src/core/tasks/contract.js';
 import type { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import type { Operation } from '../../src/interfaces/testing/simulation/simulate.js';
 import { type Behaviour, CAPABILITIES, type Script } from './handlers.js';

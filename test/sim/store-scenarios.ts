@@ -3,7 +3,7 @@
 
 import type { Stores } from '../../src/app/stores.js';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
-import { throughOutages } from '../../src/core/runtime/agent/durable/outage.js';
+import { throughOutages } from '../../src/core/workflows/engine/outage.js';
 import type { Context } from '../../src/index.js';
 import type { Self } from '../../src/interfaces/testing/index.js';
 import { beginReplay } from '../../src/modules/dead-letters/replays/begin.js';

@@ -1,7 +1,7 @@
 // What counts as a success of a capability.
 
 import type { EventRecord } from '../../src/app/catalog.js';
-import { counts } from '../../src/core/queue/tasks/metrics.js';
+import { counts } from '../../src/core/queue/task/metrics.js';
 import { agent, capability, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/interfaces/testing/index.js';
 import { SIGNAL_READERS } from '../../src/modules/automation/autonomy/rules.js';

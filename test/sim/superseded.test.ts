@@ -2,10 +2,10 @@
 import fc from 'fast-check';
 import { storeReader } from '../../src/app/stores.js';
 import { sleep } from '../../src/base/time/clock.js';
-import { Ancestry } from '../../src/core/queue/tasks/replay/ancestry.js';
-import { positionIn } from '../../src/core/queue/tasks/replay/position.js';
-import { replayIfWanted } from '../../src/core/queue/tasks/replay/superseded.js';
-import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
+import { positionIn } from '../../src/core/queue/dead-letters/position.js';
+import { Ancestry } from '../../src/core/tasks/replay/ancestry.js';
+import { replayIfWanted } from '../../src/core/tasks/replay/superseded.js';
+import { setPaused } from '../../src/core/tasks/views/queues.js';
 import type { Context, RunSpec } from '../../src/index.js';
 import { agent, capability, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/interfaces/testing/index.js';

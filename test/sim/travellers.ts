@@ -1,8 +1,8 @@
 // Agents that run workflows. Each piece of code records that it ran, and each step records that its result arrived,
 // after which it must not run again.
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import type { Flow } from '../../src/core/runtime/agent/workflow/flow.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../src/core/worker/capability.js';
+import type { Flow } from '../../src/core/workflows/flow/flow.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import type { Self, SimulatedAgent } from '../../src/interfaces/testing/simulation/fleet.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import type { Operation, SimulationPlan } from '../../src/interfaces/testing/simulation/simulate.js';

@@ -1,9 +1,9 @@
 // Workflows that suspend under a lock, with the faults of the simulator: killed, paused and restarted agents, lost
 // calls and outages. Invariant: the sections under one lock never interleave, and the fenced resource accepts every
 // write whose result a workflow receives.
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import type { Flow } from '../../src/core/runtime/agent/workflow/flow.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../src/core/worker/capability.js';
+import type { Flow } from '../../src/core/workflows/flow/flow.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import { type Operation, simulate } from '../../src/interfaces/testing/simulation/simulate.js';

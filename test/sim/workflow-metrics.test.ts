@@ -8,7 +8,7 @@ import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { metricsOf } from '../../src/app/telemetry/metrics-endpoint.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
 
 const clock = new ManualClock();

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Bus, Delivery, IncomingMessage } from '../../src/base/bus/port.js';
 import type { Cancel, Clock } from '../../src/base/time/clock.js';
-import type { ReportResponse } from '../../src/core/queue/tasks/bus-only/contract.js';
+import type { ReportResponse } from '../../src/core/tasks/bus-only/contract.js';
 
 const REPEAT_MS = 30_000;
 

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
-import { type WorkKind, workIndexes } from '../../src/core/queue/pending-work/indexes.js';
+import { type WorkKind, workIndexes } from '../../src/core/pending-work.js';
 import type { StoreNotice } from '../../src/core/queue/waits/store.js';
 import { eventually } from './eventually.js';
 import { inTurns } from './in-turns.js';

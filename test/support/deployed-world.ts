@@ -1,8 +1,8 @@
 // The world for new integration tests. As in a deployment, a manager runs, and each process has its own restricted login
 // on all servers. close() fails if Redis has denied a command.
 import type { RunningAgent } from '../../src/app/agent/agent.js';
-import type { AgentOptions } from '../../src/core/runtime/agent/agent-options.js';
-import type { Offer } from '../../src/core/runtime/agent/capability.js';
+import type { AgentOptions } from '../../src/core/worker/agent-options.js';
+import type { Offer } from '../../src/core/worker/capability.js';
 import { type Client, connect } from '../../src/index.js';
 import type { Grants } from '../../src/modules/tenancy/server-users/roster.js';
 import { Logins, USERS } from './logins.js';

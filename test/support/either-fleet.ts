@@ -3,7 +3,7 @@ import type { RunningAgent } from '../../src/app/agent/agent.js';
 import { agent } from '../../src/app/agent/define.js';
 import type { Client } from '../../src/app/client/client.js';
 import { connect } from '../../src/app/client/connect.js';
-import type { Offer } from '../../src/core/runtime/agent/capability.js';
+import type { Offer } from '../../src/core/worker/capability.js';
 import { eventually } from './eventually.js';
 import { type World, world } from './world.js';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '../../src/app/client/client.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 
 /** Keyed by the heading above each block, or by the page's title. */
 export function examplesOf(page: string): readonly { readonly under: string; readonly code: string }[] {

@@ -1,6 +1,6 @@
 // Extracts the client-visible surface of an HTTP API from its OpenAPI document, and finds breaking changes between
 // versions.
-import { ROLES } from '../../src/core/queue/access/contract.js';
+import { ROLES } from '../../src/core/access/contract.js';
 import { type Direction, type Schema, schemaChanges } from './schema-changes.js';
 
 /** A higher role includes the lower ones. -1: no role is needed. */

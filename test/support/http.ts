@@ -1,8 +1,8 @@
 /** The HTTP API of a world's client on a free port, and a JSON client for it. */
 
 import type { Client } from '../../src/app/client/client.js';
-import { openAccess } from '../../src/core/queue/access/open.js';
-import type { KeyStore } from '../../src/core/queue/access/store.js';
+import { openAccess } from '../../src/core/access/open.js';
+import type { KeyStore } from '../../src/core/access/store.js';
 import { type Api, type ApiOptions, startApi } from '../../src/interfaces/api/api.js';
 
 export interface Answered {

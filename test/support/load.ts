@@ -1,7 +1,7 @@
 // Load for fault tests: runs of layered tasks, and the checks that must pass after recovery.
 
 import type { Client } from '../../src/app/client/client.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { eventually } from './eventually.js';
 import type { World } from './world.js';
 

@@ -6,7 +6,7 @@ import { ingestQueue } from '../../src/base/bus/names.js';
 import { baseTopology, delayQueues, feedQueue } from '../../src/base/bus/topology.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { slotOf } from '../../src/base/redis/slot.js';
-import { topologiesOf } from '../../src/core/queue/tasks/dispatch/agent-queues.js';
+import { topologiesOf } from '../../src/core/queue/deliver/agent-queues.js';
 import { sharedRedisUrl } from './shared-servers.js';
 
 /** The last slot of the first node of a cluster in tests. */

@@ -12,7 +12,7 @@ const entries = {
   'muster/chat/browser': 'src/integrations/chat/browser/index.ts',
   'muster/client': 'src/interfaces/client/index.ts',
   'muster/coding': 'src/integrations/coding/index.ts',
-  'muster/adapter': 'src/core/runtime/adapter/public.ts',
+  'muster/adapter': 'src/core/adapter/public.ts',
   'muster/a2a': 'src/integrations/a2a/index.ts',
   'muster/ai': 'src/integrations/ai/index.ts',
   'muster/langgraph': 'src/integrations/langgraph/index.ts',

@@ -10,12 +10,12 @@ function constantOf(path: string, name: string): number {
   throw new Error(`${path}.lua has no constant ${name}`);
 }
 
-export const VALUES_PER_BUCKET = constantOf('core/queue/costs/record-cost', 'VALUES_PER_BUCKET');
-export const STAGES = constantOf('core/queue/costs/record-cost', 'STAGES');
-export const ROWS_PER_STAGE = constantOf('core/queue/costs/record-cost', 'ROWS_PER_STAGE');
-export const EXPIRED_MS = constantOf('core/queue/locks/locks', 'EXPIRED_MS');
-export const AVOID_MS = constantOf('core/queue/admission/agents', 'AVOID_MS');
-export const LAST_AVOID_MS = constantOf('core/queue/admission/agents', 'LAST_AVOID_MS');
-export const SWEEP_DELAY_MS = constantOf('core/queue/tasks/redis/lua/cancel-marks', 'SWEEP_DELAY_MS');
-export const LATE_CONFIRM_MS = constantOf('core/queue/tasks/redis/lua/due', 'LATE_CONFIRM_MS');
-export const SWEEP_LEASE_MS = constantOf('core/queue/tasks/redis/lua/sweeps', 'LEASE_MS');
+export const VALUES_PER_BUCKET = constantOf('core/policies/costs/record-cost', 'VALUES_PER_BUCKET');
+export const STAGES = constantOf('core/policies/costs/record-cost', 'STAGES');
+export const ROWS_PER_STAGE = constantOf('core/policies/costs/record-cost', 'ROWS_PER_STAGE');
+export const EXPIRED_MS = constantOf('core/policies/locks/locks', 'EXPIRED_MS');
+export const AVOID_MS = constantOf('core/policies/routing/agents', 'AVOID_MS');
+export const LAST_AVOID_MS = constantOf('core/policies/routing/agents', 'LAST_AVOID_MS');
+export const SWEEP_DELAY_MS = constantOf('core/queue/graph/cancellation/cancel-marks', 'SWEEP_DELAY_MS');
+export const LATE_CONFIRM_MS = constantOf('core/queue/deliver/due', 'LATE_CONFIRM_MS');
+export const SWEEP_LEASE_MS = constantOf('core/queue/graph/cancellation/sweeps', 'LEASE_MS');

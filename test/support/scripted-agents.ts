@@ -5,11 +5,11 @@
 
 import { agent } from '../../src/app/agent/define.js';
 import type { Client } from '../../src/app/client/client.js';
-import type { Amounts } from '../../src/core/queue/budgets/contract.js';
-import type { Context } from '../../src/core/runtime/agent/attempt/context.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
-import type { Flow } from '../../src/core/runtime/agent/workflow/flow.js';
-import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import type { Amounts } from '../../src/core/policies/budgets/contract.js';
+import type { Context } from '../../src/core/worker/attempt/context.js';
+import { capability } from '../../src/core/worker/capability.js';
+import type { Flow } from '../../src/core/workflows/flow/flow.js';
+import { workflow } from '../../src/core/workflows/flow/workflow.js';
 import { httpAgentsOf } from '../../src/interfaces/http-agents/agents.js';
 import { serving } from './http.js';
 import { HttpAgent } from './http-agent.js';

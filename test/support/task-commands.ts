@@ -2,13 +2,13 @@
 // Used to test the scripts' invariants, and to compare the embedded server with Redis.
 
 import type { PriorityClass } from '../../src/base/priority.js';
+import { writeUses } from '../../src/core/policies/limits/uses.js';
 import type { Settlement } from '../../src/core/queue/attempt/store.js';
 import type { TaskDeath } from '../../src/core/queue/dead-letters/task-store.js';
-import { writeUses } from '../../src/core/queue/limits/uses.js';
+import { DEFERRED_MS, MAX_CHECKS } from '../../src/core/queue/deliver/rules/outbox.js';
 import type { NewRun, NewTask, SubmitContext } from '../../src/core/queue/submit/store.js';
-import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
-import { DEFERRED_MS, MAX_CHECKS } from '../../src/core/queue/tasks/rules/outbox.js';
-import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
+import type { StoredState } from '../../src/core/queue/task/rules/states.js';
+import type { FailureRule } from '../../src/core/tasks/contract.js';
 import { backlogCommand } from './backlog-commands.js';
 import type { Command, RunPart } from './store-commands.js';
 import { carryOut, RETENTION_MS } from './store-commands.js';
@@ -321,7 +321,7 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
 }
 
 function randomDependencies(chance: Chance, keys: readonly string[]): NewTask['dependencies'] {
-  // Input validation rejects a dependency that is listed twice with different rules (core/queue/tasks/prepare.ts).
+  // Input validation rejects a dependency that is listed twice with different rules (core/queue/submit/prepare.ts).
   return chance.some([...new Set(keys)], 3).map((key) => ({ key, rule: chance.one(RULES) }));
 }
 

@@ -6,9 +6,9 @@ import { EmbeddedConnection } from '../../src/base/redis/embedded/connection.js'
 import { EmbeddedServer } from '../../src/base/redis/embedded/server.js';
 import { systemClock } from '../../src/base/time/clock.js';
 import { RUN } from '../../src/core/policies/keys.js';
-import { EPOCH } from '../../src/core/queue/tasks/keys.js';
-import { toDependency } from '../../src/core/queue/tasks/records.js';
-import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
+import { EPOCH } from '../../src/core/queue/task/keys.js';
+import type { StoredState } from '../../src/core/queue/task/rules/states.js';
+import { toDependency } from '../../src/core/tasks/queries/records.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import { StoredData, type StoredTask } from '../../src/interfaces/testing/stored-data.js';
 import { type LiveTasks, liveTasks } from './live-tasks.js';

@@ -3,10 +3,10 @@
 
 import type { Verdict } from '../../src/core/queue/attempt/store.js';
 import type { NewTask, SubmitAnswer, SubmitContext, SubmitRunAnswer } from '../../src/core/queue/submit/store.js';
-import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
-import type { Grant, SettleAnswer } from '../../src/core/queue/tasks/store-types.js';
+import type { Grant, SettleAnswer } from '../../src/core/queue/task/store-types.js';
 import type { StoreNotice } from '../../src/core/queue/waits/store.js';
 import type { TaskStore } from '../../src/core/stores.js';
+import type { FailureRule } from '../../src/core/tasks/contract.js';
 import { eventually } from './eventually.js';
 
 export interface TaskStoreWorld {

@@ -17,9 +17,9 @@ import { MusterError } from '../../src/base/errors/muster-error.js';
 import { reportedAdvice } from '../../src/base/errors/reported-advice.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import type { ReportResponse } from '../../src/core/queue/tasks/bus-only/contract.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
 import type { TaskStore } from '../../src/core/stores.js';
+import type { ReportResponse } from '../../src/core/tasks/bus-only/contract.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { httpAgentsOf } from '../../src/interfaces/http-agents/agents.js';
 import { forwarded } from './amqp-agent.js';
 

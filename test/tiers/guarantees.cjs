@@ -1,6 +1,6 @@
 // The tests that guard each guarantee and promise of docs/operations/guarantees.md, in the notation of files.cjs. CI runs
 // all of them, and never reruns one. guarded.test.ts checks that, and `npm run test:planted` that they find a bug.
-const TASK_STORE = ['core/queue/tasks/redis-store.live.test.ts', 'core/queue/tasks/both-servers.live.test.ts'];
+const TASK_STORE = ['core/tasks/redis-store.live.test.ts', 'core/tasks/both-servers.live.test.ts'];
 const PROMISE_SAMPLE = 'promises/sample.test.ts';
 
 const GUARANTEES = {
@@ -15,28 +15,28 @@ const GUARANTEES = {
   ],
   G2: TASK_STORE,
   G3: TASK_STORE,
-  G4: ['faults/two-managers.test.ts', 'core/queue/schedules/redis-store.live.test.ts'],
-  G5: ['core/queue/tasks/model.test.ts', ...TASK_STORE],
-  G6: ['core/queue/tasks/cancelling.live.test.ts', ...TASK_STORE],
+  G4: ['faults/two-managers.test.ts', 'core/schedules/redis-store.live.test.ts'],
+  G5: ['core/tasks/model.test.ts', ...TASK_STORE],
+  G6: ['core/tasks/cancelling.live.test.ts', ...TASK_STORE],
   G7: [
     'sim/locks.test.ts',
-    'core/queue/locks/redis-store.live.test.ts',
-    'core/queue/locks/locks.live.test.ts',
+    'core/policies/locks/redis-store.live.test.ts',
+    'core/policies/locks/locks.live.test.ts',
     'faults/locks-rewound.test.ts',
   ],
   G8: [
     'e2e/stalls.test.ts',
-    'core/queue/dispatch/rules.live.test.ts',
-    'core/queue/dispatch/combinations.test.ts',
-    'core/queue/dispatch/combinations.live.test.ts',
-    'core/queue/tasks/backlog.test.ts',
-    'core/queue/releases/releases.live.test.ts',
+    'core/queue/deliver/rules.live.test.ts',
+    'core/queue/deliver/combinations.test.ts',
+    'core/queue/deliver/combinations.live.test.ts',
+    'core/tasks/backlog.test.ts',
+    'core/policies/releases/releases.live.test.ts',
     'sim/lost-messages.test.ts',
     'faults/agent-lost.test.ts',
-    'core/queue/registry/redis-store.live.test.ts',
-    'core/queue/registry/both-stores.live.test.ts',
+    'core/registry/redis-store.live.test.ts',
+    'core/registry/both-stores.live.test.ts',
   ],
-  G9: ['core/queue/tasks/bad-input.live.test.ts', 'faults/poison.test.ts'],
+  G9: ['core/tasks/bad-input.live.test.ts', 'faults/poison.test.ts'],
   G10: ['faults/broker-alarms.test.ts'],
   G11: ['modules/collaboration/votes/rules.test.ts', 'modules/collaboration/votes/redis-store.live.test.ts'],
   G12: [
@@ -47,18 +47,18 @@ const GUARANTEES = {
     'access/keys.live.test.ts',
   ],
   G13: ['modules/views/audit/audit.live.test.ts', 'modules/views/audit/rules.test.ts'],
-  G14: ['core/queue/dispatch/all-clear.test.ts', 'modules/views/backlog/hung.test.ts', 'faults/broker-alarms.test.ts'],
+  G14: ['core/queue/deliver/all-clear.test.ts', 'modules/views/backlog/hung.test.ts', 'faults/broker-alarms.test.ts'],
 
   Once: [PROMISE_SAMPLE, ...TASK_STORE],
   Consent: [PROMISE_SAMPLE, ...TASK_STORE],
   Own: [PROMISE_SAMPLE, 'access/scopes.live.test.ts'],
   Cap: [
     PROMISE_SAMPLE,
-    'core/queue/budgets/store.live.test.ts',
+    'core/policies/budgets/store.live.test.ts',
     'modules/tenancy/tenants/store.live.test.ts',
     'modules/tenancy/tenants/tenants.live.test.ts',
   ],
-  Truth: [PROMISE_SAMPLE, 'core/queue/costs/redis-store.live.test.ts'],
+  Truth: [PROMISE_SAMPLE, 'core/policies/costs/redis-store.live.test.ts'],
 
   Messages: ['promises/messages/messages.test.ts'],
   Recovery: [

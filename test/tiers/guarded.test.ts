@@ -82,7 +82,7 @@ it('tests are skipped only with a reason', () => {
 });
 
 it('a skipped test of a guarantee fails CI', () => {
-  const names = ['test/promises/sample.test.ts', 'test/core/queue/blobs/seaweedfs.test.ts'];
+  const names = ['test/promises/sample.test.ts', 'test/core/data/blobs/seaweedfs.test.ts'];
   expect(skippedGuards(names.map((name) => ({ name, skipped: ['a test'] })))).toEqual([
     'test/promises/sample.test.ts: CI may not skip its tests',
   ]);

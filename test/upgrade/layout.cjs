@@ -6,7 +6,7 @@ const { join } = require('node:path');
 const BEFORE_LAYERS = {
   '../src/app/catalog.js': '../src/features/catalog.js',
   '../src/core/queue/': '../src/features/',
-  '../src/core/runtime/agent/': '../src/agent/',
+  '../src/core/worker/': '../src/agent/',
   '../src/samples/reference/': '../src/reference/',
   '../integrations/': '../',
 };

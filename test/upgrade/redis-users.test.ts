@@ -2,7 +2,7 @@
 // clone.
 // As an administrator: the test creates those users itself.
 import { execFileSync } from 'node:child_process';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';

@@ -2,7 +2,7 @@
 // under load, and every task runs once. It needs the earlier version's commit, and is skipped with a notice in a
 // shallow clone.
 
-import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
+import type { RunSpec } from '../../src/core/tasks/contract.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type Spawned, step, type World, world } from '../support/world.js';

@@ -50,7 +50,7 @@ export async function topologyOf(w: World): Promise<Topology[]> {
 /** The ingest queue, and the queues of durable subscriptions. */
 export async function deliveryTopologyOf({ prefix, client }: World): Promise<Topology[]> {
   // Releases before 0.4.0 lack this path.
-  const { listSubscriptions } = await import('../../src/core/queue/subscriptions/operate.js');
+  const { listSubscriptions } = await import('../../src/core/messaging/subscriptions/operate.js');
   const subscriptions = (await listSubscriptions(client.instance)).flatMap(({ name, patterns }) => [
     subscriptionTopology(prefix, name, patterns),
     subscriptionReturns(prefix, name),

@@ -3,13 +3,13 @@
 
 import { keysFor } from '../../src/app/catalog.js';
 import { systemClock } from '../../src/base/time/clock.js';
-import { Access } from '../../src/core/queue/access/authenticator.js';
-import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
-import { closeBreaker } from '../../src/core/queue/breakers/manage.js';
-import type { TopicEvent } from '../../src/core/queue/events/topics.js';
-import { RedisJournal } from '../../src/core/queue/journal/redis-store.js';
-import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
-import { capability } from '../../src/core/runtime/agent/capability.js';
+import { Access } from '../../src/core/access/authenticator.js';
+import { RedisKeyStore } from '../../src/core/access/redis-store.js';
+import { RedisJournal } from '../../src/core/journal/redis-store.js';
+import type { TopicEvent } from '../../src/core/messaging/events/topics.js';
+import { closeBreaker } from '../../src/core/policies/breakers/manage.js';
+import { setPaused } from '../../src/core/tasks/views/queues.js';
+import { capability } from '../../src/core/worker/capability.js';
 import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { EventReader } from '../support/event-source.js';

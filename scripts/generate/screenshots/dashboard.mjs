@@ -1,7 +1,7 @@
 // The screenshots of the dashboard.
 import { agent, capability, connect, workflow } from 'muster';
 import { z } from 'zod';
-import { openAccess } from '../../../dist/core/queue/access/open.js';
+import { openAccess } from '../../../dist/core/access/open.js';
 import { startApi } from '../../../dist/interfaces/api/api.js';
 
 const QUESTIONS = {

@@ -15,25 +15,25 @@ import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
+import { KeptBroadcasts } from '../../core/messaging/requests/kept-broadcasts.js';
 import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
-import type { RegistryChange } from '../../core/queue/registry/store.js';
-import { KeptBroadcasts } from '../../core/queue/requests/kept-broadcasts.js';
-import { whileJoining } from '../../core/queue/tasks/dispatch/agent-queues.js';
-import { TaskCancelled } from '../../core/queue/tasks/errors.js';
-import { type AgentOptions, cardOf } from '../../core/runtime/agent/agent-options.js';
-import type { Offer } from '../../core/runtime/agent/capability.js';
-import { Draining } from '../../core/runtime/agent/draining.js';
+import { whileJoining } from '../../core/queue/deliver/agent-queues.js';
+import { TaskCancelled } from '../../core/queue/task/errors.js';
+import type { RegistryChange } from '../../core/registry/store.js';
+import { type AgentOptions, cardOf } from '../../core/worker/agent-options.js';
+import type { Offer } from '../../core/worker/capability.js';
+import { Draining } from '../../core/worker/draining.js';
 import {
   bindReturns,
   declareAgentQueues,
   leaveAgentQueues,
   waitForAgentQueues,
-} from '../../core/runtime/agent/intake/agent-queues.js';
-import { Intake } from '../../core/runtime/agent/intake/intake.js';
-import { Lease } from '../../core/runtime/agent/lease/lease.js';
-import { NOT_RENEWED } from '../../core/runtime/agent/lease/renewal.js';
-import { Responder } from '../../core/runtime/agent/responder.js';
+} from '../../core/worker/intake/agent-queues.js';
+import { Intake } from '../../core/worker/intake/intake.js';
+import { Lease } from '../../core/worker/lease/lease.js';
+import { NOT_RENEWED } from '../../core/worker/lease/renewal.js';
+import { Responder } from '../../core/worker/responder.js';
 import { Client } from '../client/client.js';
 import { clientOfHandler } from '../client/of-handler.js';
 import { endOnSignal } from '../client/signals.js';

@@ -1,7 +1,7 @@
 // The request by which a move between releases has an agent check its own code against histories.
 import { NotSupported } from '../../base/errors/errors.js';
-import type { Offer } from '../../core/runtime/agent/capability.js';
-import { CHECK_ACTION } from '../../core/runtime/workflows/rules.js';
+import type { Offer } from '../../core/worker/capability.js';
+import { CHECK_ACTION } from '../../core/workflows/histories/rules.js';
 import type { StartAgent } from '../../integrations/changes/code.js';
 import type { Instance } from '../instance.js';
 

@@ -17,43 +17,43 @@ import { validate } from '../../base/validation/validate.js';
 import type { Await, WaitOptions } from '../../base/waiting.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
 import { currentWork, duringCurrentWork } from '../../core/context/running-work.js';
-import { type BreakerOptions, underBreaker } from '../../core/queue/breakers/dependency-call.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import type { CostQuery } from '../../core/queue/costs/client.js';
-import type { CostReport } from '../../core/queue/costs/contract.js';
-import type { TopicHandler } from '../../core/queue/events/topics.js';
-import type { Limits } from '../../core/queue/limits/client.js';
-import type { Locks } from '../../core/queue/locks/client.js';
-import type { LockHolder } from '../../core/queue/locks/keeper.js';
-import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
-import type { LogLine, LogOptions } from '../../core/queue/output/logs/contract.js';
-import { type AgentMatch, type AgentQuery, agentQuery } from '../../core/queue/registry/contract.js';
-import type { ResponseEvent } from '../../core/queue/requests/contract.js';
-import { RequestFailed } from '../../core/queue/requests/errors.js';
-import type { RequestOptions } from '../../core/queue/requests/requests.js';
-import type { Schedules } from '../../core/queue/schedules/client.js';
-import type { Subscribed, SubscribeOptions } from '../../core/queue/subscriptions/subscribe.js';
-import type { Topic, TypedEvent } from '../../core/queue/subscriptions/topic.js';
-import type { Budgets } from '../../core/queue/tasks/budget/client.js';
-import type { CancelOptions } from '../../core/queue/tasks/cancellation/options.js';
-import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
-import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
+import type { Artifacts } from '../../core/data/artifacts/client.js';
+import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';
+import type { LogLine, LogOptions } from '../../core/data/output/logs/contract.js';
+import type { TopicHandler } from '../../core/messaging/events/topics.js';
+import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
+import { RequestFailed } from '../../core/messaging/requests/errors.js';
+import type { RequestOptions } from '../../core/messaging/requests/requests.js';
+import type { Subscribed, SubscribeOptions } from '../../core/messaging/subscriptions/subscribe.js';
+import type { Topic, TypedEvent } from '../../core/messaging/subscriptions/topic.js';
+import { type BreakerOptions, underBreaker } from '../../core/policies/breakers/dependency-call.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import type { Budgets } from '../../core/policies/budgets/tasks/client.js';
+import type { CostQuery } from '../../core/policies/costs/client.js';
+import type { CostReport } from '../../core/policies/costs/contract.js';
+import type { Limits } from '../../core/policies/limits/client.js';
+import type { Locks } from '../../core/policies/locks/client.js';
+import type { LockHolder } from '../../core/policies/locks/keeper.js';
+import type { CancelOptions } from '../../core/queue/graph/cancellation/options.js';
+import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
+import type { Origin } from '../../core/queue/task/origin.js';
+import type { RunOutcome } from '../../core/queue/waits/store.js';
+import { type AgentMatch, type AgentQuery, agentQuery } from '../../core/registry/contract.js';
+import type { Schedules } from '../../core/schedules/client.js';
+import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
 import {
   type ApproveOptions,
   type RefuseOptions,
   type RunHandle,
   type SubmitOptions,
   TaskHandle,
-} from '../../core/queue/tasks/client.js';
-import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
-import { failureOfOutcome } from '../../core/queue/tasks/results/read.js';
-import type { LabelFilter, TaskListOptions } from '../../core/queue/tasks/views/list.js';
-import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
-import type { RunOutcome } from '../../core/queue/waits/store.js';
-import type { Stored } from '../../core/runtime/agent/durable/values.js';
-import type { Artifacts } from '../../core/runtime/artifacts/client.js';
-import type { Workflows } from '../../core/runtime/workflows/client.js';
+} from '../../core/tasks/client.js';
+import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
+import { failureOfOutcome } from '../../core/tasks/read-result.js';
+import type { LabelFilter, TaskListOptions } from '../../core/tasks/views/list.js';
+import { type ReadyForWork, readyForWork } from '../../core/tasks/views/ready.js';
+import type { Stored } from '../../core/workflows/engine/values.js';
+import type { Workflows } from '../../core/workflows/histories/client.js';
 import type { StreamResponseOptions, StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { Conversations } from '../../integrations/chat/conversations/client.js';
 import type { Backlog, DeadLetterQueue, Queues } from '../../interfaces/operations/sdk.js';
@@ -315,7 +315,7 @@ export class Client {
     this.#scope.checkOpen();
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } =
-      require('../../core/queue/output/stream.js') as typeof import('../../core/queue/output/stream.js');
+      require('../../core/data/output/stream.js') as typeof import('../../core/data/output/stream.js');
     return readStream(this.#scope.instance, runIdOf(task), {
       ...options,
       during: this.#scope.during,
@@ -331,7 +331,7 @@ export class Client {
     this.#scope.checkOpen();
     checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
     const { readLogs } =
-      require('../../core/queue/output/logs/read.js') as typeof import('../../core/queue/output/logs/read.js');
+      require('../../core/data/output/logs/read.js') as typeof import('../../core/data/output/logs/read.js');
     return readLogs(this.#scope.instance, runIdOf(task), { ...options, onRead: this.callerContext.readTasks });
   }
 
@@ -412,7 +412,7 @@ export class Client {
    */
   async costs(query: CostQuery = {}): Promise<CostReport> {
     const { queryCosts } =
-      require('../../core/queue/costs/client.js') as typeof import('../../core/queue/costs/client.js');
+      require('../../core/policies/costs/client.js') as typeof import('../../core/policies/costs/client.js');
     checkFilter('costs', query);
     await this.#scope.awaitRelay([query.root]);
     return queryCosts(this.#scope.instance, query);

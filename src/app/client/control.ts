@@ -4,12 +4,12 @@ import { type Priority, type PriorityInput, priorityInput, toPriority } from '..
 import { isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import { requireDecider } from '../../core/queue/tasks/approvals/deciders.js';
-import { type CancelOptions, checkCancelOptions } from '../../core/queue/tasks/cancellation/options.js';
-import type { Cancelled } from '../../core/queue/tasks/cancellation/sweep.js';
-import type { ApproveOptions, RefuseOptions, RunHandle, TaskHandle } from '../../core/queue/tasks/client.js';
-import { requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
+import { requireOwnWork, requireTrusted } from '../../core/policies/untrusted/operator-actions.js';
+import { type CancelOptions, checkCancelOptions } from '../../core/queue/graph/cancellation/options.js';
+import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { approveSpan } from '../../core/spans.js';
+import { requireDecider } from '../../core/tasks/approvals/deciders.js';
+import type { ApproveOptions, RefuseOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
 import { runIdOf, type Scope } from './scope.js';
 
 export async function cancelTask(scope: Scope, task: TaskHandle | string, options: CancelOptions): Promise<Cancelled> {

@@ -5,7 +5,7 @@ import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import { instanceQueue, instanceTopology } from '../../base/bus/topology.js';
 import type { Config } from '../../base/process/config.js';
 import { rosterLoginOf } from '../../base/process/roster-login.js';
-import { idWithin } from '../../core/queue/access/identity.js';
+import { idWithin } from '../../core/access/identity.js';
 import type { Ports } from '../instance.js';
 
 /** `usual` is the name of this kind of process, such as 'chat'. */

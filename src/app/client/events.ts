@@ -4,10 +4,10 @@ import { limitKey } from '../../base/names.js';
 import type { OutboxOptions } from '../../base/postgres/application.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import { type TopicHandler, tenantPassedOn } from '../../core/queue/events/topics.js';
-import type { Subscribed, SubscribeOptions } from '../../core/queue/subscriptions/subscribe.js';
-import { checkData, type Topic } from '../../core/queue/subscriptions/topic.js';
-import type { RunHandle, TaskHandle } from '../../core/queue/tasks/client.js';
+import { type TopicHandler, tenantPassedOn } from '../../core/messaging/events/topics.js';
+import type { Subscribed, SubscribeOptions } from '../../core/messaging/subscriptions/subscribe.js';
+import { checkData, type Topic } from '../../core/messaging/subscriptions/topic.js';
+import type { RunHandle, TaskHandle } from '../../core/tasks/client.js';
 import { outbox, runIdOf, type Scope } from './scope.js';
 
 /** The options of Client.publish(). */
@@ -44,7 +44,7 @@ export function subscribeTo(
   checkOptions('subscribe', options, { durable: true, concurrency: true, retry: true, replace: true, root: true });
   const { root, durable } = options;
   const { wrapHandler } =
-    require('../../core/queue/subscriptions/handler.js') as typeof import('../../core/queue/subscriptions/handler.js');
+    require('../../core/messaging/subscriptions/handler.js') as typeof import('../../core/messaging/subscriptions/handler.js');
   const wrapped = wrapHandler(scope.instance.ports.middleware, handler, () => scope.caller.tenant);
   const hear: TopicHandler = scope.caller.listener(wrapped, {
     isShared: durable !== undefined,
@@ -52,7 +52,7 @@ export function subscribeTo(
   });
   // Loaded lazily, since most processes subscribe to nothing.
   const { subscribe } =
-    require('../../core/queue/subscriptions/subscribe.js') as typeof import('../../core/queue/subscriptions/subscribe.js');
+    require('../../core/messaging/subscriptions/subscribe.js') as typeof import('../../core/messaging/subscriptions/subscribe.js');
   const tree = root === undefined ? undefined : runIdOf(root);
   return subscribe(scope.instance, patterns, hear, { ...options, root: tree });
 }

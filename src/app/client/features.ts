@@ -1,7 +1,8 @@
 // Creates the parts of a client, such as `client.locks`. Their code is loaded on first use, since most processes use few.
-import { Limits } from '../../core/queue/limits/client.js';
-import { requiringAccess } from '../../core/queue/permissions/permissions.js';
-import { forOperators } from '../../core/queue/tasks/untrusted/operator-actions.js';
+
+import { requiringAccess } from '../../core/permissions.js';
+import { Limits } from '../../core/policies/limits/client.js';
+import { forOperators } from '../../core/policies/untrusted/operator-actions.js';
 import type { Client } from './client.js';
 import { outbox, type Scope } from './scope.js';
 import { waitWith } from './wait-options.js';
@@ -11,8 +12,7 @@ const operations = () =>
 
 export const FEATURES = {
   schedules(scope: Scope) {
-    const { Schedules } =
-      require('../../core/queue/schedules/client.js') as typeof import('../../core/queue/schedules/client.js');
+    const { Schedules } = require('../../core/schedules/client.js') as typeof import('../../core/schedules/client.js');
     const schedules = new Schedules(scope.instance, scope.origin, scope.caller, scope.journal);
     return forOperators('schedules', schedules, scope.caller, ['get', 'list', 'moments']);
   },
@@ -27,7 +27,8 @@ export const FEATURES = {
   },
   queues: (scope: Scope, client: Client) => forOperators('queues', new (operations().Queues)(client), scope.caller, []),
   locks(scope: Scope) {
-    const { Locks } = require('../../core/queue/locks/client.js') as typeof import('../../core/queue/locks/client.js');
+    const { Locks } =
+      require('../../core/policies/locks/client.js') as typeof import('../../core/policies/locks/client.js');
     const locks = new Locks(scope.instance, scope.holder);
     return forOperators('locks', locks, scope.caller, ['acquire', 'get', 'list']);
   },
@@ -50,7 +51,7 @@ export const FEATURES = {
   },
   artifacts(scope: Scope) {
     const { Artifacts } =
-      require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
+      require('../../core/data/artifacts/client.js') as typeof import('../../core/data/artifacts/client.js');
     return new Artifacts(
       scope.instance.ports.tasks,
       scope.instance.blobs,
@@ -89,7 +90,7 @@ export const FEATURES = {
   },
   workflows(scope: Scope, client: Client) {
     const { Workflows } =
-      require('../../core/runtime/workflows/client.js') as typeof import('../../core/runtime/workflows/client.js');
+      require('../../core/workflows/histories/client.js') as typeof import('../../core/workflows/histories/client.js');
     return new Workflows(scope.instance, {
       ...scope.participant,
       submit: (capability, input, options) => client.submit(capability, input, options),
@@ -119,7 +120,7 @@ export const FEATURES = {
   },
   budgets(scope: Scope) {
     const { Budgets } =
-      require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
+      require('../../core/policies/budgets/tasks/client.js') as typeof import('../../core/policies/budgets/tasks/client.js');
     return new Budgets(scope.instance, scope.identity, scope.caller);
   },
   handoffs(scope: Scope) {

@@ -4,10 +4,10 @@
 
 import type { HandlerCalls } from '../../base/calls.js';
 import { propertyOf } from '../../base/errors/record.js';
-import type { RunHandle } from '../../core/queue/tasks/client.js';
-import { TaskHandle } from '../../core/queue/tasks/handle.js';
-import { withOutputTypes } from '../../core/queue/tasks/results/read.js';
-import { snapshotOf } from '../../core/runtime/agent/durable/snapshot.js';
+import type { RunHandle } from '../../core/tasks/client.js';
+import { TaskHandle } from '../../core/tasks/handle.js';
+import { withOutputTypes } from '../../core/tasks/read-result.js';
+import { snapshotOf } from '../../core/workflows/engine/snapshot.js';
 import type { Client } from './client.js';
 import { CLIENT_EFFECTS, type Effect, FEATURE_EFFECTS, nameOf, type Write } from './effects.js';
 

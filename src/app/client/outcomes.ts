@@ -1,11 +1,11 @@
 // Waits for the outcome of a task or run.
 import type { WaitOptions } from '../../base/waiting.js';
-import { refusalBehind, refusedOutcome } from '../../core/queue/dead-letters/refusals.js';
-import type { TaskHandle } from '../../core/queue/tasks/client.js';
-import type { TaskOutcome } from '../../core/queue/tasks/contract.js';
-import { outcomeOf } from '../../core/queue/tasks/results/read.js';
-import { markOfResult } from '../../core/queue/tasks/untrusted/contract.js';
+import { markOfResult } from '../../core/queue/task/untrusted/contract.js';
 import type { RunOutcome } from '../../core/queue/waits/store.js';
+import type { TaskHandle } from '../../core/tasks/client.js';
+import type { TaskOutcome } from '../../core/tasks/contract.js';
+import { outcomeOf } from '../../core/tasks/read-result.js';
+import { refusalBehind, refusedOutcome } from '../../core/tasks/refusals.js';
 import type { Scope } from './scope.js';
 import { waitWith } from './wait-options.js';
 

@@ -10,8 +10,8 @@ import type { Config } from '../../base/process/config.js';
 import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../../base/redis/client.js';
 import { hidesShards } from '../../base/redis/cluster.js';
 import { partitionPrefix } from '../../base/redis/slot.js';
-import type { Outbox } from '../../core/queue/ledger/outbox.js';
-import { RedisOutbox } from '../../core/queue/ledger/redis-outbox.js';
+import type { Outbox } from '../../core/ledger/outbox.js';
+import { RedisOutbox } from '../../core/ledger/redis-outbox.js';
 import { keysFor } from '../catalog.js';
 import { redisStores, type StoreConnections, type Stores } from '../stores.js';
 

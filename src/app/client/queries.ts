@@ -2,12 +2,12 @@
 import { listTenant } from '../../base/paging.js';
 import { readList } from '../../base/read-list.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
-import type { RunHandle, TaskHandle } from '../../core/queue/tasks/client.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { findOrSurvivor } from '../../core/queue/tasks/merged.js';
-import { markOfResult, strictest } from '../../core/queue/tasks/untrusted/contract.js';
-import { listTasks, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
-import { withMaxAttempts } from '../../core/queue/tasks/views/max-attempts.js';
+import { findOrSurvivor } from '../../core/queue/task/merged.js';
+import { markOfResult, strictest } from '../../core/queue/task/untrusted/contract.js';
+import type { RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import type { Task } from '../../core/tasks/contract.js';
+import { listTasks, type TaskListOptions } from '../../core/tasks/views/list.js';
+import { withMaxAttempts } from '../../core/tasks/views/max-attempts.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import { runIdOf, type Scope } from './scope.js';
 
@@ -26,7 +26,8 @@ export async function findApprovals(scope: Scope, options: { readonly tenant?: s
 export async function readTask(scope: Scope, id: TaskHandle | string) {
   const { ports, values, pendingTasks } = scope.instance;
   const task = await pendingTasks.orRelayed(String(id), () => findOrSurvivor(ports.tasks, String(id)));
-  const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
+  const { ownCost } =
+    require('../../core/policies/costs/read.js') as typeof import('../../core/policies/costs/read.js');
   await scope.caller.read(task && markOfResult(task));
   if (task === undefined) return undefined;
   // For a waiting task, this would read all agents on every poll.

@@ -4,11 +4,11 @@ import { Closed } from '../../base/errors/errors.js';
 import type { Participant } from '../../base/participant.js';
 import type { Await } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
-import { changeRecorder, type RecordChange } from '../../core/queue/journal/changes.js';
-import type { LockHolder } from '../../core/queue/locks/keeper.js';
-import type { RunHandle } from '../../core/queue/tasks/client.js';
-import { orSurvivor } from '../../core/queue/tasks/merged.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
+import { changeRecorder, type RecordChange } from '../../core/journal/changes.js';
+import type { LockHolder } from '../../core/policies/locks/keeper.js';
+import { orSurvivor } from '../../core/queue/task/merged.js';
+import type { Origin } from '../../core/queue/task/origin.js';
+import type { RunHandle } from '../../core/tasks/client.js';
 import type { Instance } from '../instance.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>

@@ -3,15 +3,15 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { checkJson } from '../../base/json/encode.js';
 import type { OutboxOptions, ReplyOptions } from '../../base/postgres/application.js';
 import { currentWork } from '../../core/context/running-work.js';
-import { type RunHandle, type SubmitOptions, submitTask, TaskHandle, toSpec } from '../../core/queue/tasks/client.js';
-import type { RunSpec } from '../../core/queue/tasks/contract.js';
-import { carriedBy } from '../../core/queue/tasks/origin.js';
-import { originOfParent } from '../../core/queue/tasks/parent.js';
-import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
-import { withOutputTypes } from '../../core/queue/tasks/results/read.js';
-import { sourceIdOfKey } from '../../core/queue/tasks/source-id.js';
-import { checkInput } from '../../core/queue/tasks/typed.js';
+import { originOfParent } from '../../core/queue/submit/parent.js';
+import { validateRunSpec } from '../../core/queue/submit/prepare.js';
+import { carriedBy } from '../../core/queue/task/origin.js';
 import { submitSpan, submittedRun } from '../../core/spans.js';
+import { type RunHandle, type SubmitOptions, submitTask, TaskHandle, toSpec } from '../../core/tasks/client.js';
+import type { RunSpec } from '../../core/tasks/contract.js';
+import { withOutputTypes } from '../../core/tasks/read-result.js';
+import { sourceIdOfKey } from '../../core/tasks/source-id.js';
+import { checkInput } from '../../core/tasks/typed.js';
 import { outbox, type Scope } from './scope.js';
 
 const withoutTransaction = ({

@@ -6,7 +6,7 @@ import type { Calls } from '../../base/calls.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import type { WaitOptions } from '../../base/waiting.js';
-import { WaitTimeout } from '../../core/queue/tasks/errors.js';
+import { WaitTimeout } from '../../core/queue/task/errors.js';
 import type { Instance } from '../instance.js';
 
 const WAIT_OPTIONS: NamesOf<WaitOptions> = { timeoutMs: true, signal: true };

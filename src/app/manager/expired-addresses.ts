@@ -2,7 +2,7 @@
 
 import { repeat, type Service } from '../../base/async/service.js';
 import { addressLink } from '../../base/bus/topology.js';
-import { inboxName } from '../../core/queue/tasks/dispatch/agent-queues.js';
+import { inboxName } from '../../core/queue/deliver/agent-queues.js';
 import type { Instance } from '../instance.js';
 
 const MIN_CHECK_MS = 1000;

@@ -1,7 +1,7 @@
 // A manager does not start beside an agent whose tasks it cannot keep safe. In a rolling upgrade, the rollout then
 // stops while the managers of the previous release still serve that agent.
 import { InvalidConfig } from '../../base/errors/errors.js';
-import { HOW_TO_ASK } from '../../core/queue/tasks/bus-only/reports.js';
+import { HOW_TO_ASK } from '../../core/tasks/bus-only/reports.js';
 import type { Instance } from '../instance.js';
 
 /** Rejects with INVALID_CONFIG. */

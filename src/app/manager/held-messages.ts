@@ -3,7 +3,7 @@
 
 import { inBackground, type Service } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { sendControl } from '../../core/queue/requests/send-control.js';
+import { sendControl } from '../../core/messaging/requests/send-control.js';
 import type { Instance } from '../instance.js';
 
 export class HeldMessages implements Service {

@@ -4,12 +4,12 @@ import { addressOf, exchangeName } from '../../base/bus/names.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { toClass } from '../../base/priority.js';
-import { hasLeftWaitlist } from '../../core/queue/backlog/waitlist/message.js';
-import { toClaim } from '../../core/queue/tasks/attempts/claim.js';
-import { storeDelivery } from '../../core/queue/tasks/attempts/store-message.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
-import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { hasLeftWaitlist } from '../../core/policies/backlog/waitlist/message.js';
+import { toClaim } from '../../core/queue/attempt/claim.js';
+import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { storeDelivery } from '../../core/queue/attempt/store-message.js';
+import { decodeTask } from '../../core/queue/deliver/read-message.js';
+import type { Task } from '../../core/tasks/contract.js';
 import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
 

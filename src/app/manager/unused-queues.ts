@@ -15,16 +15,11 @@ import {
   plainKey,
 } from '../../base/bus/topology.js';
 import { sleep } from '../../base/time/clock.js';
+import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
-import type { UnneededQueues } from '../../core/queue/registry/store.js';
-import {
-  type AgentQueuesDeps,
-  agentOfInbox,
-  tapQueues,
-  topologiesOf,
-} from '../../core/queue/tasks/dispatch/agent-queues.js';
-import { withoutEnded } from '../../core/queue/tasks/dispatch/parked-tasks.js';
-import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { type AgentQueuesDeps, agentOfInbox, tapQueues, topologiesOf } from '../../core/queue/deliver/agent-queues.js';
+import { withoutEnded } from '../../core/queue/deliver/parked-tasks.js';
+import type { UnneededQueues } from '../../core/registry/store.js';
 import type { TaskStore } from '../../core/stores.js';
 import type { Instance } from '../instance.js';
 import { capabilitiesWithQueues } from './known-queues.js';
@@ -207,7 +202,7 @@ export class UnusedQueues {
     const consumers: Subscription[] = [];
     let isUnused = false;
     try {
-      // From now on, new tasks of this capability are parked: see core/queue/tasks/dispatch/parked-tasks.ts.
+      // From now on, new tasks of this capability are parked: see core/queue/deliver/parked-tasks.ts.
       await bus.unbind(bindings, taps);
       for (const queue of queues)
         consumers.push(await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => void late.push(delivery)));

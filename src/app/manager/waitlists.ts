@@ -1,4 +1,4 @@
-// Stores waitlisted tasks and runs as their caps get room. core/queue/backlog/waitlist/store.ts explains the waitlists.
+// Stores waitlisted tasks and runs as their caps get room. core/policies/backlog/waitlist/store.ts explains the waitlists.
 
 import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
@@ -6,11 +6,11 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import { messageMemory } from '../../base/bus/message-memory.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { refusedTopology } from '../../base/bus/topology.js';
-import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/queue/backlog/waitlist/entry.js';
-import { fromWaitlist, queueOf } from '../../core/queue/backlog/waitlist/message.js';
-import { capOf, classOf } from '../../core/queue/backlog/waitlist/store.js';
-import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/tasks/attempts/store-message.js';
-import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
+import { fromWaitlist, queueOf } from '../../core/policies/backlog/waitlist/message.js';
+import { capOf, classOf } from '../../core/policies/backlog/waitlist/store.js';
+import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
 import type { Instance } from '../instance.js';
 
 /** The interval doubles from the first to the second while no task finds room, so a small cap keeps its agents busy. */

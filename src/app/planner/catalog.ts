@@ -1,9 +1,9 @@
 // Selects the capabilities that a plan may use.
 import { InvalidInput } from '../../base/errors/errors.js';
 import { intendedSchema } from '../../base/json/intended-schema.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import type { JsonSchema } from '../../core/queue/registry/short-schema.js';
-import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
+import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
+import type { JsonSchema } from '../../core/registry/short-schema.js';
 import { PLAN_AND_RUN } from './contract.js';
 
 export interface Usable {

@@ -4,7 +4,7 @@ import { MusterError } from '../../base/errors/muster-error.js';
 import { compileSchema } from '../../base/json/schema.js';
 import { unknownName } from '../../base/validation/closest.js';
 import { validate } from '../../base/validation/validate.js';
-import type { JsonSchema } from '../../core/queue/registry/short-schema.js';
+import type { JsonSchema } from '../../core/registry/short-schema.js';
 import { checkPattern } from '../../modules/automation/patterns/check.js';
 import { expressionsIn, parseExpression } from '../../modules/automation/patterns/template.js';
 import { TRUTH } from '../../modules/automation/patterns/truth.js';

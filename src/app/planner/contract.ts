@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { name } from '../../base/names.js';
-import { cost } from '../../core/queue/costs/contract.js';
+import { cost } from '../../core/policies/costs/contract.js';
 import { patternStep } from '../../modules/automation/patterns/contract.js';
 
 /** The capability of the planner. */

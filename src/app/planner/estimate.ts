@@ -1,8 +1,8 @@
 // Estimates the cost of a plan from the recorded costs of each capability's latest tasks.
 
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../core/queue/costs/rules.js';
-import { findTasks } from '../../core/queue/tasks/views/list.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../core/policies/costs/rules.js';
+import { findTasks } from '../../core/tasks/views/list.js';
 import type { Client } from '../client/client.js';
 import type { Estimate, PlanSteps } from './contract.js';
 

@@ -1,7 +1,7 @@
 // Runs the steps of a plan. Unlike a pattern, a plan that fails waits for its running tasks and reports every step, so
 // that the next plan can build on the finished work.
-import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
-import type { RunningFlow } from '../../core/runtime/agent/workflow/running-flow.js';
+import type { Flow } from '../../core/workflows/flow/flow.js';
+import type { RunningFlow } from '../../core/workflows/flow/running-flow.js';
 import { ancestors, dependenciesOf } from '../../modules/automation/patterns/order.js';
 import type { PlanStep, PlanSteps, StepReport } from './contract.js';
 import { type Done, type Failed, type Reuse, workKey } from './reuse.js';

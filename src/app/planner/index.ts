@@ -1,7 +1,7 @@
 // planner(): the workflow behind `muster ask`. Its code is loaded only by agents that offer it.
 
 import type { z } from 'zod';
-import type { Workflow } from '../../core/runtime/agent/workflow/workflow.js';
+import type { Workflow } from '../../core/workflows/flow/workflow.js';
 import type { PlanRequest, PlanResult, planRequest } from './contract.js';
 import type { PlannerOptions } from './workflow.js';
 

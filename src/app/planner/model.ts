@@ -2,7 +2,7 @@
 
 import { inBackground } from '../../base/async/service.js';
 import { NotSupported } from '../../base/errors/errors.js';
-import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
+import type { Flow } from '../../core/workflows/flow/flow.js';
 import type { Models } from '../../integrations/ai/call.js';
 import { configuredModel, configuredPrices } from '../../integrations/ai/configured.js';
 import { durable } from '../../integrations/ai/durable.js';

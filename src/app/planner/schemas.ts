@@ -2,7 +2,7 @@
 // complex to follow, everything is accepted: the agent validates its input again when the task runs.
 import { isRecord } from '../../base/is-record.js';
 import { unknownName } from '../../base/validation/closest.js';
-import type { JsonSchema } from '../../core/queue/registry/short-schema.js';
+import type { JsonSchema } from '../../core/registry/short-schema.js';
 
 const asSchema = (value: unknown): JsonSchema => (isRecord(value) ? value : {});
 const own = (object: unknown, key: string): unknown =>

@@ -1,5 +1,5 @@
 // Evaluates the templates of a plan's step against the ends of earlier steps.
-import { MAX_SUBTASKS } from '../../core/runtime/agent/durable/waits.js';
+import { MAX_SUBTASKS } from '../../core/workflows/engine/waits.js';
 import {
   type Expression,
   expressionsIn,

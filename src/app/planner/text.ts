@@ -1,8 +1,8 @@
 // Describes plans and their outcome for people.
 
 import { digestOf } from '../../base/json/digest.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { shownQuestion } from '../../core/runtime/agent/durable/waits.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { shownQuestion } from '../../core/workflows/engine/waits.js';
 import type { Estimate, Proposal, StepReport } from './contract.js';
 
 /** The model's text must not be able to forge a line of the plan, or to hide one with a colour. */

@@ -4,10 +4,10 @@ import { errorRecord } from '../../base/errors/record.js';
 import { name } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import { lessonsOf } from '../../core/runtime/agent/attempt/lessons.js';
-import { capability } from '../../core/runtime/agent/capability.js';
-import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
-import { workflow } from '../../core/runtime/agent/workflow/workflow.js';
+import { lessonsOf } from '../../core/worker/attempt/lessons.js';
+import { capability } from '../../core/worker/capability.js';
+import type { Flow } from '../../core/workflows/flow/flow.js';
+import { workflow } from '../../core/workflows/flow/workflow.js';
 import { catalogOf } from './catalog.js';
 import { type Checked, checkResponse } from './check.js';
 import {

@@ -1,6 +1,6 @@
 // /metrics of one process: counts its events, reads gauges at each scrape, and serves its probes.
 
-import { statesOf } from '../../core/queue/subscriptions/operate.js';
+import { statesOf } from '../../core/messaging/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
 import { backlogDepsOf, readBacklogs } from '../../modules/automation/triggers/backlog.js';

@@ -9,7 +9,7 @@ import { within } from '../../base/async/within.js';
 import { type Command, writeAll } from '../../base/redis/commands.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
-import { tenantOf } from '../../core/queue/breakers/contract.js';
+import { tenantOf } from '../../core/policies/breakers/contract.js';
 import type { EventName, Keys, MusterEvents } from '../catalog.js';
 import type { Tally, UnscrapedStore } from '../instance.js';
 

@@ -8,7 +8,7 @@ export interface KeyKind<N extends Name = Name> {
   readonly name: N;
   /** The key's type, contents and lifetime. */
   readonly description: string;
-  /** For scripts, if `name` does more than insert its arguments: the name, given `tag(id)` of tasks/redis/lua/ids.lua. */
+  /** For scripts, if `name` does more than insert its arguments: the name, given `tag(id)` of task/ids.lua. */
   readonly ofTag?: (tag: string) => string;
 }
 

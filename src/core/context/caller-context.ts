@@ -2,11 +2,11 @@
 // They come from the origin that the client was made for, or else from the running work.
 
 import { NotSupported } from '../../base/errors/errors.js';
+import { type Marked, markOfTasks, type OnRead } from '../policies/untrusted/marked.js';
+import { isForeign, type Owned, storedName } from '../queue/submit/tenant-names.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
-import type { Carried, Origin } from '../queue/tasks/origin.js';
-import { isForeign, type Owned, storedName } from '../queue/tasks/tenant-names.js';
-import { strictest, type Untrusted } from '../queue/tasks/untrusted/contract.js';
-import { type Marked, markOfTasks, type OnRead } from '../queue/tasks/untrusted/marked.js';
+import type { Carried, Origin } from '../queue/task/origin.js';
+import { strictest, type Untrusted } from '../queue/task/untrusted/contract.js';
 import { currentWork, type RunningWork, refusal, runAs } from './running-work.js';
 
 interface Stated extends Owned {

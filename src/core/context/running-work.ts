@@ -5,8 +5,8 @@
 // unaffected because Muster sets the context again wherever it calls a program's code.
 import { ContextVariable } from '../../base/async/context-variable.js';
 import type { Await } from '../../base/waiting.js';
-import type { LockHolder } from '../queue/locks/keeper.js';
-import type { Untrusted } from '../queue/tasks/untrusted/contract.js';
+import type { LockHolder } from '../policies/locks/keeper.js';
+import type { Untrusted } from '../queue/task/untrusted/contract.js';
 
 export interface RunningWork {
   /** The mark that its calls carry now. */

@@ -1,12 +1,12 @@
 // The records of tasks and runs: the fields of the kernel, and those that each policy owns.
 
 import { defineHash } from '../../base/redis/fields.js';
-import { backlogFields } from '../queue/backlog/keys.js';
-import { budgetRunFields, budgetTaskFields } from '../queue/budgets/keys.js';
-import { limitFields } from '../queue/limits/keys.js';
-import { lockFields } from '../queue/locks/keys.js';
-import { releaseFields, releaseRunFields } from '../queue/releases/keys.js';
-import { queueFields, queueRunFields } from '../queue/tasks/keys.js';
+import { queueFields, queueRunFields } from '../queue/task/keys.js';
+import { backlogFields } from './backlog/keys.js';
+import { budgetRunFields, budgetTaskFields } from './budgets/keys.js';
+import { limitFields } from './limits/keys.js';
+import { lockFields } from './locks/keys.js';
+import { releaseFields, releaseRunFields } from './releases/keys.js';
 import { routingFields } from './routing/keys.js';
 import { suspectFields } from './suspects/keys.js';
 

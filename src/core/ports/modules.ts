@@ -1,7 +1,7 @@
 // What the core asks of the modules and integrations, which it may not import.
 
 import type { Cancel } from '../../base/time/clock.js';
-import type { TaskMessage } from '../queue/tasks/contract.js';
+import type { TaskMessage } from '../tasks/contract.js';
 import type { ReadOutbox } from './outbox.js';
 import type { Vote } from './votes/contract.js';
 

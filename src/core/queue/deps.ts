@@ -1,18 +1,18 @@
 // What the commands of the kernel need from their process.
 
 import type { Bus } from '../../base/bus/port.js';
+import type { Blobs } from '../data/blobs/blobs.js';
+import type { Values } from '../data/values/values.js';
 import type { Emitter } from '../emitter.js';
 import type { CoreStores } from '../stores.js';
-import type { Blobs } from './blobs/blobs.js';
-import type { FindUndoable } from './tasks/cancellation/undoable.js';
-import type { Dispatcher } from './tasks/dispatch/dispatcher.js';
-import type { Outcomes } from './tasks/outcomes.js';
-import type { PlacementDeps } from './tasks/placement.js';
-import type { Limits } from './tasks/prepare.js';
-import type { TaskBackup } from './tasks/recovery/backup.js';
-import type { QueueStore } from './tasks/store.js';
-import type { Watermark } from './tasks/watermark.js';
-import type { Values } from './values/values.js';
+import type { Dispatcher } from './deliver/dispatcher.js';
+import type { FindUndoable } from './graph/cancellation/undoable.js';
+import type { PlacementDeps } from './submit/placement.js';
+import type { Limits } from './submit/prepare.js';
+import type { Watermark } from './submit/watermark.js';
+import type { TaskBackup } from './task/backup.js';
+import type { QueueStore } from './task/store.js';
+import type { Outcomes } from './waits/outcomes.js';
 
 /** Copies decisions from the task store to the task's history, so that they survive the loss of the task store. */
 export interface HistoryRecorder {

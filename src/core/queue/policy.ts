@@ -10,11 +10,11 @@ import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { hookFiles } from '../../base/redis/hooks.js';
 import type { Emitter } from '../emitter.js';
 import type { CoreStores } from '../stores.js';
+import type { SingleTaskSpec, TaskMessage } from '../tasks/contract.js';
 import type { Placed, SubmitRequest } from './submit/request.js';
 import type { NewTask, Refused } from './submit/store.js';
-import type { SingleTaskSpec, TaskMessage } from './tasks/contract.js';
-import type { TaskBackup } from './tasks/recovery/backup.js';
-import type { Entrance } from './tasks/watermark.js';
+import type { Entrance } from './submit/watermark.js';
+import type { TaskBackup } from './task/backup.js';
 
 export interface Policy {
   /** Identifies its refusals. */

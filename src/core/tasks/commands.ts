@@ -3,14 +3,14 @@
 import { ladderAtLeastMs } from '../../base/bus/delay-ladder.js';
 import type { Priority } from '../../base/priority.js';
 import { PRIORITIES, toClass } from '../../base/priority.js';
-import type { BudgetStore } from '../queue/budgets/store.js';
-import type { ChargeStore } from '../queue/costs/store.js';
+import type { Journal } from '../journal/store.js';
+import type { BudgetStore } from '../policies/budgets/store.js';
+import type { ChargeStore } from '../policies/costs/store.js';
+import { QueueCommands } from '../queue/commands.js';
 import type { QueueCommandsDeps } from '../queue/deps.js';
-import type { Journal } from '../queue/journal/store.js';
-import { TaskApprovals } from '../queue/tasks/approvals/approvals.js';
-import { QueueCommands } from '../queue/tasks/commands.js';
-import { PriorityFixed, TaskNotFound } from '../queue/tasks/errors.js';
+import { PriorityFixed, TaskNotFound } from '../queue/task/errors.js';
 import type { TaskStore } from '../stores.js';
+import { TaskApprovals } from './approvals/approvals.js';
 
 export interface TaskCommandsDeps extends QueueCommandsDeps {
   readonly tasks: TaskStore;

@@ -7,11 +7,6 @@ import type { Message, Task } from '@a2a-js/sdk';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { exceeds } from '../../base/json/encode.js';
-import { RETRYABLE_KEY } from '../../core/ports/exposure/contract.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import type { Reservation } from '../../core/queue/budgets/reservations.js';
-import { isUnderBudget } from '../../core/queue/tasks/lineage.js';
-import { remoteSource } from '../../core/queue/tasks/untrusted/contract.js';
 import {
   type Context,
   meteringOf,
@@ -20,7 +15,12 @@ import {
   type RunningTask,
   servicesOf,
   taskOf,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import type { Reservation } from '../../core/policies/budgets/reservations.js';
+import { RETRYABLE_KEY } from '../../core/ports/exposure/contract.js';
+import { isUnderBudget } from '../../core/queue/task/lineage.js';
+import { remoteSource } from '../../core/queue/task/untrusted/contract.js';
 import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
 import { codeOf, failed, failedPermanently, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
 import { applyEvent, isEmpty, partOf, type RemoteResult, resultOf, wordsOf } from './parts.js';

@@ -3,8 +3,8 @@
 
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
-import { CLEANUP_STEP, CLEANUP_SUFFIX, originBelow } from '../../core/queue/tasks/lineage.js';
-import { type Context, capability, type Offer, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, capability, type Offer, servicesOf, taskOf } from '../../core/adapter/index.js';
+import { CLEANUP_STEP, CLEANUP_SUFFIX, originBelow } from '../../core/queue/task/lineage.js';
 import { codeOf } from './errors.js';
 import type { Peer } from './peer.js';
 

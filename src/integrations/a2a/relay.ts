@@ -2,7 +2,7 @@
 // and the stream skips the chunks that it has already.
 import type { Artifact, Part } from '@a2a-js/sdk';
 import { canonical } from '../../base/json/digest.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
 import { RESULT, STREAM } from './parts.js';
 
 /** In characters. JSON needs at most six bytes for one, and a chunk may have 64 KiB. */

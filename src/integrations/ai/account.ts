@@ -1,13 +1,6 @@
 // The budget, costs and cache to which a model call has access.
 
 import { answerCacheOf } from '../../app/integrations.js';
-import type { Emitter } from '../../core/emitter.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { findBudgets } from '../../core/queue/budgets/reservations.js';
-import { firstSpent, isSpent, spentError, tightest } from '../../core/queue/budgets/rules.js';
-import type { SpendOptions } from '../../core/queue/budgets/spend.js';
-import type { StoredBudget } from '../../core/queue/budgets/store.js';
-import type { Spender } from '../../core/queue/costs/rules.js';
 import {
   type CallReservation,
   type Context,
@@ -17,7 +10,14 @@ import {
   payerOfTask,
   type Services,
   servicesOf,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { findBudgets } from '../../core/policies/budgets/reservations.js';
+import { firstSpent, isSpent, spentError, tightest } from '../../core/policies/budgets/rules.js';
+import type { SpendOptions } from '../../core/policies/budgets/spend.js';
+import type { StoredBudget } from '../../core/policies/budgets/store.js';
+import type { Spender } from '../../core/policies/costs/rules.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
 import { identityOf } from './endpoint.js';

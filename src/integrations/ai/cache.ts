@@ -2,12 +2,12 @@
 
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
+import { decodeValue, encodeValue } from '../../core/adapter/history.js';
+import type { Context } from '../../core/adapter/index.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
 import type { Emitter } from '../../core/emitter.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { type Marked, marked } from '../../core/queue/tasks/untrusted/marked.js';
-import { decodeValue, encodeValue } from '../../core/runtime/adapter/history.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { type Marked, marked } from '../../core/policies/untrusted/marked.js';
 import type { CallOptions } from './call.js';
 import { endpointOf, identityOf } from './endpoint.js';
 import { type Exact, exactDigest, fromExact, isPlain, toExact } from './exact.js';

@@ -2,7 +2,7 @@
 // step would take a later call for the first, so it receives an id that is unique in its task.
 import { propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { type Answer, type ModelRequest, toolCallsIn } from './protocol.js';
 
 export class CallIds {

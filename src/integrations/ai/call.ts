@@ -6,9 +6,6 @@
 
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { NO_BUDGET } from '../../core/queue/budgets/store.js';
-import { addAmounts } from '../../core/queue/costs/rules.js';
 import {
   type CallReservation,
   type Context,
@@ -16,7 +13,10 @@ import {
   meteringOf,
   type Services,
   servicesOf,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { NO_BUDGET } from '../../core/policies/budgets/store.js';
+import { addAmounts } from '../../core/policies/costs/rules.js';
 import { Account } from './account.js';
 import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';

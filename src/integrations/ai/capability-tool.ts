@@ -2,7 +2,7 @@
 
 import { dateRestorer } from '../../base/json/dates.js';
 import { describedSchema } from '../../base/json/published-schema.js';
-import type { Named } from '../../core/runtime/adapter/index.js';
+import type { Named } from '../../core/adapter/index.js';
 import { sdkSchema } from './protocol.js';
 
 export interface CapabilityTool {

@@ -2,8 +2,8 @@
 
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { redactText } from '../../base/telemetry/redact.js';
-import { GAP, LOST, SUBTASK } from '../../core/queue/output/markers.js';
-import { type Context, outputOf, type Steps } from '../../core/runtime/adapter/index.js';
+import { type Context, outputOf, type Steps } from '../../core/adapter/index.js';
+import { GAP, LOST, SUBTASK } from '../../core/data/output/markers.js';
 import { enclosingCall } from './enclosing.js';
 import { asJson } from './exact.js';
 import { fitted, MAX_DELTA, shrunk } from './fit.js';

@@ -1,6 +1,6 @@
 // Gives each model call its turn: a first call by the matcher, and a later one by the answer that it continues.
 
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { ExactMatcher } from './exact-matcher.js';
 import { type Digests, isSameRequest } from './identity.js';
 import { callsTools, digestsIn } from './past.js';

@@ -1,6 +1,6 @@
 // Meters a call that other code makes, from a description of its model, prompt and usage.
 
-import type { Services } from '../../core/runtime/adapter/index.js';
+import type { Services } from '../../core/adapter/index.js';
 import { calibrationOf } from './account.js';
 import { configuredPrices } from './configured.js';
 import { estimateInput, SAMPLE } from './estimate.js';

@@ -1,6 +1,6 @@
 // Says how a request differs from a recorded one, for a held task and for a check. Pure functions.
 import { redactText } from '../../base/telemetry/redact.js';
-import type { StepEntry } from '../../core/runtime/adapter/history.js';
+import type { StepEntry } from '../../core/adapter/history.js';
 import { isSameRequest, type PromptDigests } from './identity.js';
 import { digestsIn, messagesIn } from './past.js';
 import type { Message } from './protocol.js';

@@ -10,7 +10,7 @@ import {
   type Steps,
   stepsOf,
   taskOf,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
 import type { ChatMessage } from '../chat/conversations/contract.js';
 import { WorkNotRepeatable } from '../chat/conversations/errors.js';
 import { AnswerKey } from './answer-key.js';

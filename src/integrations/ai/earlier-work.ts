@@ -4,7 +4,7 @@
 // more after being told so. One that still runs, or would repeat its own steps, is not made at all.
 
 import { canonical } from '../../base/json/digest.js';
-import { decodeValue } from '../../core/runtime/adapter/history.js';
+import { decodeValue } from '../../core/adapter/history.js';
 import type { CalledTool, KeptCall, KeptStep, KeptWork, MadeCall } from '../chat/conversations/contract.js';
 import type { CallResult } from './call.js';
 import { type Exact, fromExact } from './exact.js';

@@ -7,7 +7,7 @@ import { propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { type Guard, throwIfAborted, underSignal } from './aborts.js';
 import { generate } from './answer.js';
 import { questioner, warnIfUncached } from './cache.js';

@@ -1,7 +1,7 @@
 // Finds the tool call in which the calling code runs, so that the chunks of a sub-agent can name it.
 
 import { ContextVariable } from '../../base/async/context-variable.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
 
 const current = new ContextVariable<{ readonly context: Context; readonly call: string | undefined }>();
 

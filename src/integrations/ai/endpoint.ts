@@ -1,7 +1,7 @@
 // Tells models apart by the server that answers them. The provider's name does not: it is 'openai' for every server
 // that createOpenAI() addresses.
 import { propertyOf } from '../../base/errors/record.js';
-import { MAX_MODEL_NAME } from '../../core/queue/costs/contract.js';
+import { MAX_MODEL_NAME } from '../../core/policies/costs/contract.js';
 import type { Model, NamedModel } from './protocol.js';
 
 /**

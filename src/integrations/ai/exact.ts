@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { types as is } from 'node:util';
 import { canonical, digestOf, digestOfJson } from '../../base/json/digest.js';
-import { encodeValue } from '../../core/runtime/adapter/history.js';
+import { encodeValue } from '../../core/adapter/history.js';
 
 type Path = readonly (string | number)[];
 

@@ -6,7 +6,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/adapter/index.js';
 import { isTimeout } from './timeout.js';
 
 const TTL_MS = 30 * 86_400_000;

@@ -1,6 +1,6 @@
 // Fits a chunk of the AI SDK into the limits of a task's stream. Whatever is left out leaves a visible trace.
-import { MAX_CHUNK_BYTES } from '../../core/queue/output/contract.js';
-import { omitted, PIECE, TOO_LARGE } from '../../core/queue/output/markers.js';
+import { MAX_CHUNK_BYTES } from '../../core/data/output/contract.js';
+import { omitted, PIECE, TOO_LARGE } from '../../core/data/output/markers.js';
 import type { Part } from './protocol.js';
 
 /** In code points. JSON takes at most 6 bytes for one. */

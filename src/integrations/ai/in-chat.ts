@@ -1,9 +1,9 @@
 // Finds the turn of a chat to whose tree a task belongs.
 
 import { chatDepsOf } from '../../app/integrations.js';
-import { conversationOfTask } from '../../core/queue/tasks/replay/position.js';
-import { historiesOf } from '../../core/runtime/adapter/history.js';
-import { type Context, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
+import { historiesOf } from '../../core/adapter/history.js';
+import { type Context, servicesOf, taskOf } from '../../core/adapter/index.js';
+import { conversationOfTask } from '../../core/queue/dead-letters/position.js';
 import type { Turn } from '../chat/conversations/contract.js';
 import { HISTORY_STEP } from '../chat/conversations/kept-work.js';
 import { EarlierWork } from './earlier-work.js';

@@ -4,7 +4,7 @@
 // `finally` of the application could not close it.
 
 import { errorMessage } from '../../base/errors/record.js';
-import { type Context, onEnd } from '../../core/runtime/adapter/index.js';
+import { type Context, onEnd } from '../../core/adapter/index.js';
 import { McpUnavailable } from './models/errors.js';
 
 /** The parts of the client of `@ai-sdk/mcp` that Muster uses. */

@@ -8,7 +8,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { type McpClient, McpConnection } from './mcp-connection.js';
 import { McpCallFailed } from './models/errors.js';
 import { type Part, sdkSchema, textOf } from './protocol.js';

@@ -9,13 +9,7 @@ import { causesOf } from '../../base/errors/retry-advice.js';
 import { show } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import {
-  type AiRole,
-  isControlError,
-  isMusterError,
-  type Steps,
-  servicesOf,
-} from '../../core/runtime/adapter/index.js';
+import { type AiRole, isControlError, isMusterError, type Steps, servicesOf } from '../../core/adapter/index.js';
 import { type Guard, isAbort, streamErrorOf, throwIfAborted, underSignal } from './aborts.js';
 import { Account } from './account.js';
 import { collect, generate, partsOf } from './answer.js';

@@ -3,7 +3,7 @@
 
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { type Steps, servicesOf, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Steps, servicesOf, taskOf } from '../../core/adapter/index.js';
 
 export async function waitInsideTool<T>(steps: Steps, decision: Promise<T>): Promise<T> {
   const { extend, signal, client } = steps.context;

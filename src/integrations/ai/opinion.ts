@@ -3,8 +3,8 @@
 import { errorRecord } from '../../base/errors/record.js';
 import { adviceOf } from '../../base/errors/retry-advice.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
-import { MAX_MODEL_NAME } from '../../core/queue/costs/contract.js';
-import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/adapter/index.js';
+import { MAX_MODEL_NAME } from '../../core/policies/costs/contract.js';
 import { generate } from './answer.js';
 import { type CallResult, callModel } from './call.js';
 import { configuredModel, configuredPrices } from './configured.js';

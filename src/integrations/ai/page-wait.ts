@@ -3,7 +3,7 @@
 // Invariant: either all these calls get a result, or the SDK executes none of them, and so ends its loop. It cannot take
 // back a call that it has begun, so a wait that ends without results replays the code.
 
-import { flowOf, outputOf, type Steps } from '../../core/runtime/adapter/index.js';
+import { flowOf, outputOf, type Steps } from '../../core/adapter/index.js';
 import type { PageCalls, PageResult } from '../chat/conversations/page-waits.js';
 import type { Pipe } from './pipe.js';
 

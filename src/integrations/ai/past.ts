@@ -1,7 +1,7 @@
 // Reads from the history what earlier attempts did in each conversation. Pure functions.
 
 import { propertyOf } from '../../base/errors/record.js';
-import { decodeValue, type Progress, type StepEntry } from '../../core/runtime/adapter/history.js';
+import { decodeValue, type Progress, type StepEntry } from '../../core/adapter/history.js';
 import { parseAiStep } from './history/model-steps.js';
 import type { PromptDigests } from './identity.js';
 import { type Answer, toolCallsIn } from './protocol.js';

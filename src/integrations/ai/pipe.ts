@@ -4,8 +4,8 @@
 import { crc32 } from 'node:zlib';
 import { afterMicrotasks } from '../../base/async/event-loop.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { StepRun } from '../../core/queue/output/segments.js';
-import { type Output, outputOf, type RunWatcher, type Steps, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Output, outputOf, type RunWatcher, type Steps, servicesOf } from '../../core/adapter/index.js';
+import type { StepRun } from '../../core/data/output/segments.js';
 import { Chunks, shownRejection } from './chunks.js';
 import { streamIdOf } from './history/tool-calls.js';
 import type { Part } from './protocol.js';

@@ -1,7 +1,7 @@
 // Finds the call of ai.stream() to which the calling code belongs.
 
 import { ContextVariable } from '../../base/async/context-variable.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { Pipe } from './pipe.js';
 
 const enclosing = new ContextVariable<{ readonly owner: Pipes; readonly pipe: Pipe } | undefined>();

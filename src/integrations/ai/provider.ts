@@ -5,8 +5,8 @@ import { type Meaning, REMEDIES, type Remedy } from '../../base/errors/provider-
 import { propertyOf } from '../../base/errors/record.js';
 import { adviceOf, causesOf } from '../../base/errors/retry-advice.js';
 import { RateLimitedError } from '../../base/errors/retry-errors.js';
-import { pauseLimit } from '../../core/queue/tasks/attempts/pause-limit.js';
-import { isMusterError, type Metering, type Services } from '../../core/runtime/adapter/index.js';
+import { isMusterError, type Metering, type Services } from '../../core/adapter/index.js';
+import { pauseLimit } from '../../core/policies/limits/pause-limit.js';
 import { BrokenStream } from './answer.js';
 import type { Candidate } from './candidates.js';
 import type { Answer } from './protocol.js';

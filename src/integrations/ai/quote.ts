@@ -5,9 +5,9 @@
 import { propertyOf } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { isSpent, suspends } from '../../core/queue/budgets/rules.js';
-import type { StoredBudget } from '../../core/queue/budgets/store.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { isSpent, suspends } from '../../core/policies/budgets/rules.js';
+import type { StoredBudget } from '../../core/policies/budgets/store.js';
 import type { Contender } from './choice.js';
 import { Calibration, type Estimate, estimateInput } from './estimate.js';
 import { PriceUnknown, TierPriceUnknown } from './models/errors.js';

@@ -7,9 +7,6 @@
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { budgetsOf } from '../../core/queue/budgets/tenant.js';
-import { CALL } from '../../core/queue/tasks/rules/reserved-keys.js';
 import {
   type CallReservation,
   type Context,
@@ -17,7 +14,10 @@ import {
   payerOfTask,
   servicesOf,
   taskOf,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { budgetsOf } from '../../core/policies/budgets/tenant.js';
+import { CALL } from '../../core/queue/task/rules/reserved-keys.js';
 import { Account } from './account.js';
 import { type Exact, fromExact, toExact } from './exact.js';
 import type { ChoiceReason } from './models/contract.js';

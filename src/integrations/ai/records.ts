@@ -1,7 +1,7 @@
 // The conversations that the history has, and what the code of one attempt has claimed of them.
 
+import type { Steps } from '../../core/adapter/index.js';
 import { refusal } from '../../core/context/running-work.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
 import { parseAiStep } from './history/model-steps.js';
 import { recordKey } from './identity.js';
 import { PromptChanged } from './models/errors.js';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { adviceFields } from '../../base/errors/reported-advice.js';
 import { json } from '../../base/json/value.js';
-import { amounts } from '../../core/queue/budgets/contract.js';
+import { amounts } from '../../core/policies/budgets/contract.js';
 import { CHOICE_REASONS } from './models/contract.js';
 
 const count = z.int().min(0).max(999_999_999);

@@ -2,7 +2,7 @@
 
 import { NotSupported } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
-import type { LibraryRules, Steps } from '../../core/runtime/adapter/index.js';
+import type { LibraryRules, Steps } from '../../core/adapter/index.js';
 import { HandedBack } from '../../modules/collaboration/handoffs/errors.js';
 import { onStepBegun, unhandledTimeout } from './aborts.js';
 import { ModelCallFailed } from './models/errors.js';

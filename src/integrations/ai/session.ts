@@ -1,6 +1,6 @@
 // What the models and tools of one attempt share, however often the code calls durable().
 
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import type { AnswerKey } from './answer-key.js';
 import { CallIds } from './call-ids.js';
 import { Conversations } from './conversations.js';

@@ -6,8 +6,8 @@
 //
 // Invariant: a segment counts only while the history has those steps, and a unit of such a segment is not shown again.
 
-import type { StepRun } from '../../core/queue/output/segments.js';
-import { type Output, outputOf, type Steps, stepOfScope } from '../../core/runtime/adapter/index.js';
+import { type Output, outputOf, type Steps, stepOfScope } from '../../core/adapter/index.js';
+import type { StepRun } from '../../core/data/output/segments.js';
 import type { Chunks } from './chunks.js';
 import type { Part } from './protocol.js';
 

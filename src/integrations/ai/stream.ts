@@ -3,7 +3,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { show } from '../../base/names.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { unhandledTimeout } from './aborts.js';
 import { toolError } from './chunks.js';
 import { StreamFailed } from './models/errors.js';

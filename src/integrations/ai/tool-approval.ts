@@ -1,7 +1,7 @@
 // Makes the setting `toolApproval` of version 7 of the AI SDK durable. The SDK would end its loop at a call that needs a
 // person, so such a call passes the SDK, and waits in its tool instead.
 import { propertyOf } from '../../base/errors/record.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { refusedForApproval } from './page-refusals.js';
 import type { Message } from './protocol.js';
 import { offerOf } from './stand-ins.js';

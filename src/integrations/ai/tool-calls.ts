@@ -5,7 +5,7 @@
 
 import { propertyOf } from '../../base/errors/record.js';
 import { canonical } from '../../base/json/digest.js';
-import type { Steps } from '../../core/runtime/adapter/index.js';
+import type { Steps } from '../../core/adapter/index.js';
 import { Chunks, reportRejected, toolError } from './chunks.js';
 import { Corrections } from './corrections.js';
 import type { EarlierWork } from './earlier-work.js';

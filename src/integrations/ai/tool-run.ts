@@ -7,8 +7,7 @@ import { inspect } from 'node:util';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import { CHAT_SOURCE } from '../../core/queue/tasks/untrusted/contract.js';
-import { decodeValue, historiesOf } from '../../core/runtime/adapter/history.js';
+import { decodeValue, historiesOf } from '../../core/adapter/history.js';
 import {
   type ApprovalStepOptions,
   type Decision,
@@ -20,7 +19,8 @@ import {
   scopeOfStep,
   taskOf,
   taskResult,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import { CHAT_SOURCE } from '../../core/queue/task/untrusted/contract.js';
 import { afterWait, inRound, type Round } from './aborts.js';
 import { uniqueCallId } from './call-ids.js';
 import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';

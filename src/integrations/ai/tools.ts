@@ -2,7 +2,7 @@
 import { isGeneratorFunction } from 'node:util/types';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkOptions } from '../../base/validation/options.js';
-import { type Named, namedBy, type Steps } from '../../core/runtime/adapter/index.js';
+import { type Named, namedBy, type Steps } from '../../core/adapter/index.js';
 import { capabilityTool } from './capability-tool.js';
 import { withPreliminary } from './preliminary.js';
 import { Offer, offerOf, type ToolSet } from './stand-ins.js';

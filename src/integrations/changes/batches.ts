@@ -1,5 +1,5 @@
 // Divides a stream of records among sandboxes, so that memory does not grow with their number.
-import type { ExportedWorkflow } from '../../core/runtime/adapter/trials.js';
+import type { ExportedWorkflow } from '../../core/adapter/trials.js';
 
 const MAX_BATCH_CHARACTERS = 16 * 1024 * 1024;
 

@@ -6,8 +6,7 @@ import { nextMicrotask } from '../../base/async/event-loop.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
 import { type Cancel, systemClock } from '../../base/time/clock.js';
-import { withoutReassurance } from '../../core/queue/tasks/attempts/begun-work.js';
-import { type Numbered, questionOf, type StepEntry } from '../../core/runtime/adapter/history.js';
+import { type Numbered, questionOf, type StepEntry } from '../../core/adapter/history.js';
 import {
   type Execution,
   type Mismatch,
@@ -17,7 +16,8 @@ import {
   type StepEnd,
   type TaskStep,
   type WorkflowRecord,
-} from '../../core/runtime/adapter/trials.js';
+} from '../../core/adapter/trials.js';
+import { withoutReassurance } from '../../core/queue/attempt/begun-work.js';
 import { shownStep } from '../ai/history/model-steps.js';
 import { type Price, pricingOf } from '../ai/prices.js';
 import type { Model } from '../ai/protocol.js';

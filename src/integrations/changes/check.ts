@@ -2,7 +2,7 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { systemClock } from '../../base/time/clock.js';
-import type { Offer } from '../../core/runtime/adapter/index.js';
+import type { Offer } from '../../core/adapter/index.js';
 import {
   coversUnfinished,
   type ExportedWorkflow,
@@ -10,7 +10,7 @@ import {
   type RecordSource,
   type Survey,
   UNFINISHED,
-} from '../../core/runtime/adapter/trials.js';
+} from '../../core/adapter/trials.js';
 import { batchesOf } from './batches.js';
 import { type Items, Summary, withExample } from './check-summary.js';
 import { CheckTrial } from './check-trial.js';

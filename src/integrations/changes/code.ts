@@ -2,9 +2,9 @@
 
 import type { Client } from '../../app/client/client.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
-import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
-import { flowOf, type Offer } from '../../core/runtime/adapter/index.js';
-import type { RecordQuery } from '../../core/runtime/adapter/trials.js';
+import { flowOf, type Offer } from '../../core/adapter/index.js';
+import type { RecordQuery } from '../../core/adapter/trials.js';
+import { WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
 import type { Code, Sandbox } from './sandbox.js';
 
 /** Starts an agent in a sandbox. The caller supplies it, because agents themselves check code. */

@@ -1,6 +1,7 @@
 // The options and reports of a check and of a rehearsal. The reports are what `--json` prints.
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import type { StepKind } from '../../core/runtime/adapter/history.js';
+
+import type { StepKind } from '../../core/adapter/history.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
 
 /**
  *   behind       a new step would run before steps that have already run; a strict workflow would be held instead

@@ -1,6 +1,6 @@
 // Compares the cost of a rehearsal with that of its records.
-import { exact } from '../../core/queue/budgets/contract.js';
-import { amountOf, unitsOf } from '../../core/queue/costs/report.js';
+import { exact } from '../../core/policies/budgets/contract.js';
+import { amountOf, unitsOf } from '../../core/policies/costs/report.js';
 import type { RehearsalReport, RehearsalSummary } from './contract.js';
 
 export interface CostChange {

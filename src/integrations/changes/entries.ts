@@ -1,7 +1,7 @@
 // What checks and rehearsals read from the entries of a record.
 
-import type { StepEntry } from '../../core/runtime/adapter/history.js';
-import type { StepEnd } from '../../core/runtime/adapter/trials.js';
+import type { StepEntry } from '../../core/adapter/history.js';
+import type { StepEnd } from '../../core/adapter/trials.js';
 
 /** The answer of a step that does not end. A shared promise would keep its subscribers in memory. */
 export const never = (): Promise<never> => new Promise(() => undefined);

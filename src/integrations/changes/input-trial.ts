@@ -1,7 +1,7 @@
 // Tries the input of work that has not started: runs the code on it, without a history, until the first step.
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { type Cancel, isoTime, systemClock } from '../../base/time/clock.js';
-import type { WorkflowRecord } from '../../core/runtime/adapter/trials.js';
+import type { WorkflowRecord } from '../../core/adapter/trials.js';
 import type { CheckedWorkflow } from './contract.js';
 import { never, shortened } from './entries.js';
 import { type Case, type Code, Sandbox } from './sandbox.js';

@@ -1,6 +1,6 @@
 // Judges the work that a check cannot replay: workflows that the code lacks, tasks without a history, and schedules.
 import { list } from '../../base/wording.js';
-import type { Survey, SurveyedWork } from '../../core/runtime/adapter/trials.js';
+import type { Survey, SurveyedWork } from '../../core/adapter/trials.js';
 import type { Items } from './check-summary.js';
 import type { FindingGroup, FindingKind } from './contract.js';
 import { FITS, type Judgement, rejected, tryInputs } from './input-trial.js';

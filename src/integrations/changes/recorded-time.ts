@@ -3,8 +3,8 @@
 
 import { systemClock } from '../../base/time/clock.js';
 import { changedReadings, replaceReadings } from '../../base/time/readings.js';
-import type { StepEntry } from '../../core/runtime/adapter/history.js';
-import type { AiRole } from '../../core/runtime/adapter/index.js';
+import type { StepEntry } from '../../core/adapter/history.js';
+import type { AiRole } from '../../core/adapter/index.js';
 import { digestsOf } from '../ai/identity.js';
 import { messagesIn } from '../ai/past.js';
 import type { Message, Model, ModelRequest } from '../ai/protocol.js';

@@ -4,8 +4,6 @@
 
 import { propertyOf } from '../../base/errors/record.js';
 import { canonical } from '../../base/json/digest.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../core/queue/costs/rules.js';
 import {
   type Asked,
   decodeValue,
@@ -13,8 +11,10 @@ import {
   Progress,
   questionOf,
   type StepEntry,
-} from '../../core/runtime/adapter/history.js';
-import { byPlace, isOutcomesStep, type Step, type WorkflowRecord } from '../../core/runtime/adapter/trials.js';
+} from '../../core/adapter/history.js';
+import { byPlace, isOutcomesStep, type Step, type WorkflowRecord } from '../../core/adapter/trials.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../core/policies/costs/rules.js';
 import { type ModelResult, parseAiStep, shownStep } from '../ai/history/model-steps.js';
 import { parsedInput } from '../ai/history/tool-calls.js';
 import { digestsIn } from '../ai/past.js';

@@ -6,7 +6,7 @@ import { type Html, html } from '../../base/html.js';
 import { canonical } from '../../base/json/digest.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import { count, list } from '../../base/wording.js';
-import { decisionText } from '../../core/runtime/adapter/trials.js';
+import { decisionText } from '../../core/adapter/trials.js';
 import {
   type Action,
   GROUPS,

@@ -4,8 +4,8 @@
 // gets its recorded result, or ends the case.
 
 import { type Cancel, systemClock } from '../../base/time/clock.js';
-import type { Numbered, StepEntry } from '../../core/runtime/adapter/history.js';
-import type { AiRole } from '../../core/runtime/adapter/index.js';
+import type { Numbered, StepEntry } from '../../core/adapter/history.js';
+import type { AiRole } from '../../core/adapter/index.js';
 import {
   type Execution,
   isOutcomesStep,
@@ -13,7 +13,7 @@ import {
   type Step,
   type StepEnd,
   type WorkflowRecord,
-} from '../../core/runtime/adapter/trials.js';
+} from '../../core/adapter/trials.js';
 import { shownStep } from '../ai/history/model-steps.js';
 import type { Action } from './contract.js';
 import { endOf, never } from './entries.js';

@@ -5,11 +5,11 @@ import { errorMessage } from '../../base/errors/record.js';
 import { systemClock } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { count, list } from '../../base/wording.js';
-import { type Amounts, amounts } from '../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../core/queue/costs/rules.js';
-import type { Offer } from '../../core/runtime/adapter/index.js';
-import type { ExportedWorkflow, RecordQuery, RecordSource, WorkflowRecord } from '../../core/runtime/adapter/trials.js';
-import { FORK_LABEL } from '../../core/runtime/adapter/trials.js';
+import type { Offer } from '../../core/adapter/index.js';
+import type { ExportedWorkflow, RecordQuery, RecordSource, WorkflowRecord } from '../../core/adapter/trials.js';
+import { FORK_LABEL } from '../../core/adapter/trials.js';
+import { type Amounts, amounts } from '../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../core/policies/costs/rules.js';
 import { batchesOf } from './batches.js';
 import { codeOf, type StartAgent, typesOf } from './code.js';
 import {

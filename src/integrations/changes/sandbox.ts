@@ -1,7 +1,7 @@
 // A private world in memory, in which the engine runs workflow code on copies of records.
 //
 // Invariant: nothing in it reaches a fleet. It has its own stores and queues, ignores the environment, and offers only
-// workflows, whose steps a trial answers (agent/durable/trial.ts).
+// workflows, whose steps a trial answers (engine/trial.ts).
 
 import { Client } from '../../app/client/client.js';
 import { Instance } from '../../app/instance.js';
@@ -9,20 +9,14 @@ import { startManager } from '../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { isolatedConfig } from '../../base/process/config.js';
+import type { Offer } from '../../core/adapter/index.js';
+import { type Entry, MAX_HISTORY, type Trial, WorkflowFull, type WorkflowRecord } from '../../core/adapter/trials.js';
 import type { Emitter } from '../../core/emitter.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { openBudget } from '../../core/queue/budgets/open.js';
-import type { TaskMessage, TaskOutcome } from '../../core/queue/tasks/contract.js';
-import { withInputOffloaded } from '../../core/queue/tasks/large-input.js';
-import { oversize, prepareForeign } from '../../core/queue/tasks/prepare.js';
-import type { Offer } from '../../core/runtime/adapter/index.js';
-import {
-  type Entry,
-  MAX_HISTORY,
-  type Trial,
-  WorkflowFull,
-  type WorkflowRecord,
-} from '../../core/runtime/adapter/trials.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { openBudget } from '../../core/policies/budgets/open.js';
+import { oversize, prepareForeign } from '../../core/queue/submit/prepare.js';
+import { withInputOffloaded } from '../../core/queue/task/large-input.js';
+import type { TaskMessage, TaskOutcome } from '../../core/tasks/contract.js';
 
 /** The root of all tasks, whose budget they share. */
 const ROOT = 'sandbox';

@@ -1,7 +1,7 @@
 // Compares the task that the code would submit in a step with the one that the step has submitted. Pure functions.
 
 import { canonical } from '../../base/json/digest.js';
-import type { TaskStep } from '../../core/runtime/adapter/trials.js';
+import type { TaskStep } from '../../core/adapter/trials.js';
 import { shortened } from './entries.js';
 
 type Submits = NonNullable<TaskStep<unknown>['submits']>;

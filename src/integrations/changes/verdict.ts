@@ -1,7 +1,7 @@
 // Compares a rehearsed execution with the recorded one, and assigns its group. Pure functions.
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
-import { Progress } from '../../core/runtime/adapter/history.js';
+import { Progress } from '../../core/adapter/history.js';
 import type { Action, Group, RehearsedTake } from './contract.js';
 import { shortened } from './entries.js';
 import { modelCallsIn, proposalsIn, type RecordedAction, type Recording } from './recording.js';

@@ -3,9 +3,9 @@
 import type { Config } from '../../base/process/config.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Values } from '../../core/queue/values/values.js';
-import type { Offer } from '../../core/runtime/adapter/index.js';
-import { type RecordSource, storedRecords } from '../../core/runtime/adapter/trials.js';
+import type { Offer } from '../../core/adapter/index.js';
+import { type RecordSource, storedRecords } from '../../core/adapter/trials.js';
+import type { Values } from '../../core/data/values/values.js';
 import { checkRequest, type Verdicts } from '../../modules/automation/releases/contract.js';
 import { type CheckRecordsOptions, checkCode } from './check.js';
 import { codeOf, type StartAgent } from './code.js';

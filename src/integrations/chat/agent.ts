@@ -6,8 +6,6 @@ import { chatDepsOf } from '../../app/integrations.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { CapabilityOptions } from '../../core/queue/tasks/capability-contract.js';
-import { isFinal } from '../../core/queue/tasks/contract.js';
 import {
   type Context,
   capability,
@@ -18,7 +16,9 @@ import {
   type Workflow,
   type WorkflowOptions,
   workflow,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { CapabilityOptions } from '../../core/tasks/capability-contract.js';
+import { isFinal } from '../../core/tasks/contract.js';
 import { continueWork, type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
 import { inSameCall } from '../ai/enclosing.js';
 import { turnOf } from '../ai/in-chat.js';

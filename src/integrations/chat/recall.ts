@@ -2,8 +2,8 @@
 
 import { chatDepsOf } from '../../app/integrations.js';
 import { sleep } from '../../base/time/clock.js';
-import { countContinuing } from '../../core/queue/tasks/cancellation/members.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
+import { countContinuing } from '../../core/queue/graph/cancellation/members.js';
 import type { ModelOutput } from '../ai/durable.js';
 import type { Earlier } from '../ai/earlier-work.js';
 import { finishedCalls, withResults } from './calls.js';

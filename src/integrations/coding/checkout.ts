@@ -14,7 +14,7 @@
 import { cp, lstat, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { propertyOf } from '../../base/errors/record.js';
-import { type Context, taskOf, WorkspaceLost } from '../../core/runtime/adapter/index.js';
+import { type Context, taskOf, WorkspaceLost } from '../../core/adapter/index.js';
 import { authoredBy } from '../repositories/branches.js';
 import { pruneBeside } from '../repositories/prune.js';
 import { git, runGit, type SourceRepository } from '../repositories/repository.js';

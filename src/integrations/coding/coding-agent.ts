@@ -3,8 +3,6 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../core/queue/costs/rules.js';
 import {
   type Context,
   capability,
@@ -13,7 +11,9 @@ import {
   MAX_OUTCOMES,
   type Workflow,
   workflow,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../core/policies/costs/rules.js';
 import { branchName, diffstatOf } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { requireIsolation } from '../repositories/isolation.js';

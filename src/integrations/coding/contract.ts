@@ -1,7 +1,7 @@
 // The input and the result of a coding agent's capability.
 
 import { z } from 'zod';
-import { amounts } from '../../core/queue/budgets/contract.js';
+import { amounts } from '../../core/policies/budgets/contract.js';
 import { branchField, diffstatSchema } from '../repositories/branches.js';
 import { hasOneRepository, repositoryFields } from '../repositories/contract.js';
 

@@ -1,6 +1,6 @@
 // Reads the options of a coding agent from a file.
 import { InvalidInput } from '../../base/errors/errors.js';
-import { untrustedOption } from '../../core/queue/tasks/untrusted/contract.js';
+import { untrustedOption } from '../../core/queue/task/untrusted/contract.js';
 import { readSettings } from '../repositories/settings-file.js';
 import { type CodingAgentOptions, programOptions } from './options.js';
 

@@ -4,10 +4,10 @@
 // task, and this process then starts no further turn of that program under such a budget.
 
 import { z } from 'zod';
-import { type Amounts, exact } from '../../core/queue/budgets/contract.js';
-import type { Reservation } from '../../core/queue/budgets/reservations.js';
-import { MODEL_UNITS } from '../../core/queue/costs/units.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
+import { type Amounts, exact } from '../../core/policies/budgets/contract.js';
+import type { Reservation } from '../../core/policies/budgets/reservations.js';
+import { MODEL_UNITS } from '../../core/policies/costs/units.js';
 import { Account } from '../ai/account.js';
 import { CostUnknown } from '../ai/models/errors.js';
 import type { ProgramOptions } from './options.js';

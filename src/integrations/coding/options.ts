@@ -2,9 +2,9 @@
 import { posix } from 'node:path';
 import { z } from 'zod';
 import { name } from '../../base/names.js';
-import { type Amounts, amounts } from '../../core/queue/budgets/contract.js';
-import type { CapabilityOptions } from '../../core/queue/tasks/capability-contract.js';
-import type { Flow, WorkflowOptions } from '../../core/runtime/adapter/index.js';
+import type { Flow, WorkflowOptions } from '../../core/adapter/index.js';
+import { type Amounts, amounts } from '../../core/policies/budgets/contract.js';
+import type { CapabilityOptions } from '../../core/tasks/capability-contract.js';
 import type { CodingResult } from './contract.js';
 
 const KINDS = [

@@ -1,7 +1,7 @@
 // Selects the outcomes that a coding agent may see. Those of another repository quote its code and its reviewers.
 
 import { propertyOf } from '../../base/errors/record.js';
-import { type Context, DEFAULT_OUTCOMES, type RecentOutcome } from '../../core/runtime/adapter/index.js';
+import { type Context, DEFAULT_OUTCOMES, type RecentOutcome } from '../../core/adapter/index.js';
 
 /** Omits the outcomes of tasks whose `repo` or `repo_url` is none of `places`, the paths and URLs of one repository. */
 export async function outcomesAt(

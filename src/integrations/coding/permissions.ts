@@ -3,8 +3,8 @@
 // Invariant: a call that needs a person is allowed only after a person has approved exactly that call, and only once.
 import type * as acp from '@agentclientprotocol/sdk';
 import { canonical } from '../../base/json/digest.js';
-import { MAX_QUESTION } from '../../core/queue/tasks/rules/approvals.js';
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
+import { MAX_QUESTION } from '../../core/tasks/rules/approvals.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { Call } from './calls.js';
 import type { Environment } from './environment.js';

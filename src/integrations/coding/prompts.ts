@@ -1,5 +1,5 @@
 // The prompts that Muster gives a coding agent, and the messages of its commits.
-import type { Decision } from '../../core/runtime/adapter/index.js';
+import type { Decision } from '../../core/adapter/index.js';
 import type { Ask } from './permissions.js';
 
 /** The earlier turns that a recap covers, besides the first. */

@@ -6,7 +6,7 @@ import type * as acp from '@agentclientprotocol/sdk';
 import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
-import { type Context, isMusterError, taskOf } from '../../core/runtime/adapter/index.js';
+import { type Context, isMusterError, taskOf } from '../../core/adapter/index.js';
 import { Chunks } from '../ai/chunks.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { Environment } from './environment.js';

@@ -2,7 +2,7 @@
 import type { Interrupt } from '@langchain/langgraph';
 import { z } from 'zod';
 import { compileSchema } from '../../base/json/schema.js';
-import type { Decision } from '../../core/runtime/adapter/index.js';
+import type { Decision } from '../../core/adapter/index.js';
 import { withEntries } from './values.js';
 
 const MAX_TEXT = 80;

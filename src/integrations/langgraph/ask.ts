@@ -4,9 +4,9 @@ import type { Client, SubmitOptions } from '../../app/client/client.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
-import { MAX_STEP } from '../../core/queue/tasks/contract.js';
-import { namedBy } from '../../core/runtime/adapter/index.js';
+import { namedBy } from '../../core/adapter/index.js';
+import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
+import { MAX_STEP } from '../../core/tasks/contract.js';
 import { hostOf, type NodeRuntime } from './contexts.js';
 
 export type AskOptions = Omit<SubmitOptions, 'idempotencyKey' | 'parent' | 'unique'>;

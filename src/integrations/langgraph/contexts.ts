@@ -1,5 +1,5 @@
 // Finds the task on whose behalf a graph runs, from within one of its nodes.
-import type { Context } from '../../core/runtime/adapter/index.js';
+import type { Context } from '../../core/adapter/index.js';
 import type { RecordedAsks } from './recorded-asks.js';
 
 /** The parts of a node's second argument that Muster uses. */

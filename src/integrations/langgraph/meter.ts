@@ -5,9 +5,9 @@ import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
 import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
+import { type CallReservation, type Context, servicesOf } from '../../core/adapter/index.js';
 import { payingContext } from '../../core/context/payer.js';
 import { currentWork, type RunningWork } from '../../core/context/running-work.js';
-import { type CallReservation, type Context, servicesOf } from '../../core/runtime/adapter/index.js';
 import { Account, type Bill } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';

@@ -3,8 +3,8 @@
 import { isGraphBubbleUp, isParentCommand } from '@langchain/langgraph';
 import { reportFailure } from '../../base/async/service.js';
 import { errorRecord } from '../../base/errors/record.js';
-import type { NodeEntry } from '../../core/runtime/adapter/history.js';
-import { type Context, type GraphSteps, servicesOf } from '../../core/runtime/adapter/index.js';
+import type { NodeEntry } from '../../core/adapter/history.js';
+import { type Context, type GraphSteps, servicesOf } from '../../core/adapter/index.js';
 import { causeOf } from '../../modules/views/executions/causes.js';
 
 /** Later runs are not recorded, so that a long graph cannot fill its history. */

@@ -5,8 +5,8 @@ import { BaseCallbackHandler, type HandleLLMNewTokenCallbackFields } from '@lang
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { isGraphBubbleUp } from '@langchain/langgraph';
-import type { StepRun } from '../../core/queue/output/segments.js';
-import { type Context, outputOf } from '../../core/runtime/adapter/index.js';
+import { type Context, outputOf } from '../../core/adapter/index.js';
+import type { StepRun } from '../../core/data/output/segments.js';
 import type { NodeLog } from './node-log.js';
 
 /** LangGraph's tags for model calls whose tokens are not meant for readers. */

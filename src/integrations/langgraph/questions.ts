@@ -3,9 +3,9 @@
 import { markHandled } from '../../base/async/mark-handled.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
+import type { StepEntry } from '../../core/adapter/history.js';
+import { type Context, GRAPH_STEP, type GraphSteps, MAX_CHANGES, taskOf } from '../../core/adapter/index.js';
 import { refusal } from '../../core/context/running-work.js';
-import type { StepEntry } from '../../core/runtime/adapter/history.js';
-import { type Context, GRAPH_STEP, type GraphSteps, MAX_CHANGES, taskOf } from '../../core/runtime/adapter/index.js';
 import { answerOf, dataSchemaOf, declines, expectsRefusal, keyOf, textOf } from './answers.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { QuestionRefused } from './graphs/errors.js';

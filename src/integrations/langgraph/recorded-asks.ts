@@ -9,8 +9,7 @@ import type { SubmitOptions } from '../../app/client/client.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson } from '../../base/json/encode.js';
-import { runIdOfKey } from '../../core/queue/tasks/prepare.js';
-import type { Progress } from '../../core/runtime/adapter/history.js';
+import type { Progress } from '../../core/adapter/history.js';
 import {
   type Context,
   GRAPH_STEP,
@@ -19,7 +18,8 @@ import {
   type OpenHistory,
   servicesOf,
   type Target,
-} from '../../core/runtime/adapter/index.js';
+} from '../../core/adapter/index.js';
+import { runIdOfKey } from '../../core/queue/submit/prepare.js';
 
 export interface AskCall {
   readonly named: Named;

@@ -5,7 +5,7 @@ import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphBubbleUp } from '@langchain/langgraph';
 import { nextTurn } from '../../base/async/event-loop.js';
 import { sleep } from '../../base/time/clock.js';
-import { type Context, outputOf, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Context, outputOf, servicesOf } from '../../core/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { type ChainStart, callingNode, isWithin, startedNode } from './namespaces.js';
 

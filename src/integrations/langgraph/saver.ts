@@ -22,13 +22,13 @@ import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors/e
 import { systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import { servicesOf } from '../../core/adapter/index.js';
 import { refusal } from '../../core/context/running-work.js';
+import { type Marked, marked } from '../../core/policies/untrusted/marked.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
-import { LeaseLost } from '../../core/queue/tasks/errors.js';
-import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/tasks/tenant-names.js';
-import { strictest, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
-import { type Marked, marked } from '../../core/queue/tasks/untrusted/marked.js';
-import { servicesOf } from '../../core/runtime/adapter/index.js';
+import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/submit/tenant-names.js';
+import { LeaseLost } from '../../core/queue/task/errors.js';
+import { strictest, type Untrusted } from '../../core/queue/task/untrusted/contract.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from './graphs/store.js';
 import type { CheckpointStore } from './graphs/turn-store.js';

@@ -5,7 +5,7 @@
 import { adviceOf, causesOf } from '../../base/errors/retry-advice.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { whyUnreachable } from '../../base/net/unreachable.js';
-import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/adapter/index.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import type { Question } from './invoke.js';
 import type { Questions } from './questions.js';

@@ -1,9 +1,9 @@
 // What an agent that works on repositories needs to know about its installation.
 
 import type { Client } from '../../app/client/client.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { findTasks } from '../../core/queue/tasks/views/list.js';
-import { servicesOf } from '../../core/runtime/adapter/index.js';
+import { servicesOf } from '../../core/adapter/index.js';
+import type { Task } from '../../core/tasks/contract.js';
+import { findTasks } from '../../core/tasks/views/list.js';
 import type { GitRules } from './git-url.js';
 
 /** The settings of a process that concern repositories. See docs/reference/settings.md. */

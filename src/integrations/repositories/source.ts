@@ -1,6 +1,6 @@
 // The repository of a task, and the branch on which its commits appear.
 import { join } from 'node:path';
-import { type Context, servicesOf } from '../../core/runtime/adapter/index.js';
+import { type Context, servicesOf } from '../../core/adapter/index.js';
 import { keepCommit, type Publication } from './branches.js';
 import type { RepositoryName } from './contract.js';
 import { quoted, ReferenceFailure } from './errors.js';

@@ -6,11 +6,11 @@ import { priorityInput } from '../../base/priority.js';
 import type { Config } from '../../base/process/config.js';
 import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Principal } from '../../core/queue/access/contract.js';
-import { authorOf, isOnly, missingPermission, statedScope, tenantWithin } from '../../core/queue/access/rules.js';
-import { currentActor } from '../../core/queue/journal/actor.js';
-import { readChain } from '../../core/queue/requests/chain.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
+import type { Principal } from '../../core/access/contract.js';
+import { authorOf, isOnly, missingPermission, statedScope, tenantWithin } from '../../core/access/rules.js';
+import { currentActor } from '../../core/journal/actor.js';
+import { readChain } from '../../core/messaging/requests/chain.js';
+import type { Origin } from '../../core/queue/task/origin.js';
 
 /**
  * The caller's name in the journal. A `local` caller needs no credentials, because only this machine can connect. It

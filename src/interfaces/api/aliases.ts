@@ -8,7 +8,7 @@ import { withResponseMessage } from '../../base/wire/envelope.js';
 import { ACTING_AGENT, fromAliases, type Lookup, REQUEST_ALIASES } from '../../base/wire/requests.js';
 import { RESPONSE_ALIASES, withAliases } from '../../base/wire/responses.js';
 import { isFields } from '../../base/wire/values.js';
-import { LeaseLost, TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { LeaseLost, TaskNotFound } from '../../core/queue/task/errors.js';
 import { namedAgent } from './actor.js';
 import type { Call, Route, RouteResponse } from './route.js';
 

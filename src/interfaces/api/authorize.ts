@@ -2,8 +2,8 @@
 
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { agentName } from '../../base/names.js';
-import type { Principal } from '../../core/queue/access/contract.js';
-import { allowedCapabilities, forbiddenCapability, missingPermission } from '../../core/queue/access/rules.js';
+import type { Principal } from '../../core/access/contract.js';
+import { allowedCapabilities, forbiddenCapability, missingPermission } from '../../core/access/rules.js';
 import { namedAgent } from './actor.js';
 import type { Call, Route } from './route.js';
 import { scopingOf } from './scope.js';

@@ -4,7 +4,7 @@
 // capacity. A caller gets only a share of what the others have left, so it cannot lock them out.
 import { BodyMemoryFull } from '../../base/errors/http-errors.js';
 import { SHARE } from '../../base/process/memory-budget.js';
-import { BodyExceedsMemory } from '../../core/queue/values/errors.js';
+import { BodyExceedsMemory } from '../../core/data/values/errors.js';
 
 /** A signed body is only buffered until it is verified. Each chunk is an object of its own. */
 export const costOfUnverified = (chunk: Buffer): number => chunk.length + 512;

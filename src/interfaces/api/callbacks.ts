@@ -13,9 +13,9 @@ import { type AddressRules, guardedLookup, urlProblem } from '../../base/net/add
 import { webhookHeaders } from '../../base/net/webhook-signature.js';
 import { withSpan } from '../../base/telemetry/tracing.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { type OwedCallback, oweCallback } from '../../core/queue/dead-letters/owed-callbacks.js';
-import { RequestFailed } from '../../core/queue/requests/errors.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
+import { RequestFailed } from '../../core/messaging/requests/errors.js';
+import type { Origin } from '../../core/queue/task/origin.js';
+import { type OwedCallback, oweCallback } from '../../core/tasks/owed-callbacks.js';
 
 const MAX_PENDING = 1000;
 /** Prevents a caller with a slow server from blocking other callers' callbacks. */

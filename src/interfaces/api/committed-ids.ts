@@ -1,8 +1,8 @@
 // Lets every route accept the id of a task that the application has committed, but that is still in its outbox.
 
 import { propertyOf } from '../../base/errors/record.js';
-import { statedScope } from '../../core/queue/access/rules.js';
-import { isNotFound } from '../../core/queue/tasks/pending.js';
+import { statedScope } from '../../core/access/rules.js';
+import { isNotFound } from '../../core/tasks/pending.js';
 import { longPoll } from './long-poll.js';
 import type { Call, Route, RouteResponse } from './route.js';
 

@@ -3,10 +3,10 @@
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Principal, Role } from '../../core/queue/access/contract.js';
-import { Unauthenticated } from '../../core/queue/access/errors.js';
-import { missingPermission } from '../../core/queue/access/rules.js';
-import type { Authenticator, Credentials } from '../../core/queue/access/store.js';
+import type { Principal, Role } from '../../core/access/contract.js';
+import { Unauthenticated } from '../../core/access/errors.js';
+import { missingPermission } from '../../core/access/rules.js';
+import type { Authenticator, Credentials } from '../../core/access/store.js';
 
 /** Matches the authenticator's key cache TTL, so a shorter interval would gain nothing. */
 const RECHECK_MS = 5000;

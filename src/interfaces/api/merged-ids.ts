@@ -1,5 +1,5 @@
 // Lets every route that reads a task accept the id of a submission that was merged into it.
-import { orSurvivor } from '../../core/queue/tasks/merged.js';
+import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Call, Route, RouteResponse } from './route.js';
 
 /** Routes that change a task are not repeated, because the journal would record both calls. Their client resolves the id. */

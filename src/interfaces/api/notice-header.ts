@@ -1,7 +1,7 @@
 // The `muster-notice` response header: the submission was accepted, but no agent offers one of its capabilities.
 import type { Instance } from '../../app/instance.js';
-import { unofferedText } from '../../core/queue/tasks/events.js';
-import { unofferedOf } from '../../core/queue/tasks/rules/unoffered.js';
+import { unofferedOf } from '../../core/queue/deliver/rules/unoffered.js';
+import { unofferedText } from '../../core/queue/task/events.js';
 
 export const NOTICE_HEADER = {
   'muster-notice':

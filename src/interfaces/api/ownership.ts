@@ -2,8 +2,8 @@
 
 import type { Stores } from '../../app/stores.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
-import type { Principal } from '../../core/queue/access/contract.js';
-import { isOnly, missingOwnership } from '../../core/queue/access/rules.js';
+import type { Principal } from '../../core/access/contract.js';
+import { isOnly, missingOwnership } from '../../core/access/rules.js';
 import type { Operation, StoreQuery } from '../operations/operation.js';
 
 /** Rejects with FORBIDDEN if the caller is an agent that does not own the object of the operation. */

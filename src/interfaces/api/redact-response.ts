@@ -5,8 +5,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { redactPayload } from '../../base/telemetry/redact.js';
-import type { Principal } from '../../core/queue/access/contract.js';
-import { projectionFor } from '../../core/queue/output/projections.js';
+import type { Principal } from '../../core/access/contract.js';
+import { projectionFor } from '../../core/data/output/projections.js';
 import type { Route, RouteResponse } from './route.js';
 
 /**

@@ -28,14 +28,14 @@ import { webhookHeaders } from '../../base/net/webhook-signature.js';
 import { toClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { errorInText } from '../../base/wire/agent-events.js';
-import { type Watch, watch } from '../../core/queue/events/watch.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import { responseEvent } from '../../core/queue/requests/contract.js';
-import { isPushed, requestDelivery } from '../../core/queue/requests/delivery.js';
-import { BAD_RESPONSE, LOST } from '../../core/queue/requests/reply.js';
-import { RequestSlots, type Waiter } from '../../core/queue/requests/slots.js';
-import { termsIn } from '../../core/queue/requests/terms.js';
-import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { type Watch, watch } from '../../core/messaging/events/watch.js';
+import { responseEvent } from '../../core/messaging/requests/contract.js';
+import { isPushed, requestDelivery } from '../../core/messaging/requests/delivery.js';
+import { BAD_RESPONSE, LOST } from '../../core/messaging/requests/reply.js';
+import { RequestSlots, type Waiter } from '../../core/messaging/requests/slots.js';
+import { termsIn } from '../../core/messaging/requests/terms.js';
+import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
 import {
   admit,
   busy,

@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net';
 import type { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
-import type { Principal, Role } from '../../core/queue/access/contract.js';
+import type { Principal, Role } from '../../core/access/contract.js';
 import type { Scoping } from '../operations/scoping.js';
 import type { Services } from './services.js';
 

@@ -5,25 +5,25 @@
 import type { z } from 'zod';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { splitTaskId } from '../../base/names.js';
-import { PROTOCOLS } from '../../core/ports/exposure/contract.js';
-import type { Scope } from '../../core/queue/access/contract.js';
+import type { Scope } from '../../core/access/contract.js';
 import {
   forbiddenCapability,
   forbiddenStart,
   missingOwnership,
   startsExposed,
   tenantWithin,
-} from '../../core/queue/access/rules.js';
+} from '../../core/access/rules.js';
+import { PROTOCOLS } from '../../core/ports/exposure/contract.js';
 import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
-import { findRefusal, taskNotFound } from '../../core/queue/dead-letters/refusals.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import type { TaskLookup } from '../../core/queue/task/lookup.js';
-import { areInScope, covers, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
-import { findBySourceId } from '../../core/queue/tasks/source-id.js';
-import { findRoot } from '../../core/queue/tasks/views/list.js';
-import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
-import { ownersOfWorkflow } from '../../core/runtime/workflows/owners.js';
 import type { TaskListing } from '../../core/tasks/queries/store.js';
+import { findRefusal, taskNotFound } from '../../core/tasks/refusals.js';
+import { areInScope, covers, isInScope, isTreeInScope } from '../../core/tasks/scope.js';
+import { findBySourceId } from '../../core/tasks/source-id.js';
+import { findRoot } from '../../core/tasks/views/list.js';
+import { WorkflowNotFound } from '../../core/workflows/histories/errors.js';
+import { ownersOfWorkflow } from '../../core/workflows/histories/owners.js';
 import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
 import { listExposed } from '../../modules/tenancy/exposure/exposed.js';
 import { NO_WORK, type Scoping, SHARED_BY_AGENTS, type Work } from '../operations/scoping.js';

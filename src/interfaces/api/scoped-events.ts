@@ -1,12 +1,12 @@
 // Selects the live events that a scoped caller receives.
 import { Cache } from '../../base/cache.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Scope } from '../../core/queue/access/contract.js';
-import { GAP } from '../../core/queue/events/rules.js';
-import type { FeedEntry } from '../../core/queue/events/store.js';
+import type { Scope } from '../../core/access/contract.js';
+import { GAP } from '../../core/messaging/events/rules.js';
+import type { FeedEntry } from '../../core/messaging/events/store.js';
 import type { TaskLookup } from '../../core/queue/task/lookup.js';
-import { isInScope } from '../../core/queue/tasks/scope.js';
 import type { TaskListing } from '../../core/tasks/queries/store.js';
+import { isInScope } from '../../core/tasks/scope.js';
 
 /** The events that are about one task, run or workflow and name no other work, except its ancestors. */
 const OF_ONE_SUBJECT = /^(task|run|workflow|tree|budget|cost|model|approval|person)\./;

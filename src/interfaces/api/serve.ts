@@ -8,8 +8,8 @@ import { isLoopback } from '../../base/net/loopback.js';
 import { clientTls } from '../../base/net/tls.js';
 import { missingPackage } from '../../base/process/packages.js';
 import { keyPrefix, openRedis } from '../../base/redis/client.js';
-import { openAccess } from '../../core/queue/access/open.js';
-import { RedisKeyStore } from '../../core/queue/access/redis-store.js';
+import { openAccess } from '../../core/access/open.js';
+import { RedisKeyStore } from '../../core/access/redis-store.js';
 import { durableKeys } from '../../modules/storage/recovery/configured.js';
 import { startApi } from './api.js';
 

@@ -4,7 +4,7 @@ import type { Client } from '../../app/client/client.js';
 import { metricsOf } from '../../app/telemetry/metrics-endpoint.js';
 import type { ProcessMetrics } from '../../app/telemetry/process-metrics.js';
 import { callbackRules } from '../../base/net/addresses.js';
-import type { Authenticator } from '../../core/queue/access/store.js';
+import type { Authenticator } from '../../core/access/store.js';
 import { ShortLeases } from '../http-agents/short-leases.js';
 import { Callbacks } from './callbacks.js';
 import { type LiveEvents, openLiveEvents } from './live-events.js';

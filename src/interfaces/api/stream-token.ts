@@ -1,9 +1,9 @@
 // Finds the stream token of a request, and checks that it covers the requested stream.
 import { Forbidden } from '../../base/errors/http-errors.js';
-import { bearerOf } from '../../core/queue/access/authenticator.js';
-import type { Credentials } from '../../core/queue/access/store.js';
-import { isStreamToken } from '../../core/queue/access/stream-tokens.js';
-import { findSubject } from '../../core/queue/output/ending.js';
+import { bearerOf } from '../../core/access/authenticator.js';
+import type { Credentials } from '../../core/access/store.js';
+import { isStreamToken } from '../../core/access/stream-tokens.js';
+import { findSubject } from '../../core/data/output/ending.js';
 import type { StreamFormat } from '../../integrations/ai/web/contract.js';
 import type { Call } from './route.js';
 

@@ -6,11 +6,11 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { agentOf } from '../../base/instances.js';
 import { taskId } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Principal } from '../../core/queue/access/contract.js';
-import { isOnly, missingPermission } from '../../core/queue/access/rules.js';
-import { chainOf, readChain } from '../../core/queue/requests/chain.js';
-import { markOfResult, strictest, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
-import { markOfTasks } from '../../core/queue/tasks/untrusted/marked.js';
+import type { Principal } from '../../core/access/contract.js';
+import { isOnly, missingPermission } from '../../core/access/rules.js';
+import { chainOf, readChain } from '../../core/messaging/requests/chain.js';
+import { markOfTasks } from '../../core/policies/untrusted/marked.js';
+import { markOfResult, strictest, type Untrusted } from '../../core/queue/task/untrusted/contract.js';
 import { authorizeMarked, isOperatorAction, markOfRead, markShownIn } from '../operations/untrusted.js';
 import type { Call, Route, RouteResponse } from './route.js';
 

@@ -5,7 +5,7 @@
 import type { RunningAgent } from '../../app/agent/agent.js';
 import type { AgentDefinition } from '../../app/agent/define.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { AgentReplaced } from '../../core/queue/registry/errors.js';
+import { AgentReplaced } from '../../core/registry/errors.js';
 import { agentsOf } from './commands/agent/agent-file.js';
 import { reportImports } from './commands/agent/report-imports.js';
 

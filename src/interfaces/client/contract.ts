@@ -1,6 +1,6 @@
 // Declares a capability in a module that a web front end can import without the SDK.
 import type { z } from 'zod';
-import type { CapabilityContract, CapabilityOptions } from '../../core/queue/tasks/capability-contract.js';
+import type { CapabilityContract, CapabilityOptions } from '../../core/tasks/capability-contract.js';
 
 /**
  * The name and schemas of a capability, which both clients can submit. An agent offers it with

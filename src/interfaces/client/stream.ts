@@ -3,7 +3,7 @@
 // Invariant: however often the connection breaks, the caller gets each entry once, in order.
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { MusterError } from '../../base/errors/muster-error.js';
-import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
+import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';
 import type { Transport } from './transport.js';
 
 export async function* readStream(

@@ -1,6 +1,6 @@
 // Calls the HTTP API with the signed-in user's key.
 import { signal } from '@preact/signals';
-import type { CallerInfo } from '../../core/queue/access/contract.js';
+import type { CallerInfo } from '../../core/access/contract.js';
 import { saved } from './saved.js';
 
 /** An error response from the API, or a failure to reach it. The message is shown to the user. */

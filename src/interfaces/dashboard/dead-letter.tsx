@@ -1,7 +1,7 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
 
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { MAX_SHOWN_BYTES } from '../../core/queue/values/rules.js';
+import { MAX_SHOWN_BYTES } from '../../core/data/values/rules.js';
+import type { Task } from '../../core/tasks/contract.js';
 import { Action, ask, Command, post, WithData } from './components.js';
 import { maySendTo } from './known-capability.js';
 import { mayReplay, replayOne, targets, unsaved } from './letter-actions.js';

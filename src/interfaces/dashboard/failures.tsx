@@ -2,7 +2,7 @@
 
 import { useRef, useState } from 'preact/hooks';
 import type { DeadLetter, DeadLetterGroup, LetterChange } from '../../core/queue/dead-letters/contract.js';
-import { withoutStepIds } from '../../core/queue/tasks/rules/error-line.js';
+import { withoutStepIds } from '../../core/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
 import { capabilitiesOf } from '../../modules/dead-letters/rules/groups.js';

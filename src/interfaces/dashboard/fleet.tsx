@@ -2,13 +2,13 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Breaker } from '../../core/queue/breakers/contract.js';
-import type { Limit } from '../../core/queue/limits/contract.js';
-import type { Lock } from '../../core/queue/locks/contract.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import { type ShownStatus, shownStatus } from '../../core/queue/registry/stalls.js';
-import type { Schedule } from '../../core/queue/schedules/contract.js';
-import type { SubscriptionState } from '../../core/queue/subscriptions/contract.js';
+import type { SubscriptionState } from '../../core/messaging/subscriptions/contract.js';
+import type { Breaker } from '../../core/policies/breakers/contract.js';
+import type { Limit } from '../../core/policies/limits/contract.js';
+import type { Lock } from '../../core/policies/locks/contract.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
+import { type ShownStatus, shownStatus } from '../../core/registry/stalls.js';
+import type { Schedule } from '../../core/schedules/contract.js';
 import type { Autonomy } from '../../modules/automation/autonomy/contract.js';
 import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';

@@ -1,10 +1,10 @@
 // Formats numbers, times and states for the dashboard. Pure functions.
 
 import { formatDuration } from '../../base/time/duration.js';
-import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
-import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
-import { RESUMED, undoneBy } from '../../core/queue/tasks/rules/of-workflow.js';
-import { stateName } from '../../core/queue/tasks/rules/state-names.js';
+import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
+import { RESUMED, undoneBy } from '../../core/queue/task/rules/of-workflow.js';
+import type { Task, TaskState } from '../../core/tasks/contract.js';
+import { stateName } from '../../core/tasks/rules/state-names.js';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;

@@ -1,9 +1,9 @@
 // The input of a dead letter, and its editor. As in the API, that is the parameters of a task, or else the whole message.
 import { useState } from 'preact/hooks';
 import { quoteLongNumbers } from '../../base/json/parse.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import type { ValueRef } from '../../core/queue/values/contract.js';
-import { blobText } from '../../core/queue/values/rules.js';
+import type { ValueRef } from '../../core/data/values/contract.js';
+import { blobText } from '../../core/data/values/rules.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
 import type { showDeadLetter } from '../operations/dead-letters.js';
 import { call, mayOperate } from './api.js';
 import { Action, ask, Code, Command } from './components.js';

@@ -1,7 +1,7 @@
 // The dashboard's entry point: the navigation bar, screen selection and sign-in.
 import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { CallerInfo } from '../../core/queue/access/contract.js';
+import type { CallerInfo } from '../../core/access/contract.js';
 import { caller, get, key, type Problem, signInReason } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';

@@ -1,8 +1,8 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
 
 import { useEffect, useState } from 'preact/hooks';
-import { APPROXIMATE_COUNTS } from '../../core/queue/backlog/store.js';
-import { stateName } from '../../core/queue/tasks/rules/state-names.js';
+import { APPROXIMATE_COUNTS } from '../../core/policies/backlog/store.js';
+import { stateName } from '../../core/tasks/rules/state-names.js';
 import type { TaskDetails } from '../../modules/views/details/contract.js';
 import { taskRequests } from '../../modules/views/details/requests.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';

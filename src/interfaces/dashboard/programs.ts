@@ -1,6 +1,6 @@
 // The commands and code that are equivalent to a submission in the dashboard. Pure functions.
 
-import type { RootFields } from '../../core/queue/tasks/contract.js';
+import type { RootFields } from '../../core/tasks/contract.js';
 import { rootArgument, rootFlags, type TaskFields } from './root-fields.js';
 
 export interface Api {

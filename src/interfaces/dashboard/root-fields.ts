@@ -1,5 +1,5 @@
 // The budget and labels of the submit form: from what the user typed to request fields, flags and SDK options.
-import type { RootFields } from '../../core/queue/tasks/contract.js';
+import type { RootFields } from '../../core/tasks/contract.js';
 
 export type TaskFields = RootFields & { readonly tenant?: string | undefined };
 

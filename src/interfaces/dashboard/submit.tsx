@@ -1,10 +1,10 @@
 // Submits a task through a form generated from the capability's schema, and shows the equivalent command and code.
 
 import { useRef, useState } from 'preact/hooks';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import type { RootFields } from '../../core/queue/tasks/contract.js';
-import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
-import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
+import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
+import { WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
+import type { RootFields } from '../../core/tasks/contract.js';
 import type { Pattern } from '../../modules/automation/patterns/contract.js';
 import type { Overview } from '../../modules/views/overview/contract.js';
 import { call, caller, thisApi } from './api.js';

@@ -1,5 +1,5 @@
 // The name and state of a workflow.
-import type { WorkflowState } from '../../core/runtime/workflows/contract.js';
+import type { WorkflowState } from '../../core/workflows/histories/contract.js';
 import type { Mark as MarkKind } from './format.js';
 
 export const nameOf = ({ type, pattern }: WorkflowState): string => pattern ?? type;

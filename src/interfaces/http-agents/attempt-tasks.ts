@@ -3,10 +3,10 @@
 // Invariant: during an attempt, the message of a task can only gain the untrusted mark, which the task has too.
 import { Cache, stringBytes } from '../../base/cache.js';
 import type { Clock } from '../../base/time/clock.js';
+import { TaskNotFound } from '../../core/queue/task/errors.js';
 import type { TaskLookup } from '../../core/queue/task/lookup.js';
-import type { Task, TaskMessage } from '../../core/queue/tasks/contract.js';
-import { TaskNotFound } from '../../core/queue/tasks/errors.js';
-import { undoneBy } from '../../core/queue/tasks/rules/of-workflow.js';
+import { undoneBy } from '../../core/queue/task/rules/of-workflow.js';
+import type { Task, TaskMessage } from '../../core/tasks/contract.js';
 
 const LIMITS = { maxBytes: 16 * 1024 * 1024, maxAgeMs: 600_000 };
 

@@ -3,10 +3,10 @@
 // the claim takes, since a returned message counts towards its delivery limit.
 import type { Delivery } from '../../base/bus/port.js';
 import type { PriorityClass } from '../../base/priority.js';
-import type { TaskQueues } from '../../core/queue/tasks/dispatch/task-queues.js';
-import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/queue/tasks/rules/pick-lists.js';
-import type { Turn } from '../../core/queue/tasks/rules/turns.js';
-import type { RoundRobin } from '../../core/runtime/agent/intake/round-robin.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/policies/routing/pick-lists.js';
+import type { TaskQueues } from '../../core/queue/deliver/task-queues.js';
+import type { Turn } from '../../core/tasks/rules/turns.js';
+import type { RoundRobin } from '../../core/worker/intake/round-robin.js';
 
 const ALL_CLASSES = [true, true, true, true];
 

@@ -3,17 +3,17 @@
 
 import type { Instance } from '../../app/instance.js';
 import { digestOf } from '../../base/json/digest.js';
-import type { Amounts } from '../../core/queue/budgets/contract.js';
-import { releaseInAll } from '../../core/queue/budgets/reservations.js';
-import { leftOf, ownerOf, readBudgetTarget, tightest } from '../../core/queue/budgets/rules.js';
-import { spend } from '../../core/queue/budgets/spend.js';
-import type { StoredBudget } from '../../core/queue/budgets/store.js';
-import { type Spender, spenderOf } from '../../core/queue/costs/rules.js';
-import { BudgetPolicy, type BudgetStop, type ReservationRequest } from '../../core/queue/tasks/budget/policy.js';
-import type { RequestAccount } from '../../core/queue/tasks/budget/requests.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { LeaseLost, Suspended } from '../../core/queue/tasks/errors.js';
-import type { AttemptEnd } from '../../core/queue/tasks/rules/verdict.js';
+import type { Amounts } from '../../core/policies/budgets/contract.js';
+import { releaseInAll } from '../../core/policies/budgets/reservations.js';
+import { leftOf, ownerOf, readBudgetTarget, tightest } from '../../core/policies/budgets/rules.js';
+import { spend } from '../../core/policies/budgets/spend.js';
+import type { StoredBudget } from '../../core/policies/budgets/store.js';
+import { BudgetPolicy, type BudgetStop, type ReservationRequest } from '../../core/policies/budgets/tasks/policy.js';
+import type { RequestAccount } from '../../core/policies/budgets/tasks/requests.js';
+import { type Spender, spenderOf } from '../../core/policies/costs/rules.js';
+import type { AttemptEnd } from '../../core/queue/attempt/rules/verdict.js';
+import { LeaseLost, Suspended } from '../../core/queue/task/errors.js';
+import type { Task } from '../../core/tasks/contract.js';
 import type { AttemptTask } from './attempt-tasks.js';
 import type { LockingAttempt } from './locks.js';
 

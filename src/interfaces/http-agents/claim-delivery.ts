@@ -8,13 +8,13 @@ import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { checkAgainst } from '../../base/json/schema.js';
+import { isLeftToOtherRelease } from '../../core/policies/releases/other-release.js';
 import { pickTask } from '../../core/policies/routing/pick.js';
+import { announceStart, type Claimer, claimTask, readTask } from '../../core/queue/attempt/claim.js';
 import type { ClaimedTask, TaskToClaim } from '../../core/queue/attempt/claimed.js';
-import type { CapabilityRecord } from '../../core/queue/registry/contract.js';
-import { announceStart, type Claimer, claimTask, readTask } from '../../core/queue/tasks/attempts/claim.js';
-import { isLeftToOtherRelease } from '../../core/queue/tasks/attempts/other-release.js';
-import { WORKFLOW_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
-import { decline } from '../../core/runtime/agent/intake/decline.js';
+import { WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
+import type { CapabilityRecord } from '../../core/registry/contract.js';
+import { decline } from '../../core/worker/intake/decline.js';
 import type { Fetched, PickTurn } from './batch-fetcher.js';
 
 export interface DeliveryClaimerDeps {

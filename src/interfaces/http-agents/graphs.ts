@@ -1,8 +1,8 @@
 // The thread of the graph that an HTTP agent runs for a task. Only the running attempt reaches it.
 
 import { graphStoreOf } from '../../app/integrations.js';
-import type { TaskMessage } from '../../core/queue/tasks/contract.js';
-import { LeaseLost } from '../../core/queue/tasks/errors.js';
+import { LeaseLost } from '../../core/queue/task/errors.js';
+import type { TaskMessage } from '../../core/tasks/contract.js';
 import type {
   CheckpointChange,
   CheckpointSearch,

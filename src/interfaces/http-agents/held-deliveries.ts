@@ -6,10 +6,10 @@ import type { Instance } from '../../app/instance.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { AckCommand } from '../../core/queue/requests/mailbox.js';
-import { sendControl } from '../../core/queue/requests/send-control.js';
-import type { HeldEvent } from '../../core/queue/subscriptions/held-event.js';
-import type { EventVerdict } from '../../core/queue/subscriptions/rules.js';
+import type { AckCommand } from '../../core/messaging/requests/mailbox.js';
+import { sendControl } from '../../core/messaging/requests/send-control.js';
+import type { HeldEvent } from '../../core/messaging/subscriptions/held-event.js';
+import type { EventVerdict } from '../../core/messaging/subscriptions/rules.js';
 
 /** A retry needs the body. Beyond this size, bodies are left to the broker, which can only requeue or reject them. */
 const MAX_BODY_BYTES = 128 * 1024 * 1024;

@@ -6,14 +6,14 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { agentOf } from '../../base/instances.js';
 import { digestOf } from '../../base/json/digest.js';
 import { toClass } from '../../base/priority.js';
-import { type LockNeed, readLockNeeds, waitsForAgent } from '../../core/queue/admission/lock-needs.js';
-import type { LockMode } from '../../core/queue/locks/contract.js';
-import { Deadlock, LockLost } from '../../core/queue/locks/errors.js';
-import { describeCycle, occupiedError } from '../../core/queue/locks/rules.js';
-import type { Held, LockReply, OwnTicket, TicketState } from '../../core/queue/locks/store.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import { AgentNotFound } from '../../core/queue/registry/errors.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
+import type { LockMode } from '../../core/policies/locks/contract.js';
+import { Deadlock, LockLost } from '../../core/policies/locks/errors.js';
+import { type LockNeed, readLockNeeds, waitsForAgent } from '../../core/policies/locks/lock-needs.js';
+import { describeCycle, occupiedError } from '../../core/policies/locks/rules.js';
+import type { Held, LockReply, OwnTicket, TicketState } from '../../core/policies/locks/store.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
+import { AgentNotFound } from '../../core/registry/errors.js';
+import type { Task } from '../../core/tasks/contract.js';
 
 /** The polling interval while an agent waits for a lock, in case a notification is lost. */
 const POLL_MS = 2000;

@@ -3,7 +3,7 @@
 import type { Instance } from '../../app/instance.js';
 import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
-import { cachedBy } from '../../core/queue/tasks/attempts/cached.js';
+import { cachedBy } from '../../core/tasks/cached.js';
 
 export interface HeartbeatWait {
   readonly waitMs: number;

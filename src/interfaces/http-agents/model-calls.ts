@@ -3,12 +3,12 @@
 
 import type { Instance } from '../../app/instance.js';
 import { propertyOf } from '../../base/errors/record.js';
-import { findBudgets } from '../../core/queue/budgets/reservations.js';
-import { tightest } from '../../core/queue/budgets/rules.js';
-import { spenderOf } from '../../core/queue/costs/rules.js';
-import { pauseLimit } from '../../core/queue/tasks/attempts/pause-limit.js';
-import { accountOfRequest, type ServedRequest } from '../../core/queue/tasks/budget/requests.js';
-import { servicesOf } from '../../core/runtime/adapter/services.js';
+import { servicesOf } from '../../core/adapter/services.js';
+import { findBudgets } from '../../core/policies/budgets/reservations.js';
+import { tightest } from '../../core/policies/budgets/rules.js';
+import { accountOfRequest, type ServedRequest } from '../../core/policies/budgets/tasks/requests.js';
+import { spenderOf } from '../../core/policies/costs/rules.js';
+import { pauseLimit } from '../../core/policies/limits/pause-limit.js';
 import { limitKeyOf } from '../../integrations/ai/candidates.js';
 import { measureUsage, meterOf, modelOf } from '../../integrations/ai/described.js';
 import { nameOf } from '../../integrations/ai/endpoint.js';

@@ -6,7 +6,7 @@ import type { Instance } from '../../app/instance.js';
 import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { reportFailure } from '../../base/async/service.js';
-import { Leader } from '../../core/queue/subscriptions/leader.js';
+import { Leader } from '../../core/messaging/subscriptions/leader.js';
 import type { PollOptions } from './queue-polls.js';
 
 /** Resolves to the function that ends the turn, or to undefined if another has it throughout the wait. */

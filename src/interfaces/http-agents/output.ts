@@ -3,15 +3,15 @@
 
 import type { Instance } from '../../app/instance.js';
 import { redact, redactText } from '../../base/telemetry/redact.js';
-import { MAX_CHUNK_BYTES } from '../../core/queue/output/contract.js';
-import { DISCARDING_BATCH } from '../../core/queue/output/discard.js';
-import { OutputTooLarge } from '../../core/queue/output/errors.js';
-import type { LogLevel } from '../../core/queue/output/logs/contract.js';
-import { encodeLine, isAtLeast } from '../../core/queue/output/logs/rules.js';
-import { segmentId } from '../../core/queue/output/segments.js';
-import type { Author, Change, Channel, Items, Segment } from '../../core/queue/output/store.js';
-import { RECORD_BYTES } from '../../core/queue/output/writer.js';
-import { LeaseLost } from '../../core/queue/tasks/errors.js';
+import { MAX_CHUNK_BYTES } from '../../core/data/output/contract.js';
+import { DISCARDING_BATCH } from '../../core/data/output/discard.js';
+import { OutputTooLarge } from '../../core/data/output/errors.js';
+import type { LogLevel } from '../../core/data/output/logs/contract.js';
+import { encodeLine, isAtLeast } from '../../core/data/output/logs/rules.js';
+import { segmentId } from '../../core/data/output/segments.js';
+import type { Author, Change, Channel, Items, Segment } from '../../core/data/output/store.js';
+import { RECORD_BYTES } from '../../core/data/output/writer.js';
+import { LeaseLost } from '../../core/queue/task/errors.js';
 import type { LockingAttempt } from './locks.js';
 
 /** The run of a step, of once() or of a graph's node that has emitted the chunks. `run` numbers such runs within the attempt. */

@@ -6,10 +6,10 @@
 // names always have the agent's id.
 
 import { agentOf } from '../../base/instances.js';
-import { storedCard } from '../../core/queue/registry/card.js';
-import { type AgentCard, type AgentRecord, isReplica } from '../../core/queue/registry/contract.js';
-import { AgentReplaced } from '../../core/queue/registry/errors.js';
-import type { AgentStore } from '../../core/queue/registry/store.js';
+import { storedCard } from '../../core/registry/card.js';
+import { type AgentCard, type AgentRecord, isReplica } from '../../core/registry/contract.js';
+import { AgentReplaced } from '../../core/registry/errors.js';
+import type { AgentStore } from '../../core/registry/store.js';
 
 const MAX_ID_LENGTH = 63;
 

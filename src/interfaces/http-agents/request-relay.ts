@@ -1,5 +1,5 @@
 // Passes requests from the broker to an HTTP agent, and its responses back. It refuses the requests that an SDK agent
-// would refuse (core/runtime/agent/responder.ts), except for lack of capacity, which only the agent knows.
+// would refuse (core/worker/responder.ts), except for lack of capacity, which only the agent knows.
 
 import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
@@ -20,17 +20,17 @@ import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { completeRequest, selectsStrict, strictRequest, strictResponse } from '../../base/wire/agent-events.js';
 import { translate } from '../../base/wire/requests.js';
-import { type AgentRecord, isProcessOf } from '../../core/queue/registry/contract.js';
-import { chainOf, type Sponsor, sponsorIn } from '../../core/queue/requests/chain.js';
-import { type RequestEvent, type ResponseEvent, requestEvent } from '../../core/queue/requests/contract.js';
-import { isPushed } from '../../core/queue/requests/delivery.js';
-import { checkSource, RELAYED } from '../../core/queue/requests/mailbox.js';
-import { BUSY, refusesForCallback } from '../../core/queue/requests/reply.js';
-import { sendReply } from '../../core/queue/requests/send-reply.js';
-import { termsIn } from '../../core/queue/requests/terms.js';
-import { UntrustedRefused } from '../../core/queue/tasks/errors.js';
-import { strictest } from '../../core/queue/tasks/untrusted/contract.js';
-import { chainText, guardOf } from '../../core/queue/tasks/untrusted/rules.js';
+import { chainOf, type Sponsor, sponsorIn } from '../../core/messaging/requests/chain.js';
+import { type RequestEvent, type ResponseEvent, requestEvent } from '../../core/messaging/requests/contract.js';
+import { isPushed } from '../../core/messaging/requests/delivery.js';
+import { checkSource, RELAYED } from '../../core/messaging/requests/mailbox.js';
+import { BUSY, refusesForCallback } from '../../core/messaging/requests/reply.js';
+import { sendReply } from '../../core/messaging/requests/send-reply.js';
+import { termsIn } from '../../core/messaging/requests/terms.js';
+import { UntrustedRefused } from '../../core/queue/task/errors.js';
+import { strictest } from '../../core/queue/task/untrusted/contract.js';
+import { chainText, guardOf } from '../../core/queue/task/untrusted/rules.js';
+import { type AgentRecord, isProcessOf } from '../../core/registry/contract.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
 const CLOCK_SKEW_MS = 2000;

@@ -8,9 +8,9 @@ import { COPY_HEADER } from '../../base/bus/names.js';
 import { claimedRequestsTopology, pushedRequestsTopology, requestQueue } from '../../base/bus/topology.js';
 import { InvalidInput, TopologyMissing } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
-import { forbiddenCapability } from '../../core/queue/access/rules.js';
-import type { AgentCard, AgentRecord } from '../../core/queue/registry/contract.js';
-import { requestDelivery } from '../../core/queue/requests/delivery.js';
+import { forbiddenCapability } from '../../core/access/rules.js';
+import { requestDelivery } from '../../core/messaging/requests/delivery.js';
+import type { AgentCard, AgentRecord } from '../../core/registry/contract.js';
 import type { HeldDeliveries } from './held-deliveries.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
 import {

@@ -6,7 +6,7 @@ import { reportAndWait } from '../../base/async/retry-call.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
-import type { TaskQueues } from '../../core/queue/tasks/dispatch/task-queues.js';
+import type { TaskQueues } from '../../core/queue/deliver/task-queues.js';
 
 /** A poll that waits for messages from one or more queues. */
 export interface QueueWaiter {

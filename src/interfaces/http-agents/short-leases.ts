@@ -7,7 +7,7 @@ import type { Instance } from '../../app/instance.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
 
 /** The connection on which a request arrived. */
 export interface Connection {

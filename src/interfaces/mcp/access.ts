@@ -6,19 +6,14 @@ import { InvalidConfig } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { clientTls } from '../../base/net/tls.js';
 import { keyPrefix, openRedis } from '../../base/redis/client.js';
-import { bearerOf } from '../../core/queue/access/authenticator.js';
-import type { Principal, Role } from '../../core/queue/access/contract.js';
-import { mayBeOpen, openAccess } from '../../core/queue/access/open.js';
-import { RedisKeyStore } from '../../core/queue/access/redis-store.js';
-import {
-  allowedCapabilities,
-  forbiddenCapability,
-  missingPermission,
-  statedScope,
-} from '../../core/queue/access/rules.js';
-import { parseKey } from '../../core/queue/access/secret.js';
-import type { Credentials, KeyStore } from '../../core/queue/access/store.js';
-import { requireAccess } from '../../core/queue/permissions/permissions.js';
+import { bearerOf } from '../../core/access/authenticator.js';
+import type { Principal, Role } from '../../core/access/contract.js';
+import { mayBeOpen, openAccess } from '../../core/access/open.js';
+import { RedisKeyStore } from '../../core/access/redis-store.js';
+import { allowedCapabilities, forbiddenCapability, missingPermission, statedScope } from '../../core/access/rules.js';
+import { parseKey } from '../../core/access/secret.js';
+import type { Credentials, KeyStore } from '../../core/access/store.js';
+import { requireAccess } from '../../core/permissions.js';
 import { durableKeys } from '../../modules/storage/recovery/configured.js';
 
 export interface McpAccess {

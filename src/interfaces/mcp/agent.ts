@@ -10,16 +10,16 @@ import type { Cancel } from '../../base/time/clock.js';
 import { isoTime } from '../../base/time/clock.js';
 import type { RunningWork } from '../../core/context/running-work.js';
 import type { Handoff } from '../../core/ports/handoffs/contract.js';
-import { LeaseLost } from '../../core/queue/tasks/errors.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
+import { LeaseLost } from '../../core/queue/task/errors.js';
+import type { Origin } from '../../core/queue/task/origin.js';
 import {
   isStricter,
   markOfResult,
   readBy,
   strictest,
   type Untrusted,
-} from '../../core/queue/tasks/untrusted/contract.js';
-import { waitForAgentQueues } from '../../core/runtime/agent/intake/agent-queues.js';
+} from '../../core/queue/task/untrusted/contract.js';
+import { waitForAgentQueues } from '../../core/worker/intake/agent-queues.js';
 import { type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 
 /**

@@ -2,7 +2,7 @@
 // an action, so no ballot can replace a person's approval.
 
 import { MAX_QUESTION, type Vote } from '../../core/ports/votes/contract.js';
-import { idOfKey } from '../../core/queue/tasks/prepare.js';
+import { idOfKey } from '../../core/queue/submit/prepare.js';
 import type { Action } from '../../modules/collaboration/sessions/contract.js';
 import type { McpAgent } from './agent.js';
 

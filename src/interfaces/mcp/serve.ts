@@ -2,7 +2,7 @@
 
 import type { Client } from '../../app/client/client.js';
 import { missingPackage } from '../../base/process/packages.js';
-import { maxHeaderBytes } from '../../core/queue/access/header-size.js';
+import { maxHeaderBytes } from '../../core/access/header-size.js';
 import { McpAgent } from './agent.js';
 import type { McpOptions } from './server.js';
 

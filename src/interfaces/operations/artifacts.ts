@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
-import { listArtifacts } from '../../core/runtime/artifacts/client.js';
-import { artifact } from '../../core/runtime/artifacts/contract.js';
+import { listArtifacts } from '../../core/data/artifacts/client.js';
+import { artifact } from '../../core/data/artifacts/contract.js';
 import { storeQuery } from './operation.js';
 import { OF_TASK } from './scoping.js';
 

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import { runId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { audit as runAudit, repair as runRepair } from '../../modules/views/audit/run.js';
 import { operation } from './operation.js';
 

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { name } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
-import { requireAccess } from '../../core/queue/permissions/permissions.js';
-import { readLabels } from '../../core/queue/tasks/labels.js';
+import { requireAccess } from '../../core/permissions.js';
+import { readLabels } from '../../core/queue/task/labels.js';
 import { cancelling, moving, runningNow } from '../../modules/backlog/changes.js';
 import { type RepairReport, repairReport } from '../../modules/backlog/contract.js';
 import { type RepairFilter, repair, type TaskChange } from '../../modules/backlog/repair.js';

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { flag, pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { breaker, breakerName } from '../../core/queue/breakers/contract.js';
-import { BreakerNotFound } from '../../core/queue/breakers/errors.js';
-import { closeBreaker as close, openBreaker as open, toBreaker } from '../../core/queue/breakers/manage.js';
+import { breaker, breakerName } from '../../core/policies/breakers/contract.js';
+import { BreakerNotFound } from '../../core/policies/breakers/errors.js';
+import { closeBreaker as close, openBreaker as open, toBreaker } from '../../core/policies/breakers/manage.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 

@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { amounts, budget, raisedBudget } from '../../core/queue/budgets/contract.js';
-import { readBudget } from '../../core/queue/tasks/budget/client.js';
+import { amounts, budget, raisedBudget } from '../../core/policies/budgets/contract.js';
+import { readBudget } from '../../core/policies/budgets/tasks/client.js';
 import { operation, storeQuery } from './operation.js';
 import { workOf } from './scoping.js';
 

@@ -5,10 +5,10 @@ import type { NameRange } from '../../base/name-range.js';
 import { name } from '../../base/names.js';
 import { pageInStore, pageQuery } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
+import { subjectOf } from '../../core/policies/backlog/caps.js';
+import type { BacklogStore } from '../../core/policies/backlog/store.js';
+import { totalsByCap } from '../../core/policies/backlog/waitlist/store.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
-import { subjectOf } from '../../core/queue/backlog/caps.js';
-import type { BacklogStore } from '../../core/queue/backlog/store.js';
-import { totalsByCap } from '../../core/queue/backlog/waitlist/store.js';
 import { sdkOperation } from './definition.js';
 import type { Change } from './journaled.js';
 

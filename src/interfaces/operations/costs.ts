@@ -1,10 +1,10 @@
 // The operation that sums the usage that handlers reported.
 
 import { gives } from '../../base/validation/named-schemas.js';
-import { costQuery, costReport } from '../../core/queue/costs/contract.js';
-import { readCosts } from '../../core/queue/costs/read.js';
-import { KEPT_DAYS } from '../../core/queue/costs/rules.js';
-import { readLabels } from '../../core/queue/tasks/labels.js';
+import { costQuery, costReport } from '../../core/policies/costs/contract.js';
+import { readCosts } from '../../core/policies/costs/read.js';
+import { KEPT_DAYS } from '../../core/policies/costs/rules.js';
+import { readLabels } from '../../core/queue/task/labels.js';
 import { storeQuery } from './operation.js';
 import { workOf } from './scoping.js';
 

@@ -3,6 +3,8 @@
 import { z } from 'zod';
 import { fromCursor, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
+import { lastLogLines } from '../../core/data/output/logs/contract.js';
+import { logsOfFailure } from '../../core/data/output/logs/read.js';
 import {
   deadLetter,
   letterEdit,
@@ -10,9 +12,7 @@ import {
   replayNotes,
   superseded,
 } from '../../core/queue/dead-letters/contract.js';
-import { lastLogLines } from '../../core/queue/output/logs/contract.js';
-import { logsOfFailure } from '../../core/queue/output/logs/read.js';
-import { taskPath } from '../../core/queue/tasks/contract.js';
+import { taskPath } from '../../core/tasks/contract.js';
 import { DeadLetters } from '../../modules/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../../modules/dead-letters/selection.js';
 import { withPaths } from '../../modules/views/tree/paths.js';

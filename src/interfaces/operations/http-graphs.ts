@@ -4,9 +4,9 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { name, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
+import { statedScope, tenantWithin } from '../../core/access/rules.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
-import { statedScope, tenantWithin } from '../../core/queue/access/rules.js';
-import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { changeFields, foundCheckpoint, graphName, queryFields } from '../../integrations/langgraph/graphs/contract.js';
 import { httpThread } from '../../integrations/langgraph/graphs/names.js';
 import {

@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import { agentName, limitKey, name, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { statedScope } from '../../core/queue/access/rules.js';
-import { isInScope } from '../../core/queue/tasks/scope.js';
+import { statedScope } from '../../core/access/rules.js';
+import { isInScope } from '../../core/tasks/scope.js';
 import { begin, begun, end, ended } from '../../integrations/ai/remote-contract.js';
 import { beginCall, callingAttempt, callingRequest, endCall } from '../http-agents/model-calls.js';
 import { fence, report } from './http-agents.js';

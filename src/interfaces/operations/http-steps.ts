@@ -3,8 +3,8 @@
 import { z } from 'zod';
 import { agentName, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
+import { VALUE_ERRORS } from '../../core/data/values/errors.js';
 import { handoffTerms } from '../../core/ports/handoffs/contract.js';
-import { VALUE_ERRORS } from '../../core/queue/values/errors.js';
 import {
   handOffResponse,
   onceFields,

@@ -2,8 +2,8 @@
 
 import type { Instance, Ports } from '../../app/instance.js';
 import { isDenied } from '../../base/redis/store-errors.js';
-import { type Details, isStoreUnavailable, type JournalAction, recorded } from '../../core/queue/journal/record.js';
-import { mayAccess } from '../../core/queue/permissions/permissions.js';
+import { type Details, isStoreUnavailable, type JournalAction, recorded } from '../../core/journal/record.js';
+import { mayAccess } from '../../core/permissions.js';
 
 type Settings = Readonly<Record<string, unknown>>;
 

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { limitKey, limitKeyOrPattern } from '../../base/names.js';
 import { pageInStore, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { toLimit } from '../../core/queue/limits/client.js';
-import { BURST_PROBLEM, isBurstValid, limit, limitSpec, MAX_PAUSE_MS } from '../../core/queue/limits/contract.js';
-import { LimitNotFound } from '../../core/queue/limits/errors.js';
+import { toLimit } from '../../core/policies/limits/client.js';
+import { BURST_PROBLEM, isBurstValid, limit, limitSpec, MAX_PAUSE_MS } from '../../core/policies/limits/contract.js';
+import { LimitNotFound } from '../../core/policies/limits/errors.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { agentName, name, taskId } from '../../base/names.js';
 import { fromCursor, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { lock, lockName } from '../../core/queue/locks/contract.js';
-import { LockNotFound } from '../../core/queue/locks/errors.js';
-import { freeLocks, toLock } from '../../core/queue/locks/manage.js';
+import { lock, lockName } from '../../core/policies/locks/contract.js';
+import { LockNotFound } from '../../core/policies/locks/errors.js';
+import { freeLocks, toLock } from '../../core/policies/locks/manage.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('Lock', lock);

@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { flag } from '../../base/paging.js';
 import { gives } from '../../base/validation/named-schemas.js';
-import { logLevel, logLine } from '../../core/queue/output/logs/contract.js';
-import { readLogPage } from '../../core/queue/output/pages.js';
+import { logLevel, logLine } from '../../core/data/output/logs/contract.js';
+import { readLogPage } from '../../core/data/output/pages.js';
 import { operation } from './operation.js';
 import { OF_OUTPUT } from './scoping.js';
 

@@ -7,7 +7,7 @@ import type { NameRange } from '../../base/name-range.js';
 import { agentName, name, taskId } from '../../base/names.js';
 import { flag, fromCursor, many, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { isStoreUnavailable } from '../../core/queue/journal/record.js';
+import { isStoreUnavailable } from '../../core/journal/record.js';
 import {
   type AgentRecord,
   agentCard,
@@ -15,10 +15,10 @@ import {
   agentRecord,
   agentStatus,
   healthStatus,
-} from '../../core/queue/registry/contract.js';
-import { findAgent, setDraining } from '../../core/queue/registry/manage.js';
-import { matchAgents } from '../../core/queue/registry/search.js';
-import { removeFromRegistry } from '../../core/queue/tasks/recovery/remove-agent.js';
+} from '../../core/registry/contract.js';
+import { findAgent, setDraining } from '../../core/registry/manage.js';
+import { matchAgents } from '../../core/registry/search.js';
+import { removeFromRegistry } from '../../core/tasks/recovery/remove-agent.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import { instance as ownInstance } from './http-agents.js';
 import type { Change } from './journaled.js';

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { name, taskId } from '../../base/names.js';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { givenApproval } from '../../core/queue/tasks/approvals/contract.js';
+import { givenApproval } from '../../core/tasks/approvals/contract.js';
 import { riskRule, riskTerms } from '../../modules/automation/autonomy/risk/contract.js';
 import { allowRisk, forbidRisk, markApprovalWrong } from '../../modules/automation/autonomy/risk/manage.js';
 import type { Change } from './journaled.js';

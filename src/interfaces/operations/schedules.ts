@@ -4,10 +4,10 @@ import { digestOf } from '../../base/json/digest.js';
 import { taskId } from '../../base/names.js';
 import { pageInStore, pageQuery, tenantFilter } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { nextMoments } from '../../core/queue/schedules/client.js';
-import { schedule, scheduleName, scheduleSpec } from '../../core/queue/schedules/contract.js';
-import { ScheduleNotFound } from '../../core/queue/schedules/errors.js';
-import { schedulesOf, toSchedule } from '../../core/queue/schedules/prepare.js';
+import { nextMoments } from '../../core/schedules/client.js';
+import { schedule, scheduleName, scheduleSpec } from '../../core/schedules/contract.js';
+import { ScheduleNotFound } from '../../core/schedules/errors.js';
+import { schedulesOf, toSchedule } from '../../core/schedules/prepare.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 

@@ -1,6 +1,6 @@
 // How an operation declares its use by scoped credentials. src/interfaces/api/scope.ts enforces the declarations, and refuses an
 // operation that has none.
-import type { Scope } from '../../core/queue/access/contract.js';
+import type { Scope } from '../../core/access/contract.js';
 
 /** Stored work that an input names. */
 export interface Work {

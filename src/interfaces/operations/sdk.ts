@@ -6,7 +6,7 @@ import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import { listOptions, type TaskListOptions } from '../../core/queue/tasks/views/list.js';
+import { listOptions, type TaskListOptions } from '../../core/tasks/views/list.js';
 import type { RepairReport } from '../../modules/backlog/contract.js';
 import type { replayed } from '../../modules/dead-letters/contract.js';
 import type { selection } from '../../modules/dead-letters/selection.js';

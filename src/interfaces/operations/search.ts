@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { name } from '../../base/names.js';
 import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
-import { readLabels } from '../../core/queue/tasks/labels.js';
+import { readLabels } from '../../core/queue/task/labels.js';
 import { executionState, listedExecution } from '../../modules/views/search/contract.js';
 import { listExecutions as list } from '../../modules/views/search/executions.js';
 import { TIME_HINT, timeOf } from '../../modules/views/search/rules.js';

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { subscriptionName, subscriptionState } from '../../core/queue/subscriptions/contract.js';
-import * as subscriptions from '../../core/queue/subscriptions/operate.js';
+import { subscriptionName, subscriptionState } from '../../core/messaging/subscriptions/contract.js';
+import * as subscriptions from '../../core/messaging/subscriptions/operate.js';
 import type { Change } from './journaled.js';
 import { operation } from './operation.js';
 

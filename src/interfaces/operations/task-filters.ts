@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { agentName, name, runId, taskId } from '../../base/names.js';
 import { many, pageQuery, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
-import { sourceId, taskState } from '../../core/queue/tasks/contract.js';
+import { sourceId, taskState } from '../../core/tasks/contract.js';
 
 export const listQuery = {
   state: many(taskState).meta({ description: 'Only tasks in this state; repeat the parameter for several states.' }),

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { flag } from '../../base/paging.js';
-import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { execution } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
 import { taskTree } from '../../modules/views/tree/contract.js';

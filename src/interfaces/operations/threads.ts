@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { identity, messageId, runId, taskId } from '../../base/names.js';
 import { chronologicalCursor, fromCursor, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { requireAccess } from '../../core/queue/permissions/permissions.js';
+import { requireAccess } from '../../core/permissions.js';
 import {
   message,
   messageSpec,

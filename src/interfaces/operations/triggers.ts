@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
+import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
 import {
   type EventTrigger,
   plan,

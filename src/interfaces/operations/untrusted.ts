@@ -3,10 +3,10 @@
 import { z } from 'zod';
 import type { Stores } from '../../app/stores.js';
 import { taskId } from '../../base/names.js';
-import type { Role } from '../../core/queue/access/contract.js';
-import { passedOn, strictest, type Untrusted, untrusted } from '../../core/queue/tasks/untrusted/contract.js';
-import { markOfTasks } from '../../core/queue/tasks/untrusted/marked.js';
-import { requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
+import type { Role } from '../../core/access/contract.js';
+import { markOfTasks } from '../../core/policies/untrusted/marked.js';
+import { requireTrusted } from '../../core/policies/untrusted/operator-actions.js';
+import { passedOn, strictest, type Untrusted, untrusted } from '../../core/queue/task/untrusted/contract.js';
 
 interface Declared {
   readonly id: string;

@@ -10,13 +10,13 @@ import { chronologicalCursor, fromCursor, pageQuery, tenantFilter, toCursor } fr
 import { priorityInput } from '../../base/priority.js';
 import { inWorkflow } from '../../base/telemetry/tracing.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { tenantWithin } from '../../core/queue/access/rules.js';
-import { budgetFields } from '../../core/queue/budgets/contract.js';
-import { rootOptions } from '../../core/queue/tasks/client.js';
-import { keyOfTenant } from '../../core/queue/tasks/confine.js';
-import { parentTask, rootFields, tenant } from '../../core/queue/tasks/contract.js';
-import { ownersOfParent } from '../../core/queue/tasks/parent.js';
-import { VALUE_ERRORS } from '../../core/queue/values/errors.js';
+import { tenantWithin } from '../../core/access/rules.js';
+import { VALUE_ERRORS } from '../../core/data/values/errors.js';
+import { budgetFields } from '../../core/policies/budgets/contract.js';
+import { keyOfTenant } from '../../core/queue/submit/confine.js';
+import { ownersOfParent } from '../../core/queue/submit/parent.js';
+import { rootOptions } from '../../core/tasks/client.js';
+import { parentTask, rootFields, tenant } from '../../core/tasks/contract.js';
 import {
   conversationKey,
   entryNumber,
@@ -25,13 +25,13 @@ import {
   stepOrPosition,
   workflow,
   workflowStep,
-} from '../../core/runtime/workflows/contract.js';
-import { EntryNotFound, WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
-import { whichInterrupted } from '../../core/runtime/workflows/interrupted.js';
-import { pageOfTenantWorkflows, pageOfWorkflows, viewIf } from '../../core/runtime/workflows/list.js';
-import { ownersOfWorkflow as owners } from '../../core/runtime/workflows/owners.js';
-import { previewRewind } from '../../core/runtime/workflows/preview-rewind.js';
-import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../../core/runtime/workflows/view.js';
+} from '../../core/workflows/histories/contract.js';
+import { EntryNotFound, WorkflowNotFound } from '../../core/workflows/histories/errors.js';
+import { whichInterrupted } from '../../core/workflows/histories/interrupted.js';
+import { pageOfTenantWorkflows, pageOfWorkflows, viewIf } from '../../core/workflows/histories/list.js';
+import { ownersOfWorkflow as owners } from '../../core/workflows/histories/owners.js';
+import { previewRewind } from '../../core/workflows/histories/preview-rewind.js';
+import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../../core/workflows/histories/view.js';
 import { schemaChecks } from '../../modules/dead-letters/schema.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
 import { listOf, OF_PARENT, ofWorkflow } from './scoping.js';

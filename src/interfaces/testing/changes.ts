@@ -6,10 +6,10 @@ import type { Client } from '../../app/client/client.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Offer } from '../../core/runtime/agent/capability.js';
-import { fileRecords } from '../../core/runtime/workflows/file-records.js';
-import type { RecordQuery, RecordSource } from '../../core/runtime/workflows/record.js';
-import { storedRecords } from '../../core/runtime/workflows/stored-records.js';
+import type { Offer } from '../../core/worker/capability.js';
+import { fileRecords } from '../../core/workflows/histories/file-records.js';
+import type { RecordQuery, RecordSource } from '../../core/workflows/histories/record.js';
+import { storedRecords } from '../../core/workflows/histories/stored-records.js';
 import { checkRecords } from '../../integrations/changes/check.js';
 import { checkText } from '../../integrations/changes/check-text.js';
 import type {

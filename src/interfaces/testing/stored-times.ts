@@ -2,9 +2,9 @@
 // their holders would have renewed during a skip.
 
 import { PRIORITY_CLASSES } from '../../base/priority.js';
-import { isFleetWide } from '../../core/queue/breakers/rules.js';
-import { TICKET } from '../../core/queue/locks/keys.js';
-import { DEFERRED_MS } from '../../core/queue/tasks/rules/outbox.js';
+import { isFleetWide } from '../../core/policies/breakers/rules.js';
+import { TICKET } from '../../core/policies/locks/keys.js';
+import { DEFERRED_MS } from '../../core/queue/deliver/rules/outbox.js';
 import type { StoredData } from './stored-data.js';
 
 /**

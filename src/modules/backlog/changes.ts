@@ -1,14 +1,14 @@
 // The changes that a repair can apply to a task: cancel it, move it to another capability, or end its delay.
 import { propertyOf } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
+import type { Scope } from '../../core/access/contract.js';
 import type { CoreInstance } from '../../core/instance.js';
-import type { Scope } from '../../core/queue/access/contract.js';
-import type { AsSelected } from '../../core/queue/tasks/cancellation/store.js';
-import { isFinal, type Task, type TaskMessage, taskState } from '../../core/queue/tasks/contract.js';
-import { rootOfTask } from '../../core/queue/tasks/lineage.js';
-import { hasUndoKey } from '../../core/queue/tasks/rules/of-workflow.js';
-import { isTreeInScope } from '../../core/queue/tasks/scope.js';
+import type { AsSelected } from '../../core/queue/graph/cancellation/store.js';
+import { rootOfTask } from '../../core/queue/task/lineage.js';
+import { hasUndoKey } from '../../core/queue/task/rules/of-workflow.js';
+import { isFinal, type Task, type TaskMessage, taskState } from '../../core/tasks/contract.js';
 import type { BacklogAnswer } from '../../core/tasks/control/store.js';
+import { isTreeInScope } from '../../core/tasks/scope.js';
 import { countDependents, countWaitlistedDependents } from './dependents.js';
 import { moveCheck, REFUSALS } from './refusals.js';
 import type { Outcome, RepairFilter, TaskChange } from './repair.js';

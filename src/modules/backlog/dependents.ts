@@ -1,10 +1,10 @@
 // Forecasts how many other tasks a cancellation would end through their failure rules.
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
-import type { Waitlisted } from '../../core/queue/backlog/waitlist/held.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { graphOf } from '../../core/queue/tasks/prepare.js';
-import { eachTask } from '../../core/queue/tasks/views/list.js';
+import type { Waitlisted } from '../../core/policies/backlog/waitlist/held.js';
+import { graphOf } from '../../core/queue/submit/prepare.js';
+import type { Task } from '../../core/tasks/contract.js';
+import { eachTask } from '../../core/tasks/views/list.js';
 import type { RepairFilter } from './repair.js';
 
 const PAGE = 500;

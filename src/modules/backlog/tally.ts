@@ -1,5 +1,5 @@
 // Counts what a repair has selected and changed, and decides when it stops.
-import type { Task } from '../../core/queue/tasks/contract.js';
+import type { Task } from '../../core/tasks/contract.js';
 import { MAX_REFUSALS, type RepairReport } from './contract.js';
 
 export type Verdict = 'changed' | 'skipped' | { readonly code: string; readonly why: string };

@@ -1,6 +1,6 @@
 // The report of a repair in sentences. Pure functions, because the dashboard uses them too.
 import { count } from '../../base/wording.js';
-import { countsByName } from '../../core/queue/tasks/rules/state-names.js';
+import { countsByName } from '../../core/tasks/rules/state-names.js';
 import type { RepairReport } from './contract.js';
 
 const MAX_NAMED = 3;

@@ -9,8 +9,8 @@ import type { Bus, QueueState } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology } from '../../base/bus/topology.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import type { CoreInstance } from '../../core/instance.js';
-import type { ControlCommand } from '../../core/queue/requests/mailbox.js';
-import { sendControl } from '../../core/queue/requests/send-control.js';
+import type { ControlCommand } from '../../core/messaging/requests/mailbox.js';
+import { sendControl } from '../../core/messaging/requests/send-control.js';
 
 const POLL_MS = 250;
 /** A repair waits this long for a queue to shrink or a manager to respond, and MAX_WAIT_MS for the queues in total. */

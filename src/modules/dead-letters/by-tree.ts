@@ -5,8 +5,8 @@
 // - a task whose failure they may have handled unobserved is held, until the operator names it or forces the replay;
 // - a caller that has died of its task belongs to the same failure group, and is replayed after that task.
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import type { AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
-import type { Standing } from '../../core/queue/tasks/replay/superseded.js';
+import type { AncestryStores } from '../../core/tasks/replay/ancestry.js';
+import type { Standing } from '../../core/tasks/replay/superseded.js';
 import { pagesOf, selectLetters } from './find.js';
 import { type LetterFilter, matches } from './rules/filter.js';
 import { type Judged, judged, standingsOf, withCancelled } from './superseded.js';

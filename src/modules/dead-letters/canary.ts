@@ -1,11 +1,11 @@
 // The canary of a replay: the first few dead letters, whose outcome decides whether the rest are replayed.
 
 import type { CoreInstance } from '../../core/instance.js';
+import type { TopicEvent } from '../../core/messaging/events/topics.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { fingerprintOf } from '../../core/queue/dead-letters/letter.js';
-import type { TopicEvent } from '../../core/queue/events/topics.js';
-import { truncateError } from '../../core/queue/tasks/attempts/dead-letter.js';
-import type { TaskOutcome } from '../../core/queue/tasks/contract.js';
+import { truncateError } from '../../core/queue/dead-letters/message.js';
+import type { TaskOutcome } from '../../core/tasks/contract.js';
 
 /** A replayed dead letter. `task`: the task or run to wait for, if any. */
 export interface ReplayedLetter {
@@ -39,7 +39,7 @@ export interface EventEnds {
 /** Call it before the events are replayed. */
 export async function watchEventEnds(instance: CoreInstance): Promise<EventEnds> {
   const { subscribe } =
-    require('../../core/queue/subscriptions/subscribe.js') as typeof import('../../core/queue/subscriptions/subscribe.js');
+    require('../../core/messaging/subscriptions/subscribe.js') as typeof import('../../core/messaging/subscriptions/subscribe.js');
   const ends = new Map<string, { readonly end: Promise<End>; readonly resolve: (end: End) => void }>();
   const entryOf = (id: string) => {
     if (!ends.has(id)) {

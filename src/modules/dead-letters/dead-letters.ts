@@ -2,10 +2,10 @@
 
 import { deadLetterQueue } from '../../base/bus/topology.js';
 import type { CoreInstance } from '../../core/instance.js';
+import { currentActor } from '../../core/journal/actor.js';
 import type { DeadLetter, ExportedLetter } from '../../core/queue/dead-letters/contract.js';
-import { currentActor } from '../../core/queue/journal/actor.js';
-import { reportsOf } from '../../core/queue/tasks/bus-only/reports.js';
-import { changesInput } from '../../core/queue/tasks/replay/ancestry.js';
+import { reportsOf } from '../../core/tasks/bus-only/reports.js';
+import { changesInput } from '../../core/tasks/replay/ancestry.js';
 import { type ArrivalOptions, waitForLetters } from './arrivals.js';
 import { watchEventEnds } from './canary.js';
 import { applyAssignment, applyPatch, type Editable, type Edited, edit, openForEdit } from './edit.js';

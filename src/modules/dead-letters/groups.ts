@@ -1,11 +1,11 @@
 // Groups dead letters by failure and reports what changed since their capabilities last succeeded. Also counts them by
 // capability, reason and age.
 
-import { fleetBreaker, tenantBreaker } from '../../core/queue/breakers/rules.js';
-import type { BreakerStore } from '../../core/queue/breakers/store.js';
+import { fleetBreaker, tenantBreaker } from '../../core/policies/breakers/rules.js';
+import type { BreakerStore } from '../../core/policies/breakers/store.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
 import type { Tally, TallyQuery } from '../../core/queue/dead-letters/store.js';
-import { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
+import { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { type LetterDeps, pagesOf } from './find.js';
 import { causesOfCallers, countCallers, type Linked } from './rules/causes.js';
 import type { LetterFilter } from './rules/filter.js';

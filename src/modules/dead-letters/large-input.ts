@@ -1,12 +1,12 @@
 // Dead letters whose input is in the blob store. Operators see, edit and export the body with its input; the stored body
 // has a reference.
 import { propertyOf } from '../../base/errors/record.js';
+import type { Values } from '../../core/data/values/values.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import type { TaskMessage } from '../../core/queue/tasks/contract.js';
-import { withInputOffloaded } from '../../core/queue/tasks/large-input.js';
-import { lineageOf, placeOf } from '../../core/queue/tasks/lineage.js';
-import { oversize } from '../../core/queue/tasks/prepare.js';
-import type { Values } from '../../core/queue/values/values.js';
+import { oversize } from '../../core/queue/submit/prepare.js';
+import { withInputOffloaded } from '../../core/queue/task/large-input.js';
+import { lineageOf, placeOf } from '../../core/queue/task/lineage.js';
+import type { TaskMessage } from '../../core/tasks/contract.js';
 
 interface Deps {
   readonly values: Values;

@@ -1,9 +1,9 @@
 // Tells an operator what a replay does with recorded steps and idempotency keys. Every interface shows these notes.
 
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
-import { GRAPH_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
-import { type ReplayEffects, replayEffects } from '../../core/runtime/workflows/replay-effects.js';
+import { GRAPH_TAG } from '../../core/queue/task/rules/of-workflow.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
+import { type ReplayEffects, replayEffects } from '../../core/workflows/histories/replay-effects.js';
 import type { LetterDeps } from './find.js';
 
 const MAX_NAMED = 10;

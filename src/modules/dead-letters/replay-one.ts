@@ -15,15 +15,14 @@ import { splitTaskId, taskId } from '../../base/names.js';
 import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
+import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/messaging/subscriptions/held-event.js';
 import type { Repin } from '../../core/policies/releases/pin-store.js';
-import { GRACE_MS } from '../../core/queue/admission/grace.js';
+import { GRACE_MS } from '../../core/queue/attempt/grace.js';
+import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
 import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf, TASK_SOURCES } from '../../core/queue/dead-letters/letter.js';
+import { positionIn } from '../../core/queue/dead-letters/position.js';
 import type { Redrive, RedriveAnswer } from '../../core/queue/dead-letters/task-store.js';
-import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
-import type { UniqueClaim } from '../../core/queue/submit/store.js';
-import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
-import { publishedTask, type TaskMessage } from '../../core/queue/tasks/contract.js';
 import {
   type DecodedTask,
   decodeRun,
@@ -31,19 +30,20 @@ import {
   eventHeaders,
   parseBody,
   translateTask,
-} from '../../core/queue/tasks/dispatch/read-message.js';
-import { placeOf } from '../../core/queue/tasks/lineage.js';
-import type { Origin } from '../../core/queue/tasks/origin.js';
-import { prepareForeign } from '../../core/queue/tasks/prepare.js';
-import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
-import type { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
-import { positionIn } from '../../core/queue/tasks/replay/position.js';
-import { replayIfWanted } from '../../core/queue/tasks/replay/superseded.js';
-import { type ReplyRequest, replyRequestOf } from '../../core/queue/tasks/replies/request.js';
-import { retiredText } from '../../core/queue/tasks/rules/of-workflow.js';
-import { APPROVAL } from '../../core/queue/tasks/rules/reserved-keys.js';
-import { claimOf } from '../../core/queue/tasks/unique.js';
-import { UNTRUSTED_APPROVAL } from '../../core/queue/tasks/untrusted/rules.js';
+} from '../../core/queue/deliver/read-message.js';
+import { type ReplyRequest, replyRequestOf } from '../../core/queue/replies/request.js';
+import { prepareForeign } from '../../core/queue/submit/prepare.js';
+import type { UniqueClaim } from '../../core/queue/submit/store.js';
+import { claimOf } from '../../core/queue/submit/unique.js';
+import { placeOf } from '../../core/queue/task/lineage.js';
+import type { Origin } from '../../core/queue/task/origin.js';
+import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
+import { APPROVAL } from '../../core/queue/task/rules/reserved-keys.js';
+import { UNTRUSTED_APPROVAL } from '../../core/queue/task/untrusted/rules.js';
+import { scheduleOfTask } from '../../core/schedules/rules.js';
+import { publishedTask, type TaskMessage } from '../../core/tasks/contract.js';
+import type { Ancestry } from '../../core/tasks/replay/ancestry.js';
+import { replayIfWanted } from '../../core/tasks/replay/superseded.js';
 import type { LetterDeps, LetterWithBody } from './find.js';
 import { parametersOf } from './large-input.js';
 import { type Destination, holderText, leavesRelease, type PlannedLetter, type PlanOptions } from './plan.js';

@@ -6,10 +6,10 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { groupBy } from '../../base/group-by.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
+import { deadLetterIdOf } from '../../core/queue/dead-letters/message.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
-import { deadLetterIdOf } from '../../core/queue/tasks/attempts/dead-letter.js';
-import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
-import { retiredText } from '../../core/queue/tasks/rules/of-workflow.js';
+import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
+import { Ancestry, type AncestryStores } from '../../core/tasks/replay/ancestry.js';
 import { namesTasks, type Selection, type SelectionOptions, selectByTree } from './by-tree.js';
 import { type CanaryEnd, type EventEnds, judgeCanary, type ReplayedLetter } from './canary.js';
 import {

@@ -9,7 +9,7 @@ import { TopologyMissing } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { sleep } from '../../base/time/clock.js';
 import { capabilityOf } from '../../core/queue/dead-letters/letter.js';
-import { needQueues } from '../../core/queue/tasks/dispatch/agent-queues.js';
+import { needQueues } from '../../core/queue/deliver/agent-queues.js';
 import type { LetterDeps } from './find.js';
 
 const POLL_MS = 100;

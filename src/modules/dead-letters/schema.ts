@@ -1,6 +1,6 @@
 // Validates payloads against the schemas that agents have registered.
 import { type Check, compileSchema, isUnchecked } from '../../base/json/schema.js';
-import type { AgentRecord } from '../../core/queue/registry/contract.js';
+import type { AgentRecord } from '../../core/registry/contract.js';
 
 /** After one check could not finish, the rest of the batch is refused too, or each would take the whole time limit. */
 function untilUnchecked(check: Check): Check {

@@ -5,8 +5,8 @@ import { name, runId, taskId } from '../../base/names.js';
 import { flag, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { takes } from '../../base/validation/named-schemas.js';
+import { subscriptionName } from '../../core/messaging/subscriptions/contract.js';
 import { LETTER_REASONS } from '../../core/queue/dead-letters/contract.js';
-import { subscriptionName } from '../../core/queue/subscriptions/contract.js';
 import type { LetterFilter } from './rules/filter.js';
 
 /** '<task>:<death>'; for a message without a task, the id that the index gave it. */

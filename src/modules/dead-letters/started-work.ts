@@ -2,14 +2,14 @@
 import { propertyOf } from '../../base/errors/record.js';
 import { DELIVERY_CAPABILITY } from '../../core/ports/reserved-names.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
+import { membersOf } from '../../core/queue/graph/cancellation/members.js';
+import { rootOfTask } from '../../core/queue/task/lineage.js';
 import type { TreeTask } from '../../core/queue/task/lookup.js';
-import { membersOf } from '../../core/queue/tasks/cancellation/members.js';
-import { isFinal, type TaskOutcome } from '../../core/queue/tasks/contract.js';
-import { rootOfTask } from '../../core/queue/tasks/lineage.js';
-import { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
-import { findSupersededTask } from '../../core/queue/tasks/replay/superseded.js';
-import { hasUndoKey } from '../../core/queue/tasks/rules/of-workflow.js';
-import { APPROVAL } from '../../core/queue/tasks/rules/reserved-keys.js';
+import { hasUndoKey } from '../../core/queue/task/rules/of-workflow.js';
+import { APPROVAL } from '../../core/queue/task/rules/reserved-keys.js';
+import { isFinal, type TaskOutcome } from '../../core/tasks/contract.js';
+import { Ancestry } from '../../core/tasks/replay/ancestry.js';
+import { findSupersededTask } from '../../core/tasks/replay/superseded.js';
 import type { LetterDeps } from './find.js';
 
 /** How many waiting tasks of a canary are checked for an approval. */

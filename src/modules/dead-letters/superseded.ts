@@ -4,12 +4,12 @@ import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter, Superseded } from '../../core/queue/dead-letters/contract.js';
 import { below } from '../../core/queue/dead-letters/entries.js';
-import { BY_DEADLINE } from '../../core/queue/tasks/cancellation/rules.js';
-import type { Task } from '../../core/queue/tasks/contract.js';
-import { Ancestry, type AncestryStores } from '../../core/queue/tasks/replay/ancestry.js';
-import { adoptedBy } from '../../core/queue/tasks/replay/client-waits.js';
-import { positionIn } from '../../core/queue/tasks/replay/position.js';
-import { findStanding, type Standing } from '../../core/queue/tasks/replay/superseded.js';
+import { positionIn } from '../../core/queue/dead-letters/position.js';
+import { BY_DEADLINE } from '../../core/queue/graph/cancellation/rules.js';
+import type { Task } from '../../core/tasks/contract.js';
+import { Ancestry, type AncestryStores } from '../../core/tasks/replay/ancestry.js';
+import { adoptedBy } from '../../core/tasks/replay/client-waits.js';
+import { findStanding, type Standing } from '../../core/tasks/replay/superseded.js';
 
 const BATCH_SIZE = 100;
 

@@ -2,7 +2,7 @@
 
 import { agent } from '../../../src/app/agent/define.js';
 import { serve } from '../../../src/app/client/serve.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { serveApi } from '../../../src/interfaces/api/serve.js';
 import { freePorts } from '../../../src/interfaces/local/ports.js';
 import { json, muster } from '../../interfaces/cli/terminal.js';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { checkResponse } from '../../../src/app/planner/check.js';
 import { ignoringTemplates } from '../../../src/app/planner/schemas.js';
 import { compileSchema } from '../../../src/base/json/schema.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 
 const catalog = [
   capability('test', {

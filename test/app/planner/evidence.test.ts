@@ -2,15 +2,7 @@
 import fc from 'fast-check';
 import { capability, type PlannerOptions, type PlanResult, planner } from 'muster';
 import { z } from 'zod';
-import {
-  final,
-  offer,
-  result,
-  start,
-  stopAgents,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { final, offer, result, start, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { caseCount } from '../../support/seeds.js';
 
 useManualWorld();

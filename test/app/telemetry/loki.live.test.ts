@@ -12,7 +12,7 @@ import { serve } from '../../../src/app/client/serve.js';
 import { openLoki } from '../../../src/app/telemetry/loki.js';
 import { traceIdOf } from '../../../src/base/telemetry/tracing.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { world } from '../../support/world.js';
 
 interface Push {

@@ -2,7 +2,7 @@
 import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
 import type { Exposition } from '../../../src/app/telemetry/exposition.js';
 import { metricsOf } from '../../../src/app/telemetry/metrics-endpoint.js';
-import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { workflow } from '../../../src/core/workflows/flow/workflow.js';
 import { MusterSaver } from '../../../src/integrations/langgraph/saver.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { type World, world } from '../../support/world.js';

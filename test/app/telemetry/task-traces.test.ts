@@ -10,7 +10,7 @@ import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-tr
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
 import { isTracing } from '../../../src/base/telemetry/tracing.js';
 import { rescueAll } from '../../../src/core/queue/attempt/rescue.js';
-import { MIN_CACHED_ENTRIES } from '../../../src/core/queue/tasks/attempts/cached.js';
+import { MIN_CACHED_ENTRIES } from '../../../src/core/tasks/cached.js';
 import { agent, type Client, capability, workflow } from '../../../src/index.js';
 import { VirtualFleet } from '../../support/virtual-fleet.js';
 

@@ -1,7 +1,7 @@
 // The delay ladder on RabbitMQ, and retries that use it: without a manager, with a lost message, and in bulk.
 
 import { delayQueues } from '../../../src/base/bus/topology.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { inTurns } from '../../support/in-turns.js';
 import { type World, world } from '../../support/world.js';

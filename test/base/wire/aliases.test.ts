@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { load } from 'js-yaml';
 import { patternOfSwarm } from '../../../src/base/wire/swarm.js';
-import { matchesFilter } from '../../../src/core/queue/events/rules.js';
-import type { TopicEvent } from '../../../src/core/queue/events/topics.js';
+import { matchesFilter } from '../../../src/core/messaging/events/rules.js';
+import type { TopicEvent } from '../../../src/core/messaging/events/topics.js';
 import { agent, type Client, capability, connect, patterns } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';

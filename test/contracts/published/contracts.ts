@@ -2,13 +2,13 @@
 // docs/asyncapi.json from this list, and a test compares the samples, zod schemas and generated files.
 
 import { z } from 'zod';
-import { limitContract } from '../../../src/core/queue/limits/contract.js';
-import { agentCard, capabilityRecord } from '../../../src/core/queue/registry/contract.js';
-import { requestEvent, responseEvent } from '../../../src/core/queue/requests/contract.js';
-import { scheduleSpec } from '../../../src/core/queue/schedules/contract.js';
-import { report, reportResponse, runResponse, startRequest } from '../../../src/core/queue/tasks/bus-only/contract.js';
-import { publishedTask, runSpec, taskOutcome } from '../../../src/core/queue/tasks/contract.js';
-import { taskReply } from '../../../src/core/queue/tasks/replies/contract.js';
+import { requestEvent, responseEvent } from '../../../src/core/messaging/requests/contract.js';
+import { limitContract } from '../../../src/core/policies/limits/contract.js';
+import { taskReply } from '../../../src/core/queue/replies/contract.js';
+import { agentCard, capabilityRecord } from '../../../src/core/registry/contract.js';
+import { scheduleSpec } from '../../../src/core/schedules/contract.js';
+import { report, reportResponse, runResponse, startRequest } from '../../../src/core/tasks/bus-only/contract.js';
+import { publishedTask, runSpec, taskOutcome } from '../../../src/core/tasks/contract.js';
 import { eventRecord } from '../../../src/interfaces/http-agents/event-record.js';
 import { FEATURES } from './features.js';
 import { AT, type Contract, capabilityExample, cardExample, PARAMETERS, RECORDS } from './records.js';

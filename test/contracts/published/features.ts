@@ -1,6 +1,6 @@
 // The contracts of votes, workflows, patterns and threads. contracts.ts lists all contracts.
 import { vote } from '../../../src/core/ports/votes/contract.js';
-import { workflow } from '../../../src/core/runtime/workflows/contract.js';
+import { workflow } from '../../../src/core/workflows/histories/contract.js';
 import { pattern } from '../../../src/modules/automation/patterns/contract.js';
 import { message, thread } from '../../../src/modules/collaboration/threads/contract.js';
 import { AT, type Contract } from './records.js';

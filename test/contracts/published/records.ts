@@ -1,9 +1,9 @@
 // The contracts of stored records, as Muster prints and sends them. contracts.ts has the others.
 import type { z } from 'zod';
 import { deadLetter } from '../../../src/core/queue/dead-letters/contract.js';
-import { agentRecord } from '../../../src/core/queue/registry/contract.js';
-import { schedule } from '../../../src/core/queue/schedules/contract.js';
-import { run, task } from '../../../src/core/queue/tasks/contract.js';
+import { agentRecord } from '../../../src/core/registry/contract.js';
+import { schedule } from '../../../src/core/schedules/contract.js';
+import { run, task } from '../../../src/core/tasks/contract.js';
 
 export interface Contract {
   readonly title: string;

@@ -1,7 +1,7 @@
 // Every way to submit a task, by its column in the manual. Each resolves to the task's id, or rejects with the refusal.
 import { exchangeName } from '../../../src/base/bus/names.js';
-import type { ScheduleSpec } from '../../../src/core/queue/schedules/contract.js';
-import type { RunSpec } from '../../../src/core/queue/tasks/contract.js';
+import type { ScheduleSpec } from '../../../src/core/schedules/contract.js';
+import type { RunSpec } from '../../../src/core/tasks/contract.js';
 import { deliverRow, readRow } from '../../../src/modules/database/outbox/deliver.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { serving } from '../../support/http.js';

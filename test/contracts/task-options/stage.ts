@@ -1,8 +1,8 @@
 // A manager and the agent 'ann' on virtual time, and what a user can observe of a task there.
 import { agent } from '../../../src/app/agent/define.js';
 import type { Client } from '../../../src/app/client/client.js';
-import type { SubmitOptions } from '../../../src/core/queue/tasks/client.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import type { SubmitOptions } from '../../../src/core/tasks/client.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { VirtualFleet } from '../../support/virtual-fleet.js';
 
 /** Longer than any entrance needs to start a task. */

@@ -5,9 +5,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { scheduledTask } from '../../../src/core/queue/schedules/contract.js';
-import { constraints, publishedTask, singleTaskSpec } from '../../../src/core/queue/tasks/contract.js';
-import { SUBMIT_OPTIONS } from '../../../src/core/queue/tasks/option-fields.js';
+import { scheduledTask } from '../../../src/core/schedules/contract.js';
+import { constraints, publishedTask, singleTaskSpec } from '../../../src/core/tasks/contract.js';
+import { SUBMIT_OPTIONS } from '../../../src/core/tasks/option-fields.js';
 import { submission } from '../../../src/interfaces/operations/tasks.js';
 import { IS_FULL_RUN } from '../../support/seeds.js';
 import { ENTRANCES, sdkName } from './entrances.js';

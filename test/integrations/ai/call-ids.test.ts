@@ -5,7 +5,7 @@ import { workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { offer, result, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { offer, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

@@ -6,7 +6,7 @@ import { applyEntries } from 'muster';
 import type { Durable, ModelOptions } from 'muster/ai';
 import { z } from 'zod';
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
-import { openBreaker } from '../../../src/core/queue/breakers/manage.js';
+import { openBreaker } from '../../../src/core/policies/breakers/manage.js';
 import { eventually } from '../../support/eventually.js';
 import { modelServer, type Reply } from '../../support/model-server.js';
 import { PRICES, useFleet } from './fleet.js';

@@ -6,15 +6,7 @@ import fc from 'fast-check';
 import { type Context, capability, type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { z } from 'zod';
-import {
-  delay,
-  HOUR,
-  offer,
-  result,
-  stopAgents,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { delay, HOUR, offer, result, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { caseCount } from '../../support/seeds.js';
 import { interrupt, scripted } from './scripted.js';
 

@@ -14,7 +14,7 @@ import {
   stopAgents,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { caseCount } from '../../support/seeds.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 

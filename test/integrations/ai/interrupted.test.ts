@@ -4,7 +4,7 @@ import { type Context, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { storeReader } from '../../../src/app/stores.js';
 import { readExecution } from '../../../src/modules/views/executions/read.js';
-import { delay, offer, result, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { delay, offer, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();

@@ -13,7 +13,7 @@ import {
   start,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();

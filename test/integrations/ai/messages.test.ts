@@ -20,7 +20,7 @@ import { type Durable, durable } from 'muster/ai';
 import { ManualWorld } from 'muster/testing';
 import { z } from 'zod';
 import { loadConfig } from '../../../src/base/process/config.js';
-import { guestProjection, projectEntries } from '../../../src/core/queue/output/projections.js';
+import { guestProjection, projectEntries } from '../../../src/core/data/output/projections.js';
 import { messageOf, type UiChunk, type UiPart } from '../../../src/integrations/ai/web/parts.js';
 import { readMessage, uiChunks } from '../../../src/integrations/ai/web/read.js';
 import { UiMessage } from '../../../src/integrations/ai/web/ui-message.js';

@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { REPEAT_WINDOW_MS } from '../../../src/core/queue/costs/rules.js';
+import { REPEAT_WINDOW_MS } from '../../../src/core/policies/costs/rules.js';
 import { eventually, WITHIN_MS } from '../../support/eventually.js';
 import { modelServer } from '../../support/model-server.js';
 import { world } from '../../support/world.js';

@@ -5,15 +5,7 @@ import { durable } from 'muster/ai';
 import { rehearseWorkflows, type ScriptedReply, type ScriptedRequest, scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 import { judgeRehearsal, type Thresholds } from '../../../src/integrations/changes/thresholds.js';
-import {
-  final,
-  offer,
-  result,
-  start,
-  stopAgents,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { final, offer, result, start, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

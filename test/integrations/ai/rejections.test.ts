@@ -2,7 +2,7 @@
 import { type Flow, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { scriptedModel } from 'muster/testing';
-import { offer, result, start, useManualWorld } from '../../core/runtime/agent/manual-workflows.js';
+import { offer, result, start, useManualWorld } from '../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

@@ -13,7 +13,7 @@ import {
   stopAgents,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { caseCount } from '../../support/seeds.js';
 import { type Asked, interrupt, type Reply, scripted, toolOf } from './scripted.js';
 

@@ -7,7 +7,7 @@ import type {
 } from '@ai-sdk/provider';
 import { jsonSchema, tool } from 'ai';
 import type { Context } from 'muster';
-import type { Attempt } from '../../../src/core/runtime/agent/attempt/attempt.js';
+import type { Attempt } from '../../../src/core/worker/attempt/attempt.js';
 import { partsOf } from '../../../src/integrations/ai/answer.js';
 
 export interface Asked {

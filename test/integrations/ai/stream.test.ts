@@ -10,7 +10,7 @@ import {
 } from 'ai';
 import { type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
-import { delay, offer, outcome, result, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { delay, offer, outcome, result, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 import { CARD, follow, masking, messageOf, type Said, streaming } from './streamed.js';
 

@@ -12,7 +12,7 @@ import {
   start,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 import { AI_VERSION } from './version.js';
 

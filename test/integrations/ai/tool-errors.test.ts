@@ -3,7 +3,7 @@ import { generateText, stepCountIs } from 'ai';
 import { capability, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { z } from 'zod';
-import { final, offer, result, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { final, offer, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 
 useManualWorld();

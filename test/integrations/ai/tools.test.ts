@@ -3,16 +3,7 @@ import { generateText, stepCountIs, streamText, type ToolSet } from 'ai';
 import { type Context, capability, type Offer, RateLimitedError, workflow } from 'muster';
 import { type Durable, durable, type ToolsOptions } from 'muster/ai';
 import { z } from 'zod';
-import {
-  DAY,
-  HOUR,
-  offer,
-  outcome,
-  result,
-  start,
-  useManualWorld,
-  world,
-} from '../../core/runtime/agent/manual-workflows.js';
+import { DAY, HOUR, offer, outcome, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { type Reply, scripted, toolOf } from './scripted.js';
 import { errorText } from './version.js';
 

@@ -2,7 +2,7 @@
 import { generateText, stepCountIs, streamText } from 'ai';
 import { type Context, capability, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
-import { offer, result, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { offer, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 
 useManualWorld();

@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { agent, capability, type Flow, type Offer, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
 import { startTrialAgent } from '../../../src/app/agent/agent.js';
-import { exportLines } from '../../../src/core/runtime/workflows/export-lines.js';
-import { exportedRecords } from '../../../src/core/runtime/workflows/file-records.js';
-import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
+import { exportLines } from '../../../src/core/workflows/histories/export-lines.js';
+import { exportedRecords } from '../../../src/core/workflows/histories/file-records.js';
+import { storedRecords } from '../../../src/core/workflows/histories/stored-records.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
-import { DAY, offer, start, stopAgents, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { DAY, offer, start, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { startTrialAgent } from '../../../src/app/agent/agent.js';
-import type { RecordQuery } from '../../../src/core/runtime/workflows/record.js';
-import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
+import type { RecordQuery } from '../../../src/core/workflows/histories/record.js';
+import { storedRecords } from '../../../src/core/workflows/histories/stored-records.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
 import {
   delay,
@@ -19,7 +19,7 @@ import {
   stopAgents,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { eventually } from '../../support/eventually.js';
 
 useManualWorld();

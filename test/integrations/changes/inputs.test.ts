@@ -2,8 +2,8 @@
 import { agent, capability, type Offer, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
 import { z } from 'zod';
-import { redactSurvey } from '../../../src/core/runtime/workflows/redact-record.js';
-import { DAY, offer, outcome, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { redactSurvey } from '../../../src/core/workflows/histories/redact-record.js';
+import { DAY, offer, outcome, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

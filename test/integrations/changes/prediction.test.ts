@@ -1,10 +1,10 @@
 // For random workflows and random edits, the check predicts exactly what a deployment then does.
 import { agent, capability, type Flow, workflow } from 'muster';
 import { Chance, type CheckedWorkflow, checkWorkflows } from 'muster/testing';
-import { readProgress } from '../../../src/core/runtime/workflows/read-progress.js';
+import { readProgress } from '../../../src/core/workflows/histories/read-progress.js';
 import { shownStep } from '../../../src/integrations/ai/history/model-steps.js';
-import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
-import { offer, stopAgents, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { seeds } from '../../core/worker/equivalence/seeds.js';
+import { offer, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { caseCount } from '../../support/seeds.js';
 
 useManualWorld();

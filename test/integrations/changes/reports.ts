@@ -1,6 +1,6 @@
 // Builds reports of rehearsals for the tests of their text, page and thresholds.
 
-import type { Amounts } from '../../../src/core/queue/budgets/contract.js';
+import type { Amounts } from '../../../src/core/policies/budgets/contract.js';
 import {
   type Action,
   GROUPS,

@@ -1,13 +1,13 @@
 // The check finds nothing in unchanged code, at whatever moment it reads a history, and whatever has interrupted it.
 
 import { startTrialAgent } from '../../../src/app/agent/agent.js';
-import type { WorkflowRecord } from '../../../src/core/runtime/workflows/record.js';
+import type { WorkflowRecord } from '../../../src/core/workflows/histories/record.js';
 import { checkRecords } from '../../../src/integrations/changes/check.js';
 import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
-import { generate } from '../../core/runtime/agent/equivalence/generate.js';
-import { programOffers, Recording } from '../../core/runtime/agent/equivalence/offers.js';
-import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
-import { type Fault, simulate, type Tamper } from '../../core/runtime/agent/equivalence/simulate.js';
+import { generate } from '../../core/worker/equivalence/generate.js';
+import { programOffers, Recording } from '../../core/worker/equivalence/offers.js';
+import { seeds } from '../../core/worker/equivalence/seeds.js';
+import { type Fault, simulate, type Tamper } from '../../core/worker/equivalence/simulate.js';
 import { withMethods } from '../../support/embedded.js';
 import { caseCount } from '../../support/seeds.js';
 

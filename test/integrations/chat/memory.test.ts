@@ -4,8 +4,8 @@ import { isToolUIPart, lastAssistantMessageIsCompleteWithToolCalls, validateUIMe
 import fc from 'fast-check';
 import { type Client, connect } from 'muster';
 import { chatHandler } from 'muster/chat';
-import { Ancestry } from '../../../src/core/queue/tasks/replay/ancestry.js';
-import { findSupersededTask } from '../../../src/core/queue/tasks/replay/superseded.js';
+import { Ancestry } from '../../../src/core/tasks/replay/ancestry.js';
+import { findSupersededTask } from '../../../src/core/tasks/replay/superseded.js';
 import { eventually } from '../../support/eventually.js';
 import { caseCount } from '../../support/seeds.js';
 import { agency, CARD, INTERNAL, type Moment, VERBS } from './agency.js';

@@ -2,7 +2,7 @@
 import { interrupt, MemorySaver, START, StateGraph } from '@langchain/langgraph';
 import { z } from 'zod';
 import { agent } from '../../../src/app/agent/define.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
 import { parallel, Stage, State } from './stage.js';

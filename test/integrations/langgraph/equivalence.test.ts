@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { interrupt, type LangGraphRunnableConfig, START, StateGraph } from '@langchain/langgraph';
 import fc from 'fast-check';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
 import { caseCount } from '../../support/seeds.js';

@@ -1,8 +1,8 @@
 // The nodes of a graph as rows of its execution.
 import { END, interrupt, START, StateGraph } from '@langchain/langgraph';
 import { storeReader } from '../../../src/app/stores.js';
-import { readLogs } from '../../../src/core/queue/output/logs/read.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { readLogs } from '../../../src/core/data/output/logs/read.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import type { NodeRuntime } from '../../../src/integrations/langgraph/contexts.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { execution } from '../../../src/modules/views/executions/contract.js';

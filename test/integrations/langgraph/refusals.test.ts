@@ -2,7 +2,7 @@
 import { tool } from '@langchain/core/tools';
 import { getConfig, interrupt, START, StateGraph, task } from '@langchain/langgraph';
 import { z } from 'zod';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { ask, contextOf, type Graph, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { parallel, Stage, State } from './stage.js';
 

@@ -11,7 +11,7 @@ import {
   start,
   useManualWorld,
   world,
-} from '../../core/runtime/agent/manual-workflows.js';
+} from '../../core/worker/manual-workflows.js';
 import { parallel } from './stage.js';
 
 useManualWorld();

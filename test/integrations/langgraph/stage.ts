@@ -4,7 +4,7 @@ import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import { agent } from '../../../src/app/agent/define.js';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
-import type { Offer } from '../../../src/core/runtime/agent/capability.js';
+import type { Offer } from '../../../src/core/worker/capability.js';
 import type { Graph } from '../../../src/integrations/langgraph/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { eventually } from '../../support/eventually.js';

@@ -14,9 +14,9 @@ import {
 } from '../../../src/base/net/addresses.js';
 import { webhookSignature } from '../../../src/base/net/webhook-signature.js';
 import { loadConfig } from '../../../src/base/process/config.js';
-import { oweCallback } from '../../../src/core/queue/dead-letters/owed-callbacks.js';
-import type { ResponseEvent } from '../../../src/core/queue/requests/contract.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import type { ResponseEvent } from '../../../src/core/messaging/requests/contract.js';
+import { oweCallback } from '../../../src/core/tasks/owed-callbacks.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { type Client, connect } from '../../../src/index.js';
 import { Callbacks } from '../../../src/interfaces/api/callbacks.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
-import type { Authenticator } from '../../../src/core/queue/access/store.js';
+import type { Authenticator } from '../../../src/core/access/store.js';
 import { type Client, connect } from '../../../src/index.js';
 import { longPoll } from '../../../src/interfaces/api/long-poll.js';
 import { type Caller, serving } from '../../support/http.js';

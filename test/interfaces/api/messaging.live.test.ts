@@ -4,11 +4,11 @@ import { createServer, type IncomingHttpHeaders, type Server, type ServerRespons
 import type { AddressInfo } from 'node:net';
 import { Webhook } from 'standardwebhooks';
 import { keysFor } from '../../../src/app/catalog.js';
-import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../../src/core/queue/access/open.js';
-import { RedisKeyStore } from '../../../src/core/queue/access/redis-store.js';
-import type { RequestEvent } from '../../../src/core/queue/requests/contract.js';
-import { STRATEGIES } from '../../../src/core/queue/requests/rules.js';
+import { ApiKeys } from '../../../src/core/access/api-keys.js';
+import { openAccess } from '../../../src/core/access/open.js';
+import { RedisKeyStore } from '../../../src/core/access/redis-store.js';
+import type { RequestEvent } from '../../../src/core/messaging/requests/contract.js';
+import { STRATEGIES } from '../../../src/core/messaging/requests/rules.js';
 import { capability, connect } from '../../../src/index.js';
 import type { RelayedRequest } from '../../../src/interfaces/http-agents/request-relay.js';
 import { Chance } from '../../../src/interfaces/testing/index.js';

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { type Caller, serving } from '../../support/http.js';
 import { itUnless } from '../../support/skip.js';
 import { type World, world } from '../../support/world.js';

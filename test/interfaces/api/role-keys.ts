@@ -1,7 +1,7 @@
 /** Credentials for tests that need callers with several roles. A key is '<role>.<id>'. */
-import type { Role } from '../../../src/core/queue/access/contract.js';
-import { Unauthenticated } from '../../../src/core/queue/access/errors.js';
-import type { Authenticator } from '../../../src/core/queue/access/store.js';
+import type { Role } from '../../../src/core/access/contract.js';
+import { Unauthenticated } from '../../../src/core/access/errors.js';
+import type { Authenticator } from '../../../src/core/access/store.js';
 
 export const authenticator: Authenticator = {
   async authenticate({ headers }) {

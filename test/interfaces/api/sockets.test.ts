@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
-import type { Authenticator } from '../../../src/core/queue/access/store.js';
+import type { Authenticator } from '../../../src/core/access/store.js';
 import { type Client, connect } from '../../../src/index.js';
 import { dial, type Opened } from '../../support/event-socket.js';
 import { eventually } from '../../support/eventually.js';

@@ -1,9 +1,9 @@
 // The stream of a task over HTTP: resuming, pages, stream tokens and CORS.
 import { DefaultChatTransport, readUIMessageStream, type UIMessage } from 'ai';
 import { keysFor } from '../../../src/app/catalog.js';
-import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../../src/core/queue/access/open.js';
-import { RedisKeyStore } from '../../../src/core/queue/access/redis-store.js';
+import { ApiKeys } from '../../../src/core/access/api-keys.js';
+import { openAccess } from '../../../src/core/access/open.js';
+import { RedisKeyStore } from '../../../src/core/access/redis-store.js';
 import { applyEntries, capability, type StreamEntry, workflow } from '../../../src/index.js';
 import { ROUTES } from '../../../src/interfaces/api/routes.js';
 import { serveMcp } from '../../../src/interfaces/mcp/serve.js';

@@ -1,7 +1,7 @@
 // `muster ask` with the orchestrator, and a scripted model on loopback.
 import { join } from 'node:path';
 import { referenceAgents } from '../../../samples/src/agents.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { type ModelServer, modelServer } from '../../support/model-server.js';
 import { type World, world } from '../../support/world.js';

@@ -1,7 +1,7 @@
 // The output and exit codes of `muster audit`.
 
 import { keysFor } from '../../../src/app/catalog.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { type World, world } from '../../support/world.js';
 import { type Environment, environmentOf, json, muster } from './terminal.js';
 

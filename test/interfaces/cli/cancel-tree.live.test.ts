@@ -1,6 +1,6 @@
 // `muster task cancel` and `muster workflow cancel`.
 
-import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { workflow } from '../../../src/core/workflows/flow/workflow.js';
 import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
 import { environmentOf, json, muster } from './terminal.js';

@@ -1,5 +1,5 @@
 // The journal records what an action changed: old and new values, but no payload.
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { clearLimit, setLimit } from '../../../src/interfaces/operations/limits.js';
 import { type Operation, perform } from '../../../src/interfaces/operations/operation.js';
 import { pauseQueue } from '../../../src/interfaces/operations/queues.js';

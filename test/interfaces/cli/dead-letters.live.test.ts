@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { deadLetter } from '../../../src/core/queue/dead-letters/contract.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
 import { type Environment, environmentOf, json, muster, start } from './terminal.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { dump } from 'js-yaml';
 import { readYaml } from '../../../src/base/json/yaml.js';
-import type { RunSpec } from '../../../src/core/queue/tasks/contract.js';
+import type { RunSpec } from '../../../src/core/tasks/contract.js';
 import { readRunFile } from '../../../src/interfaces/cli/commands/run/run-file.js';
 import type { ReadDocument } from '../../../src/interfaces/cli/input/read-document.js';
 

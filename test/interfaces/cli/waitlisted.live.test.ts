@@ -1,7 +1,7 @@
 // What `muster task show` and `muster task cancel` say about the published tasks that a cap keeps in RabbitMQ.
 // As an administrator: the test sets the cap in the store. The suite of waitlists uses the shipped logins.
 
-import { publish, until, waitlisted } from '../../core/queue/backlog/waitlists.suite.js';
+import { publish, until, waitlisted } from '../../core/policies/backlog/waitlists.suite.js';
 import { world } from '../../support/world.js';
 import { environmentOf, muster } from './terminal.js';
 

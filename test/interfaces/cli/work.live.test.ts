@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { shownTask } from '../../../src/modules/views/tasks/contract.js';
 import { eventually } from '../../support/eventually.js';
 import { serving } from '../../support/http.js';

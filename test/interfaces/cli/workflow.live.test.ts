@@ -1,8 +1,8 @@
 // `muster workflow`: available workflows and input errors.
 import { stepCountIs, streamText } from 'ai';
 import { z } from 'zod';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../../src/core/worker/capability.js';
+import { workflow } from '../../../src/core/workflows/flow/workflow.js';
 import { durable } from '../../../src/integrations/ai/index.js';
 import { scripted, toolOf } from '../../integrations/ai/scripted.js';
 import { eventually } from '../../support/eventually.js';

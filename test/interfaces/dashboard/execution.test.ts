@@ -4,8 +4,8 @@ import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import { agent } from '../../../src/app/agent/define.js';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../../src/core/worker/capability.js';
+import { workflow } from '../../../src/core/workflows/flow/workflow.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';
 import { type Caller, serving } from '../../support/http.js';
 

@@ -1,7 +1,7 @@
 // The lists of work and threads, the search box, and the Fleet and Sessions screens, in a real browser.
 import { agent, type Client, capability, connect, workflow } from 'muster';
 import type { Browser, Page } from 'playwright-core';
-import { aCard } from '../../core/queue/registry/store-world.js';
+import { aCard } from '../../core/registry/store-world.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';

@@ -1,6 +1,6 @@
 // The dashboard's first screen in a real browser: items that need attention, and the buttons that resolve them.
 import type { Browser } from 'playwright-core';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';
 import { type Caller, serving } from '../../support/http.js';
 import { type World, world } from '../../support/world.js';

@@ -1,10 +1,10 @@
 // The dashboard with credentials that are restricted to tenants or capabilities, in a real browser.
 import type { Browser, Page } from 'playwright-core';
 import { keysFor } from '../../../src/app/catalog.js';
-import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
-import type { Scope } from '../../../src/core/queue/access/contract.js';
-import { openAccess } from '../../../src/core/queue/access/open.js';
-import { RedisKeyStore } from '../../../src/core/queue/access/redis-store.js';
+import { ApiKeys } from '../../../src/core/access/api-keys.js';
+import type { Scope } from '../../../src/core/access/contract.js';
+import { openAccess } from '../../../src/core/access/open.js';
+import { RedisKeyStore } from '../../../src/core/access/redis-store.js';
 import { keyOf as keyOfLetter } from '../../../src/core/queue/dead-letters/store.js';
 import { capability, workflow } from '../../../src/index.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';

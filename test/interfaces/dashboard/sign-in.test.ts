@@ -3,7 +3,7 @@ import type { Browser } from 'playwright-core';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
 import { loadConfig } from '../../../src/base/process/config.js';
-import { returnPath } from '../../../src/core/queue/access/sign-in.js';
+import { returnPath } from '../../../src/core/access/sign-in.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../../support/browser.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';

@@ -1,6 +1,6 @@
 // The filters and rows of the Work screen, without a browser.
 
-import type { Task } from '../../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../../src/core/tasks/contract.js';
 import { programs } from '../../../src/interfaces/dashboard/programs.js';
 import { apiQuery, inList, queryOf, viewOf, viewOfSearch } from '../../../src/interfaces/dashboard/work/filters.js';
 import { costOf, lastAttemptOf, shortId } from '../../../src/interfaces/dashboard/work/rows.js';

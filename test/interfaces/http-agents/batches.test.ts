@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
 import type { Delivery } from '../../../src/base/bus/port.js';
-import { RoundRobin, sourcesOf } from '../../../src/core/runtime/agent/intake/round-robin.js';
+import { RoundRobin, sourcesOf } from '../../../src/core/worker/intake/round-robin.js';
 import { BatchFetcher } from '../../../src/interfaces/http-agents/batch-fetcher.js';
 import { type Caller, serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';

@@ -2,11 +2,11 @@
 import fc from 'fast-check';
 import { agent, capability } from 'muster';
 import { z } from 'zod';
-import { Execution } from '../../../src/core/runtime/agent/durable/execution.js';
+import { Execution } from '../../../src/core/workflows/engine/execution.js';
 import { httpAgentsOf } from '../../../src/interfaces/http-agents/agents.js';
 import { type TurnResponse, turnFields } from '../../../src/interfaces/http-agents/steps/contract.js';
 import { takeTurn } from '../../../src/interfaces/http-agents/steps/turn.js';
-import { delay, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { delay, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 import { caseCount, sampleOf } from '../../support/seeds.js';
 
 useManualWorld();

@@ -1,7 +1,7 @@
 // Replicas under one id that differ in their release or tags: each task reaches a fitting process without delay.
 import type { SubmitOptions } from 'muster';
 import { HttpAgents } from '../../../src/interfaces/http-agents/agents.js';
-import { useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
 let polls: AbortController;
 beforeEach(() => {

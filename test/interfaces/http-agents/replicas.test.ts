@@ -4,11 +4,11 @@ import { Instance } from '../../../src/app/instance.js';
 import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import type { AgentRecord } from '../../../src/core/queue/registry/contract.js';
-import { setDraining } from '../../../src/core/queue/registry/manage.js';
+import type { AgentRecord } from '../../../src/core/registry/contract.js';
+import { setDraining } from '../../../src/core/registry/manage.js';
 import { HttpAgents } from '../../../src/interfaces/http-agents/agents.js';
 import { ShortLeases } from '../../../src/interfaces/http-agents/short-leases.js';
-import { type Faults, faulty, settled } from '../../core/queue/registry/faulty-store.js';
+import { type Faults, faulty, settled } from '../../core/registry/faulty-store.js';
 
 const LEASE_MS = 15_000;
 let clock: ManualClock;

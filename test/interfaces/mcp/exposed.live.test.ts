@@ -6,9 +6,9 @@ import { Client as McpClient, StreamableHTTPClientTransport } from '@modelcontex
 import { TasksClientExtension } from '@modelcontextprotocol/client/ext/tasks';
 import { z } from 'zod';
 import type { Client } from '../../../src/app/client/client.js';
-import type { Role } from '../../../src/core/queue/access/contract.js';
-import { agentCard } from '../../../src/core/queue/registry/contract.js';
-import { KEEP_LEFT_MS } from '../../../src/core/queue/registry/store.js';
+import type { Role } from '../../../src/core/access/contract.js';
+import { agentCard } from '../../../src/core/registry/contract.js';
+import { KEEP_LEFT_MS } from '../../../src/core/registry/store.js';
 import { agent, capability, connect, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { listExposed } from '../../../src/modules/tenancy/exposure/exposed.js';

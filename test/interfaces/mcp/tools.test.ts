@@ -8,7 +8,7 @@ import { Instance } from '../../../src/app/instance.js';
 import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { McpAgent } from '../../../src/interfaces/mcp/agent.js';
 import { definitionOf, type McpOptions, mcpServers } from '../../../src/interfaces/mcp/server.js';
 import { SWARM_TOOLS } from '../../../src/interfaces/mcp/tools.js';

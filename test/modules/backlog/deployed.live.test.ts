@@ -1,7 +1,7 @@
 // Repairs and dead letters with the shipped logins, through the SDK, the CLI and the API.
 
-import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../../src/core/queue/access/open.js';
+import { ApiKeys } from '../../../src/core/access/api-keys.js';
+import { openAccess } from '../../../src/core/access/open.js';
 import { type Client, capability, NonRetryableError, type SubmitOptions, workflow } from '../../../src/index.js';
 import { audit } from '../../../src/modules/views/audit/run.js';
 import { type Environment, muster } from '../../interfaces/cli/terminal.js';

@@ -1,7 +1,7 @@
 // Repairs by filter on virtual time, judged by which handlers run.
 import { z } from 'zod';
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
-import type { Offer } from '../../../src/core/runtime/agent/capability.js';
+import type { Offer } from '../../../src/core/worker/capability.js';
 import { agent, type Client, capability, type SubmitOptions, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { reportLines } from '../../../src/modules/backlog/text.js';

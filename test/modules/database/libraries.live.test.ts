@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { aFolder, root } from '../../support/muster-program.js';
 import { describeWithPostgres } from '../../support/postgres.js';
 import { type Application, application } from './application.js';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Pool } from 'pg';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { installPackages, mayInstall } from '../../../src/interfaces/local/install.js';
 import { freePorts, LOOPBACK } from '../../../src/interfaces/local/ports.js';
 import { eventually } from '../../support/eventually.js';

@@ -1,8 +1,8 @@
 // Transactions of the application commit once per key, whatever fails around their commit.
 import fc from 'fast-check';
 import { Pool, type PoolClient } from 'pg';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../../src/core/worker/capability.js';
+import { workflow } from '../../../src/core/workflows/flow/workflow.js';
 import { openDatabase } from '../../../src/modules/database/tables.js';
 import { sweepTransactions } from '../../../src/modules/database/transactions/sweeper.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';

@@ -1,7 +1,7 @@
 // Dead tasks on real servers: the dead letter with its original bytes and reason, and redrive.
 
 import { deadLetterQueue } from '../../../src/base/bus/topology.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
 

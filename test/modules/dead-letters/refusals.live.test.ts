@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import type { Options } from 'amqplib';
-import { ApiKeys } from '../../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../../src/core/queue/access/open.js';
+import { ApiKeys } from '../../../src/core/access/api-keys.js';
+import { openAccess } from '../../../src/core/access/open.js';
 import { type Client, capability } from '../../../src/index.js';
 import { McpAgent } from '../../../src/interfaces/mcp/agent.js';
 import { operationTools } from '../../../src/interfaces/mcp/operation-tools.js';

@@ -6,7 +6,7 @@ import { connect } from '../../../src/app/client/connect.js';
 import type { MemoryPorts } from '../../../src/app/memory-stores.js';
 import { deadLetterQueue, malformedQueue, submitQueue } from '../../../src/base/bus/topology.js';
 import type { ExportedLetter } from '../../../src/core/queue/dead-letters/contract.js';
-import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../src/core/worker/capability.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { eventually } from '../../support/eventually.js';
 

@@ -1,6 +1,6 @@
 // Validation against untrusted schemas: their constraints apply, but a pathological schema cannot block the process.
 
-import type { AgentRecord } from '../../../src/core/queue/registry/contract.js';
+import type { AgentRecord } from '../../../src/core/registry/contract.js';
 import { schemaChecks } from '../../../src/modules/dead-letters/schema.js';
 
 function problems(pattern: string, ref: string): readonly string[] {

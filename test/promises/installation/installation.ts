@@ -1,7 +1,7 @@
 // The Muster of one trial: a manager and an HTTP API, in memory or on real servers. Only this folder uses Muster's
 // internals, to assemble and to break it.
 import type { Client } from 'muster';
-import { openAccess } from '../../../src/core/queue/access/open.js';
+import { openAccess } from '../../../src/core/access/open.js';
 import { startApi } from '../../../src/interfaces/api/api.js';
 import type { Setup } from '../ways/desk.js';
 import type { WayName } from '../ways/index.js';

@@ -1,6 +1,6 @@
 // For random Python workflows and random edits, the check predicts what a deployment then does.
 import { Chance } from 'muster/testing';
-import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
+import { seeds } from '../../core/worker/equivalence/seeds.js';
 import { Fleet, type Leaf, type Node } from './fleet.js';
 
 jest.setTimeout(240_000);

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { SubmitOptions } from '../../../src/app/client/client.js';
 import { traceIdOf } from '../../../src/base/telemetry/tracing.js';
 import { capability } from '../../../src/index.js';
-import { chunksOf, entriesOf } from '../../core/queue/output/reading.js';
+import { chunksOf, entriesOf } from '../../core/data/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import {
   all,

@@ -1,7 +1,7 @@
 // What workflows and waiting handlers do with the features of Python: types, exceptions, threads and cancellation.
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
-import { chunksOf, entriesOf, outline } from '../../core/queue/output/reading.js';
+import { chunksOf, entriesOf, outline } from '../../core/data/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';

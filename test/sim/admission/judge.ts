@@ -1,5 +1,5 @@
 // The rules of admission, judged only by when handlers start and end.
-import { STARTED_RUN } from '../../../src/core/queue/tasks/rules/turns.js';
+import { STARTED_RUN } from '../../../src/core/tasks/rules/turns.js';
 import { RECOVERY_MS } from './play.js';
 import type { Job, Terms, Worker } from './scenario.js';
 import { covers, type Period, type Run, type Trace, type Wait } from './trace.js';

@@ -3,9 +3,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Client, type Context, capability, type Offer } from 'muster';
 import { PRIORITIES } from '../../../src/base/priority.js';
-import { closeBreaker, openBreaker } from '../../../src/core/queue/breakers/manage.js';
-import { setDraining } from '../../../src/core/queue/registry/manage.js';
-import { setPaused } from '../../../src/core/queue/tasks/views/queues.js';
+import { closeBreaker, openBreaker } from '../../../src/core/policies/breakers/manage.js';
+import { setDraining } from '../../../src/core/registry/manage.js';
+import { setPaused } from '../../../src/core/tasks/views/queues.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { type Action, CHILD, type Job, type Scenario, type Worker } from './scenario.js';
 import { covers, endAll, from, type Period, type Run, type Stop, Trace } from './trace.js';

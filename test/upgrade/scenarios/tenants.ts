@@ -1,5 +1,5 @@
 // Tenants with a budget, spending, a limit and a key.
-import { openAccess } from '../../../src/core/queue/access/open.js';
+import { openAccess } from '../../../src/core/access/open.js';
 import { serving } from '../../support/http.js';
 import type { Scenario } from './scenario.js';
 import type { Stage } from './stage.js';

@@ -60,7 +60,7 @@ class Changes:
             self._tail = list(patches["tail"])
 
     def patched(self, name: str) -> bool:
-        """The rule of src/core/runtime/agent/durable/changes/patches.ts."""
+        """The rule of src/core/workflows/engine/changes/patches.ts."""
         if name in self._applied:
             return True
         skips = self._calls[name]

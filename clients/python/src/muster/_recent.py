@@ -10,7 +10,7 @@ from ._attempt import Attempt
 from ._json import present
 from ._step_code import Placeholder
 
-# These equal the values in src/core/runtime/outcomes/describe.ts.
+# These equal the values in src/core/worker/outcomes/describe.ts.
 _MAX_CHARS = 12_000
 _MAX_LINE = 3000
 _HEADING = (

@@ -2,8 +2,8 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkAgainst } from '../../../base/json/schema.js';
-import type { CapabilityRecord } from '../../../core/queue/registry/contract.js';
-import { undoneBy, WORKFLOW_TAG } from '../../../core/queue/tasks/rules/of-workflow.js';
+import { undoneBy, WORKFLOW_TAG } from '../../../core/queue/task/rules/of-workflow.js';
+import type { CapabilityRecord } from '../../../core/registry/contract.js';
 
 /** Throws INVALID_INPUT. */
 export type InputCheck = (capability: string, input: unknown) => void;

@@ -1,14 +1,14 @@
 // The breaker check for a task that an HTTP or bus-only agent has claimed. The result of a probe may be reported to
 // another process, so the probe stays reserved for as long as the agent holds the task.
 
-import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
+import { isOwnBlocking, reserveProbes } from '../../../core/policies/breakers/capability.js';
+import { breakerOwner } from '../../../core/policies/breakers/owner.js';
+import { isProbeStuck } from '../../../core/policies/breakers/stuck-probe.js';
 import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
-import { isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
-import { breakerOwner } from '../../../core/queue/registry/breaker-owner.js';
-import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
-import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
-import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
-import { decline } from '../../../core/runtime/agent/intake/decline.js';
+import { failureOf, unstarted } from '../../../core/queue/attempt/settle.js';
+import { isCompensation } from '../../../core/queue/task/rules/of-workflow.js';
+import { proberOf, settleFor, settleForDeps } from '../../../core/tasks/on-behalf/settle.js';
+import { decline } from '../../../core/worker/intake/decline.js';
 import type { Instance } from '../../instance.js';
 
 /** false: a breaker is open and the task is not its probe. The task is then deferred or routed again, without using an attempt. */

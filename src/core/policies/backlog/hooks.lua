@@ -1,8 +1,8 @@
 -- Attaches the backlog to the task scripts: it counts the waiting tasks (backlog.lua), and caps them (caps.lua).
 
 -- @include core/policies/restrictions
--- @lazy core/queue/backlog/backlog
--- @lazy core/queue/backlog/caps
+-- @lazy backlog
+-- @lazy caps
 
 function hooks.refusal(task, options)
   local refusal = not is_unrestricted() and lazy.caps.refusal_of_task(task, options)

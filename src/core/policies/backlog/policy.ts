@@ -1,12 +1,12 @@
 // Attaches the backlog's caps and waitlists to the kernel.
 
-import { backlogFull } from '../../queue/backlog/caps.js';
-import { ticketOf } from '../../queue/backlog/waitlist/store.js';
 import type { Policy } from '../../queue/policy.js';
 import { refusalError } from '../../queue/policy.js';
 import type { SubmitRequest } from '../../queue/submit/request.js';
 import { writesFirst } from '../../queue/submit/request.js';
 import type { NewTask } from '../../queue/submit/store.js';
+import { backlogFull } from './caps.js';
+import { ticketOf } from './waitlist/store.js';
 
 export const backlogPolicy: Policy = {
   name: 'backlog',

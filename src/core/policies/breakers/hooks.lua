@@ -1,7 +1,7 @@
 -- Attaches pauses and breakers to the task scripts: a task behind a closed gate is withheld (gates.lua).
 
 -- @include core/policies/restrictions
--- @lazy core/queue/admission/gates
+-- @lazy gates
 
 function hooks.wait(id, task, unsaved)
   if task.withheld_by then lazy.gates.forget(id, task) end

@@ -1,12 +1,11 @@
 // The Redis implementation of gate-store.ts.
 
-import { jsonForLua } from '../../../base/redis/script.js';
-import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
-import { taskScript } from '../../queue/tasks/redis/scripts.js';
+import { jsonForLua, loadScript } from '../../../base/redis/script.js';
+import type { TaskConnection } from '../../queue/task/connection.js';
 import type { GateStore } from './gate-store.js';
 
 const scripts = {
-  setGates: taskScript('core/queue/admission/set-gates'),
+  setGates: loadScript('core/policies/breakers', 'set-gates'),
 };
 
 export function redisGates({ execute }: TaskConnection) {

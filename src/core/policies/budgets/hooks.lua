@@ -1,7 +1,7 @@
 -- Attaches budgets to the task scripts. Spending is checked later, between the claim and the handler (gate.ts).
 
--- @include core/queue/budgets/descendants
--- @include core/queue/budgets/forget-budget
+-- @include descendants
+-- @include forget-budget
 
 function hooks.descendants(root, count, max)
   if not count_descendants(root, count, max) then return false end

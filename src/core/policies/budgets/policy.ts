@@ -3,11 +3,11 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
 import { hashArguments } from '../../../base/redis/fields.js';
-import { budgetTaskFields } from '../../queue/budgets/keys.js';
-import { checkBudgetTerms, openBudget, openKeyedBudget } from '../../queue/budgets/open.js';
 import type { Policy, Provision } from '../../queue/policy.js';
 import { isRepeatable } from '../../queue/submit/request.js';
 import type { CoreStores } from '../../stores.js';
+import { budgetTaskFields } from './keys.js';
+import { checkBudgetTerms, openBudget, openKeyedBudget } from './open.js';
 
 export const budgetsPolicy: Policy = {
   name: 'budgets',

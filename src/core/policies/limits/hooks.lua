@@ -1,6 +1,6 @@
 -- Attaches limits to the task scripts. A task without limits loads nothing of limits.lua.
 
--- @lazy core/queue/admission/limits
+-- @lazy limits
 
 -- Started work keeps its age at limits and locks, except after every fourth failure.
 local function loses_age(task)

@@ -1,10 +1,10 @@
 // Attaches limits to the kernel.
 
 import { hashArguments } from '../../../base/redis/fields.js';
-import { limitFields } from '../../queue/limits/keys.js';
-import { keyOf, limitText, writeUses } from '../../queue/limits/uses.js';
 import type { Policy } from '../../queue/policy.js';
-import { pauseLimit } from '../../queue/tasks/attempts/pause-limit.js';
+import { limitFields } from './keys.js';
+import { pauseLimit } from './pause-limit.js';
+import { keyOf, limitText, writeUses } from './uses.js';
 
 declare module '../../queue/submit/store.js' {
   interface NewTask {

@@ -1,6 +1,6 @@
 -- Attaches locks to the task scripts. A task without locks loads nothing of task-locks.lua.
 
--- @lazy core/queue/locks/task-locks
+-- @lazy task-locks
 
 -- As place_of in task-locks.lua, without the locks that a task keeps for its grace period.
 local function lock_place_of(id, task)

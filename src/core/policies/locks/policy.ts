@@ -1,10 +1,10 @@
 // Attaches locks to the kernel.
 
 import { hashArguments } from '../../../base/redis/fields.js';
-import { readResource } from '../../queue/locks/contract.js';
-import { lockFields } from '../../queue/locks/keys.js';
 import type { Policy } from '../../queue/policy.js';
-import { keyOfTenant } from '../../queue/tasks/confine.js';
+import { keyOfTenant } from '../../queue/submit/confine.js';
+import { readResource } from './contract.js';
+import { lockFields } from './keys.js';
 
 declare module '../../queue/submit/store.js' {
   interface NewTask {

@@ -1,7 +1,7 @@
 -- Attaches releases to the task scripts: it pins tasks, and records where they have run (pins.lua).
 
 -- @include core/policies/restrictions
--- @lazy core/queue/releases/pins
+-- @lazy pins
 
 function hooks.accepted(id, task)
   if task.release or has_releases() then lazy.pins.inherit(id, task) end

@@ -1,5 +1,5 @@
 // The part of the task store that ties tasks to releases.
-import type { ReadyTask } from '../../queue/tasks/store-types.js';
+import type { ReadyTask } from '../../queue/task/store-types.js';
 
 export interface Repin {
   readonly id: string;

@@ -1,14 +1,15 @@
 import type { Reply } from '../../../base/redis/script.js';
-import { writeVersion } from '../../queue/routes/names.js';
-import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
-import { readyTasks } from '../../queue/tasks/redis/replies.js';
-import { taskScript } from '../../queue/tasks/redis/scripts.js';
+import { loadScript } from '../../../base/redis/script.js';
+import { readyTasks } from '../../queue/task/answers.js';
+import type { TaskConnection } from '../../queue/task/connection.js';
+import { writeVersion } from '../routing/names.js';
 import type { Repin, RepinAnswer } from './pin-store.js';
 
+const FOLDER = 'core/policies/releases';
 const scripts = {
-  rejectInput: taskScript('reject-input'),
-  requireVersion: taskScript('require-version'),
-  repin: taskScript('repin'),
+  rejectInput: loadScript(FOLDER, 'reject-input'),
+  requireVersion: loadScript(FOLDER, 'require-version'),
+  repin: loadScript(FOLDER, 'repin'),
 };
 
 export function redisPins({ execute }: TaskConnection) {

@@ -2,11 +2,11 @@
 -- the few that fit it (routes.lua), and how it bypasses the queue if one is free (free-agents.lua).
 
 -- @include core/policies/restrictions
--- @include core/queue/routes/route-codec
--- @lazy core/queue/admission/agents
--- @lazy core/queue/routes/routes
--- @lazy core/queue/routes/check-routes
--- @lazy core/queue/tasks/redis/lua/free-agents
+-- @include route-codec
+-- @lazy agents
+-- @lazy routes
+-- @lazy check-routes
+-- @lazy free-agents
 
 -- Whether some agent of the task's capability may be unfit for it.
 local function has_needs(task) return task.requires or task.version or task.release or has_releases() end

@@ -1,9 +1,9 @@
 // Claims a task from the pick lists, ahead of its message.
 
+import { nextGrantedTask } from '../../queue/attempt/claim.js';
 import type { ClaimDeps } from '../../queue/attempt/claim-deps.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
-import type { Breakers } from '../../queue/breakers/breakers.js';
-import { nextGrantedTask } from '../../queue/tasks/attempts/claim.js';
+import type { Breakers } from '../breakers/breakers.js';
 import type { PickRequest } from './store.js';
 
 /** Claims the first task of a class in the agent's pick lists, if there is one. */

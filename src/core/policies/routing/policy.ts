@@ -2,8 +2,8 @@
 
 import { hashArguments } from '../../../base/redis/fields.js';
 import type { Policy } from '../../queue/policy.js';
-import { writeTags } from '../../queue/routes/names.js';
 import { routingFields } from './keys.js';
+import { writeTags } from './names.js';
 
 declare module '../../queue/submit/store.js' {
   interface NewTask {

@@ -2,19 +2,20 @@
 
 import { batchedOn } from '../../../base/redis/in-process.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
-import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
-import { BATCH } from '../../queue/tasks/redis/connection.js';
-import type { GrantReply, ReadyReply } from '../../queue/tasks/redis/replies.js';
-import { grant, readyTask, readyTasks } from '../../queue/tasks/redis/replies.js';
-import { taskReader, taskScript } from '../../queue/tasks/redis/scripts.js';
-import type { PickCounts } from '../../queue/tasks/rules/pick-lists.js';
-import { NO_PICKS } from '../../queue/tasks/rules/pick-lists.js';
+import { loadReader, loadScript } from '../../../base/redis/script.js';
+import type { GrantReply, ReadyReply } from '../../queue/task/answers.js';
+import { grant, readyTask, readyTasks } from '../../queue/task/answers.js';
+import type { TaskConnection } from '../../queue/task/connection.js';
+import { BATCH } from '../../queue/task/connection.js';
+import type { PickCounts } from './pick-lists.js';
+import { NO_PICKS } from './pick-lists.js';
 import type { Openings, Picked, PickRequest, PickScope, RoutingStore } from './store.js';
 
+const FOLDER = 'core/policies/routing';
 const scripts = {
-  pick: taskScript('pick'),
-  setOpenings: taskScript('set-openings'),
-  countPicks: taskReader('count-picks'),
+  pick: loadScript(FOLDER, 'pick'),
+  setOpenings: loadScript(FOLDER, 'set-openings'),
+  countPicks: loadReader(FOLDER, 'count-picks'),
 };
 
 export function redisRouting({ redis, execute }: TaskConnection) {

@@ -1,8 +1,8 @@
 // The part of the task store that brings tasks to agents without a queue.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { PickCounts, PickKind } from '../../queue/tasks/rules/pick-lists.js';
-import type { Grant, ReadyTask } from '../../queue/tasks/store-types.js';
+import type { Grant, ReadyTask } from '../../queue/task/store-types.js';
+import type { PickCounts, PickKind } from './pick-lists.js';
 
 /** The number of directly assigned tasks that an agent accepts, per capability. */
 export interface Openings {

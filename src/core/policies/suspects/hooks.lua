@@ -1,6 +1,6 @@
 -- Attaches the isolation of tasks that may be crashing their agents to the task scripts (suspects.lua).
 
--- @lazy core/queue/admission/suspects
+-- @lazy suspects
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see gates.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'

@@ -1,6 +1,6 @@
 // How a capability is offered to callers outside the fleet. The exposure is part of the capability's record.
 import { z } from 'zod';
-import { type Amounts, amounts } from '../../queue/budgets/contract.js';
+import { type Amounts, amounts } from '../../policies/budgets/contract.js';
 
 export const PROTOCOLS = ['a2a', 'mcp'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
 import { agentName, identity, name, RUN_PATTERN, show, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
-import { untrusted } from '../../queue/tasks/untrusted/contract.js';
+import { untrusted } from '../../queue/task/untrusted/contract.js';
 
 export const MAX_REASON = 2000;
 const HANDOFF_ID = /^(.+):(\d{1,9})$/;

@@ -3,9 +3,9 @@
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { Postgres } from '../../../base/postgres/client.js';
 import type { Cancel } from '../../../base/time/clock.js';
+import type { ValueRef } from '../../data/values/contract.js';
 import type { CoreInstance } from '../../instance.js';
-import type { TaskOutcome, TaskState } from '../../queue/tasks/contract.js';
-import type { ValueRef } from '../../queue/values/contract.js';
+import type { TaskOutcome, TaskState } from '../../tasks/contract.js';
 import type { RecoveryState } from './contract.js';
 
 /** How far a task has come according to Redis. */

@@ -1,9 +1,9 @@
 // Schemas of tenants. A tenant needs a record only for a budget, limits or a key: without one it still owns its tasks.
 import { z } from 'zod';
 import { limitKey, name } from '../../../base/names.js';
-import { bound, role } from '../../queue/access/contract.js';
-import { amounts } from '../../queue/budgets/contract.js';
-import { limit, limitSpec } from '../../queue/limits/contract.js';
+import { bound, role } from '../../access/contract.js';
+import { amounts } from '../../policies/budgets/contract.js';
+import { limit, limitSpec } from '../../policies/limits/contract.js';
 
 export const tenantName = limitKey.meta({ description: 'The value of the field `tenant` of its tasks.' });
 

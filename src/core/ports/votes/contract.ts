@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { identity, MAX_PARTICIPANTS, runId } from '../../../base/names.js';
-import { untrusted } from '../../queue/tasks/untrusted/contract.js';
+import { untrusted } from '../../queue/task/untrusted/contract.js';
 
 export const MAX_QUESTION = 4000;
 export const QUORUMS = ['majority', 'unanimous', 'threshold'] as const;

@@ -5,9 +5,9 @@ import type { Config } from '../../../base/process/config.js';
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
-import type { QueueCommands } from '../tasks/commands.js';
-import type { ArrivalOrder } from '../tasks/dispatch/arrival-order.js';
-import type { Dispatcher } from '../tasks/dispatch/dispatcher.js';
+import type { QueueCommands } from '../commands.js';
+import type { ArrivalOrder } from '../deliver/arrival-order.js';
+import type { Dispatcher } from '../deliver/dispatcher.js';
 
 /** A subset of Instance. */
 export interface ClaimDeps {

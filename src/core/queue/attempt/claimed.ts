@@ -1,10 +1,10 @@
 // A task on its way to a handler: as its message describes it, and once it is claimed.
 
+import type { TaskMessage } from '../../tasks/contract.js';
+import type { ReplyRequest } from '../replies/request.js';
+import type { Stated } from '../submit/prepare.js';
 import type { NewTask } from '../submit/store.js';
-import type { TaskMessage } from '../tasks/contract.js';
-import type { Stated } from '../tasks/prepare.js';
-import type { ReplyRequest } from '../tasks/replies/request.js';
-import type { Grant } from '../tasks/store-types.js';
+import type { Grant } from '../task/store-types.js';
 import type { ClaimRequest } from './store.js';
 
 /** A task, and the right to run one attempt of it. */

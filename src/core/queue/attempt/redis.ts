@@ -2,28 +2,29 @@
 
 import { batchedOn } from '../../../base/redis/in-process.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import { BATCH } from '../tasks/redis/connection.js';
-import type { Building, GrantReply, ReadyReply, Released } from '../tasks/redis/replies.js';
-import { grant, readyTask, readyTasks, releasedTasks } from '../tasks/redis/replies.js';
-import { taskReader, taskScript } from '../tasks/redis/scripts.js';
-import { addSettlement } from '../tasks/redis/settlement.js';
-import type { SettleAnswer } from '../tasks/store-types.js';
-import type { Untrusted } from '../tasks/untrusted/contract.js';
-import { markJson } from '../tasks/untrusted/rules.js';
+import { loadReader, loadScript } from '../../../base/redis/script.js';
+import type { Building, GrantReply, ReadyReply, Released } from '../task/answers.js';
+import { grant, readyTask, readyTasks, releasedTasks } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
+import { BATCH } from '../task/connection.js';
+import type { SettleAnswer } from '../task/store-types.js';
+import type { Untrusted } from '../task/untrusted/contract.js';
+import { markJson } from '../task/untrusted/rules.js';
+import { addSettlement } from './settlement.js';
 import type { AttemptStore, CachedAnswer, CachedTask, ClaimAnswer, ClaimRequest, Settlement } from './store.js';
 
+const FOLDER = 'core/queue/attempt';
 const scripts = {
-  claim: taskScript('claim'),
-  settle: taskScript('settle'),
-  resumeCached: taskScript('resume-cached'),
-  progress: taskScript('progress'),
-  addToolError: taskScript('add-tool-error'),
-  markUntrusted: taskScript('mark-untrusted'),
-  resetFailureCount: taskScript('reset-failure-count'),
-  extend: taskScript('extend'),
-  isStopping: taskReader('read-stopping'),
-  rescue: taskScript('rescue'),
+  claim: loadScript(FOLDER, 'claim'),
+  settle: loadScript(FOLDER, 'settle'),
+  resumeCached: loadScript(FOLDER, 'resume-cached'),
+  progress: loadScript(FOLDER, 'progress'),
+  addToolError: loadScript(FOLDER, 'add-tool-error'),
+  markUntrusted: loadScript('core/queue/task/untrusted', 'mark-untrusted'),
+  resetFailureCount: loadScript(FOLDER, 'reset-failure-count'),
+  extend: loadScript(FOLDER, 'extend'),
+  isStopping: loadReader(FOLDER, 'read-stopping'),
+  rescue: loadScript(FOLDER, 'rescue'),
 };
 
 export function redisAttempts({ redis, execute }: TaskConnection) {

@@ -1,7 +1,7 @@
 // Reclaims the tasks of a lost agent. rescue.lua decides the outcome of each.
 
 import { agentOf } from '../../../base/instances.js';
-import type { SettleDeps } from '../tasks/attempts/settle.js';
+import type { SettleDeps } from './settle.js';
 import type { Heartbeat } from './store.js';
 
 /** A task that has lost more agents than this probably crashes them, and is not redispatched. */

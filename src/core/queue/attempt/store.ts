@@ -2,9 +2,9 @@
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
-import type { TaskReason } from '../tasks/contract.js';
-import type { Grant, ReadyTask, SettleAnswer } from '../tasks/store-types.js';
-import type { Untrusted } from '../tasks/untrusted/contract.js';
+import type { TaskReason } from '../../tasks/contract.js';
+import type { Grant, ReadyTask, SettleAnswer } from '../task/store-types.js';
+import type { Untrusted } from '../task/untrusted/contract.js';
 import type { Overdue } from '../timers/store.js';
 
 /** `ready`: tasks for which the claim made room at their limits. The caller must dispatch them. */

@@ -4,7 +4,7 @@
 -- '<id>@<ms>', which prevents the message from being indexed again. The id alone is not enough: its count of deaths
 -- restarts if the record of the task is lost.
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 -- @include entries
 
 -- Longer than a message can stay in its queue before a manager removes it.

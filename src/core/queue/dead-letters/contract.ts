@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { pastAttempt, TASK_REASONS } from '../tasks/contract.js';
+import { pastAttempt, TASK_REASONS } from '../../tasks/contract.js';
 
 /** Why the task died or the message was dead-lettered. A closed set, because it is a metric label. */
 export const LETTER_REASONS = [

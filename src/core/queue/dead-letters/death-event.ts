@@ -5,8 +5,8 @@ import { eventKey, exchangeName } from '../../../base/bus/topology.js';
 import { agentOf } from '../../../base/instances.js';
 import { withEventAliases } from '../../../base/wire/events.js';
 import { recordOf } from '../../emitter.js';
-import type { Task, TaskReason } from '../tasks/contract.js';
-import { attemptFields } from '../tasks/events.js';
+import type { Task, TaskReason } from '../../tasks/contract.js';
+import { attemptFields } from '../task/events.js';
 
 const EVENT = 'task.dead';
 

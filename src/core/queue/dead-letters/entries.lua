@@ -3,7 +3,7 @@
 -- Invariant: they are the sum of the entries in KEY.letterEntries. Earlier versions add and remove dead letters without
 -- their entries, which load.lua detects.
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 -- @include names
 
 local function count_entries(entries, sign)

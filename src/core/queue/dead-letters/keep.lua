@@ -12,7 +12,7 @@
 --   entries: JSON | '' with json ''
 -- Reply, per dead letter: "known": already indexed | "kept": added | "missing": not indexed, with json '' | "gone"
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 -- @include common
 
 local answers = {}

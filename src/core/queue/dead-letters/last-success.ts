@@ -7,7 +7,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
-import { parametersSchema } from '../registry/short-schema.js';
+import { parametersSchema } from '../../registry/short-schema.js';
 import type { DeadLetterStore, Success } from './store.js';
 
 const EVERY_MS = 1000;

@@ -18,11 +18,11 @@ import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { compressionOf, decompressed, type EncodedMessage } from '../../../base/json/body.js';
 import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../base/priority.js';
-import { subscriptionName } from '../subscriptions/contract.js';
-import { historyIn, innerErrorsOf } from '../tasks/attempts/dead-letter.js';
-import { type DecodedTask, decodeTask, MAX_EXAMINED, publishedAs } from '../tasks/dispatch/read-message.js';
-import { positionIn } from '../tasks/replay/position.js';
+import { subscriptionName } from '../../messaging/subscriptions/contract.js';
+import { type DecodedTask, decodeTask, MAX_EXAMINED, publishedAs } from '../deliver/read-message.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
+import { historyIn, innerErrorsOf } from './message.js';
+import { positionIn } from './position.js';
 import { type Failure, fingerprintText } from './rules/fingerprint.js';
 
 /** Number of characters of the body that the index stores. */

@@ -15,13 +15,13 @@ import { errorRecord } from '../../../base/errors/record.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
-import { whenPending } from '../pending-work/indexes.js';
+import { whenPending } from '../../pending-work.js';
+import type { Task } from '../../tasks/contract.js';
 import type { TaskLookup } from '../task/lookup.js';
-import { type DeadTask, deadLetterIdOf, deadLetterMessage } from '../tasks/attempts/dead-letter.js';
-import type { Task } from '../tasks/contract.js';
 import type { DeadLetter } from './contract.js';
 import { deathEventMessage } from './death-event.js';
 import { readLetter } from './letter.js';
+import { type DeadTask, deadLetterIdOf, deadLetterMessage } from './message.js';
 import type { DeadLetterStore } from './store.js';
 import type { DeadTaskStore, TaskDeath } from './task-store.js';
 

@@ -1,19 +1,20 @@
 // The Redis implementation of task-store.ts.
 
 import type { Reply } from '../../../base/redis/script.js';
+import { loadScript } from '../../../base/redis/script.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
-import { span } from '../tasks/redis/arguments.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import { readyTasks } from '../tasks/redis/replies.js';
-import { taskScript } from '../tasks/redis/scripts.js';
+import { span } from '../submit/arguments.js';
+import { readyTasks } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
 import type { DeadTaskStore, Redrive, RedriveAnswer, TaskDeath } from './task-store.js';
 
+const FOLDER = 'core/queue/dead-letters';
 const scripts = {
-  redrive: taskScript('redrive'),
-  retire: taskScript('retire'),
-  deleteRejected: taskScript('delete-rejected'),
-  reserveDeadLetters: taskScript('reserve-dead-letters'),
-  markDeadLettersPublished: taskScript('dead-letters-published'),
+  redrive: loadScript(FOLDER, 'redrive'),
+  retire: loadScript(FOLDER, 'retire'),
+  deleteRejected: loadScript(FOLDER, 'delete-rejected'),
+  reserveDeadLetters: loadScript(FOLDER, 'reserve-dead-letters'),
+  markDeadLettersPublished: loadScript(FOLDER, 'dead-letters-published'),
 };
 
 export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean) {

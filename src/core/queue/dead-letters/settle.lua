@@ -4,7 +4,7 @@
 -- ARGV[5..], per dead letter: id, time of death in ms
 -- Reply, per dead letter: 1 if it was indexed | 0
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 -- @include common
 
 local settled = ARGV[4] == 'discarded' and KEY.discarded or KEY.redriven

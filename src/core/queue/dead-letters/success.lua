@@ -3,7 +3,7 @@
 -- ARGV[4..]: capability, time of the success in ISO 8601, JSON of the success
 -- Reply: 0
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 -- @include common
 
 local capability, at, success = unpack(ARGV, 4, 6)

@@ -1,7 +1,7 @@
 // The part of the task store for dead tasks.
 
 import type { UniqueClaim } from '../submit/store.js';
-import type { ReadyTask } from '../tasks/store-types.js';
+import type { ReadyTask } from '../task/store-types.js';
 
 /** A dead task to make ready again, with optional edits. */
 export interface Redrive {

@@ -3,10 +3,10 @@
 import type { Bus } from '../../../base/bus/port.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
-import type { AgentStore } from '../registry/store.js';
-import type { AssignedSender } from '../tasks/dispatch/assigned/sender.js';
-import type { QueueStore } from '../tasks/store.js';
-import type { ReadyTask } from '../tasks/store-types.js';
+import type { AgentStore } from '../../registry/store.js';
+import type { QueueStore } from '../task/store.js';
+import type { ReadyTask } from '../task/store-types.js';
+import type { AssignedSender } from './assigned/sender.js';
 
 export interface DispatcherDeps {
   readonly bus: Bus;
@@ -24,7 +24,7 @@ export interface DispatcherDeps {
 }
 
 /**
- * checks: how many times the task was checked for a lost message before this copy (core/queue/tasks/rules/outbox.ts).
+ * checks: how many times the task was checked for a lost message before this copy (core/queue/deliver/rules/outbox.ts).
  * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
  * task is therefore sent to the inbox of a free agent, if there is one.
  * isLost: its earlier message is known to be gone.

@@ -2,15 +2,16 @@
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
-import { CHUNK_TASKS } from '../tasks/redis/arguments.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import { readyTask } from '../tasks/redis/replies.js';
-import { taskScript } from '../tasks/redis/scripts.js';
+import { loadScript } from '../../../base/redis/script.js';
+import { CHUNK_TASKS } from '../submit/arguments.js';
+import { readyTask } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
 import type { ConfirmedMessage, DispatchStore } from './store.js';
 
+const FOLDER = 'core/queue/deliver';
 const scripts = {
-  dispatched: taskScript('dispatched'),
-  due: taskScript('due'),
+  dispatched: loadScript(FOLDER, 'dispatched'),
+  due: loadScript(FOLDER, 'due'),
 };
 
 export function redisDispatch({ execute }: TaskConnection) {

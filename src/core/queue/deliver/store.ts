@@ -1,7 +1,7 @@
 // The part of the task store that knows which ready tasks have a message.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { ReadyTask } from '../tasks/store-types.js';
+import type { ReadyTask } from '../task/store-types.js';
 
 /** A task message that RabbitMQ confirmed. */
 export interface ConfirmedMessage {

@@ -1,8 +1,8 @@
 // Decodes the replies of the scripts that accept tasks.
 
 import type { Reply } from '../../../base/redis/script.js';
-import type { Building } from '../tasks/redis/replies.js';
-import type { Grant, ReadyTask } from '../tasks/store-types.js';
+import type { Building } from '../task/answers.js';
+import type { Grant, ReadyTask } from '../task/store-types.js';
 import type { AboveWatermark, NewTask, Refused, SubmitAnswer, SubmitContext } from './store.js';
 
 /** The reply of watermark.lua. */

@@ -2,26 +2,27 @@
 
 import { batchedOn } from '../../../base/redis/in-process.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
+import { loadReader, loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
-import { acceptedTask, chunkRun, lineageArgument, runHead } from '../tasks/redis/arguments.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import { BATCH } from '../tasks/redis/connection.js';
-import type { Released } from '../tasks/redis/replies.js';
-import { readyTasks, releasedTasks } from '../tasks/redis/replies.js';
-import { taskReader, taskScript } from '../tasks/redis/scripts.js';
-import { validateAddition } from '../tasks/rules/graph.js';
-import type { QueueStore } from '../tasks/store.js';
+import type { Released } from '../task/answers.js';
+import { readyTasks, releasedTasks } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
+import { BATCH } from '../task/connection.js';
+import type { QueueStore } from '../task/store.js';
 import type { TaskUpkeepStore } from '../timers/store.js';
 import { fullAnswer, refusedAnswer, submitAnswer } from './answers.js';
+import { acceptedTask, chunkRun, lineageArgument, runHead } from './arguments.js';
+import { validateAddition } from './rules/graph.js';
 import type { NewRun, NewTask, SubmitContext, SubmitRunAnswer } from './store.js';
 
+const FOLDER = 'core/queue/submit';
 const scripts = {
-  submit: taskScript('submit'),
-  submitRun: taskScript('submit-run'),
-  uniqueHolder: taskReader('read-unique-holder'),
-  giveUpOrder: taskScript('give-up-order'),
-  survivorOf: taskReader('read-survivor'),
+  submit: loadScript(FOLDER, 'submit'),
+  submitRun: loadScript(FOLDER, 'submit-run'),
+  uniqueHolder: loadReader(FOLDER, 'read-unique-holder'),
+  giveUpOrder: loadScript(FOLDER, 'give-up-order'),
+  survivorOf: loadReader(FOLDER, 'read-survivor'),
 };
 
 /** The number of concurrent script calls that submit one run. */

@@ -1,6 +1,6 @@
 // A submission as the stages of pipeline.ts and the policies see it.
-import type { RootTerms, SingleTaskSpec } from '../tasks/contract.js';
-import type { Origin } from '../tasks/origin.js';
+import type { RootTerms, SingleTaskSpec } from '../../tasks/contract.js';
+import type { Origin } from '../task/origin.js';
 
 /** What the caller has asked for. */
 export interface SubmitRequest {

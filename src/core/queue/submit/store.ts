@@ -3,9 +3,9 @@
 import type { StoredLevel } from '../../../base/defaults.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { MemoryUse } from '../../../base/redis/memory.js';
-import type { FailureRule } from '../tasks/contract.js';
-import type { Lineage } from '../tasks/lineage.js';
-import type { ReadyTask } from '../tasks/store-types.js';
+import type { FailureRule } from '../../tasks/contract.js';
+import type { Lineage } from '../task/lineage.js';
+import type { ReadyTask } from '../task/store-types.js';
 
 export interface FromWaitlist {
   /** The task counts as submitted at this time. */

@@ -2,7 +2,7 @@
 // implements this.
 
 import type { AttemptTrace } from '../../spans.js';
-import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../tasks/contract.js';
+import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../../tasks/contract.js';
 
 /** A task's place among the unfinished tasks of its order key. */
 export interface OrderPlace {

@@ -1,18 +1,19 @@
 import { scanMembers } from '../../../base/redis/scan-members.js';
+import { loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Purge, Reviewed } from '../../ports/retention/contract.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import type { Released } from '../tasks/redis/replies.js';
-import { releasedTasks } from '../tasks/redis/replies.js';
-import { taskScript } from '../tasks/redis/scripts.js';
+import type { Released } from '../task/answers.js';
+import { releasedTasks } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
 import type { EndedRun, ReleaseAnswer } from './store.js';
 
+const FOLDER = 'core/queue/timers';
 const scripts = {
-  release: taskScript('release'),
-  popFinishedRuns: taskScript('pop-finished-runs'),
-  expire: taskScript('expire'),
-  review: taskScript('review'),
-  reviewMerges: taskScript('review-merges'),
+  release: loadScript(FOLDER, 'release'),
+  popFinishedRuns: loadScript(FOLDER, 'pop-finished-runs'),
+  expire: loadScript(FOLDER, 'expire'),
+  review: loadScript(FOLDER, 'review'),
+  reviewMerges: loadScript(FOLDER, 'review-merges'),
 };
 
 /** The number of tasks that one call of a purge deletes. */

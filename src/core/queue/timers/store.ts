@@ -1,6 +1,6 @@
 // The part of the task store that a manager's timers use.
 import type { Purge, Reviewed } from '../../ports/retention/contract.js';
-import type { SettleAnswer } from '../tasks/store-types.js';
+import type { SettleAnswer } from '../task/store-types.js';
 import type { RunOutcome } from '../waits/store.js';
 
 export interface ReleaseAnswer extends SettleAnswer {

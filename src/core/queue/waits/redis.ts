@@ -3,19 +3,20 @@
 import type { Redis } from 'ioredis';
 import { Channels } from '../../../base/redis/channels.js';
 import type { Reply } from '../../../base/redis/script.js';
+import { loadReader, loadScript } from '../../../base/redis/script.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { CHUNK_TASKS } from '../tasks/redis/arguments.js';
-import type { TaskConnection } from '../tasks/redis/connection.js';
-import { readyTasks } from '../tasks/redis/replies.js';
-import { taskReader, taskScript } from '../tasks/redis/scripts.js';
+import { CHUNK_TASKS } from '../submit/arguments.js';
+import { readyTasks } from '../task/answers.js';
+import type { TaskConnection } from '../task/connection.js';
 import type { StoreNotice, TaskReader, TaskTimes, TaskWaitStore } from './store.js';
 
+const FOLDER = 'core/queue/waits';
 const scripts = {
-  taskTimes: taskScript('task-times'),
-  watch: taskReader('watch'),
-  resumeFor: taskScript('resume'),
-  wake: taskScript('wake'),
-  waitOf: taskReader('read-wait'),
+  taskTimes: loadScript(FOLDER, 'task-times'),
+  watch: loadReader(FOLDER, 'watch'),
+  resumeFor: loadScript(FOLDER, 'resume'),
+  wake: loadScript(FOLDER, 'wake'),
+  waitOf: loadReader(FOLDER, 'read-wait'),
 };
 
 /** Parses the notices in a message. A task outcome is published in its stored form, without `kind`. */

@@ -1,8 +1,8 @@
 // The part of the task store that ends the waits for tasks.
 
 import type { Cancel } from '../../../base/time/clock.js';
-import type { TaskOutcome } from '../tasks/contract.js';
-import type { ReadyTask } from '../tasks/store-types.js';
+import type { TaskOutcome } from '../../tasks/contract.js';
+import type { ReadyTask } from '../task/store-types.js';
 
 /**
  * What a blocked or suspended task waits for. The targets are those of the verdict 'suspend', in alphabetical order.

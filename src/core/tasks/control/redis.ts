@@ -2,20 +2,21 @@
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
-import type { AsSelected } from '../../queue/tasks/cancellation/store.js';
-import { asSelected } from '../../queue/tasks/redis/cancellation.js';
-import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
-import { readyTask, readyTasks } from '../../queue/tasks/redis/replies.js';
-import { taskScript } from '../../queue/tasks/redis/scripts.js';
-import { answerFields } from '../../queue/tasks/rules/approvals.js';
-import type { ApprovalAnswer } from '../../queue/tasks/store-types.js';
+import { loadScript } from '../../../base/redis/script.js';
+import { asSelected } from '../../queue/graph/cancellation/redis.js';
+import type { AsSelected } from '../../queue/graph/cancellation/store.js';
+import { readyTask, readyTasks } from '../../queue/task/answers.js';
+import type { TaskConnection } from '../../queue/task/connection.js';
+import type { ApprovalAnswer } from '../../queue/task/store-types.js';
+import { answerFields } from '../rules/approvals.js';
 import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore, TaskMove } from './store.js';
 
+const FOLDER = 'core/tasks/control';
 const scripts = {
-  move: taskScript('move'),
-  runNow: taskScript('run-now'),
-  setPriority: taskScript('set-priority'),
-  approve: taskScript('approve'),
+  move: loadScript(FOLDER, 'move'),
+  runNow: loadScript(FOLDER, 'run-now'),
+  setPriority: loadScript(FOLDER, 'set-priority'),
+  approve: loadScript(FOLDER, 'approve'),
 };
 
 function backlogAnswer(reply: Reply): BacklogAnswer {

@@ -1,8 +1,8 @@
 // The part of the task store that operators' repairs and decisions use.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { AsSelected } from '../../queue/tasks/cancellation/store.js';
-import type { ApprovalAnswer, ReadyTask, SettleAnswer } from '../../queue/tasks/store-types.js';
+import type { AsSelected } from '../../queue/graph/cancellation/store.js';
+import type { ApprovalAnswer, ReadyTask, SettleAnswer } from '../../queue/task/store-types.js';
 
 export interface TaskMove extends AsSelected {
   readonly id: string;

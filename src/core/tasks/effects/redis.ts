@@ -1,13 +1,12 @@
 // The Redis implementation of store.ts.
 
 import type { Reply } from '../../../base/redis/script.js';
-import { jsonForLua } from '../../../base/redis/script.js';
-import type { TaskConnection } from '../../queue/tasks/redis/connection.js';
-import { readyTasks } from '../../queue/tasks/redis/replies.js';
-import { taskScript } from '../../queue/tasks/redis/scripts.js';
-import { requestFields, requestList } from '../../queue/tasks/rules/approvals.js';
-import { loggedEnds } from '../../queue/tasks/rules/end-log.js';
-import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/tasks/rules/reserved-keys.js';
+import { jsonForLua, loadScript } from '../../../base/redis/script.js';
+import { readyTasks } from '../../queue/task/answers.js';
+import type { TaskConnection } from '../../queue/task/connection.js';
+import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
+import { requestFields, requestList } from '../rules/approvals.js';
+import { loggedEnds } from './rules/end-log.js';
 import type {
   AwaitedTask,
   EffectStore,
@@ -24,13 +23,14 @@ import type {
   Transfer,
 } from './store.js';
 
+const FOLDER = 'core/tasks/effects';
 const scripts = {
-  once: taskScript('once'),
-  forget: taskScript('forget'),
-  observe: taskScript('observe'),
-  follow: taskScript('follow'),
-  handOff: taskScript('hand-off'),
-  answerHandoff: taskScript('answer-handoff'),
+  once: loadScript(FOLDER, 'once'),
+  forget: loadScript(FOLDER, 'forget'),
+  observe: loadScript(FOLDER, 'observe'),
+  follow: loadScript(FOLDER, 'follow'),
+  handOff: loadScript(FOLDER, 'hand-off'),
+  answerHandoff: loadScript(FOLDER, 'answer-handoff'),
 };
 
 const transferArguments = (transfer: Transfer | undefined): string[] => [

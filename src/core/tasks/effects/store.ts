@@ -1,8 +1,8 @@
 // The part of the task store that keeps what a handler needs across its attempts.
 
-import type { TaskOutcome, TaskState } from '../../queue/tasks/contract.js';
-import type { ReadyTask } from '../../queue/tasks/store-types.js';
+import type { ReadyTask } from '../../queue/task/store-types.js';
 import type { TaskTimes } from '../../queue/waits/store.js';
+import type { TaskOutcome, TaskState } from '../contract.js';
 
 /** The changes that a handoff makes to a task. */
 export interface Transfer {

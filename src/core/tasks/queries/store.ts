@@ -2,7 +2,7 @@
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { RunCursor, TaskCursor } from '../../queue/task/lookup.js';
-import type { Run, Task, TaskState } from '../../queue/tasks/contract.js';
+import type { Run, Task, TaskState } from '../contract.js';
 
 /** A task that is waiting only for an approval. */
 export interface WaitingForApproval {

@@ -2,7 +2,7 @@
 //
 //   'model 2'   'model 2.3'                   the first and the third call of conversation 2
 //   'tool search 2.3/1'   'approve …'         the first tool call of that answer, and its approval
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import type { CallOutcome, ChoiceReason } from '../models/contract.js';
 
 const MODEL = /^model (.*?\d+)(?:\.(\d+))?$/;

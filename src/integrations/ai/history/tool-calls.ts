@@ -3,7 +3,6 @@
 import { type ErrorRecord, propertyOf } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
 import { digestOf } from '../../../base/json/digest.js';
-import { isFinal } from '../../../core/queue/tasks/contract.js';
 import {
   type Histories,
   isInternal,
@@ -12,7 +11,8 @@ import {
   readProgress,
   type StepEntry,
   type WaitEntry,
-} from '../../../core/runtime/adapter/history.js';
+} from '../../../core/adapter/history.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { modelResultOf, parseAiStep, type Round } from './model-steps.js';
 
 /** Such as 'call_Qm3vXk81LpZr', but not 'call_0' or 'functions.getWeather:0'. */

@@ -1,7 +1,7 @@
 // Applies the markers of muster/ai: joins the pieces of large chunks, and finds the tool call of each sub-agent's chunk.
 
-import type { ChunkEntry, StreamEntry } from '../../../core/queue/output/contract.js';
-import { BUDGET, PIECE, SUBTASK, underOf } from '../../../core/queue/output/markers.js';
+import type { ChunkEntry, StreamEntry } from '../../../core/data/output/contract.js';
+import { BUDGET, PIECE, SUBTASK, underOf } from '../../../core/data/output/markers.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { Emitted } from './ui-message.js';
 

@@ -1,12 +1,12 @@
 // Reads the stream of a task as one message of the AI SDK.
 
-import { applyEntries } from '../../../core/queue/output/apply-entries.js';
-import type { EndEntry, StreamEntry } from '../../../core/queue/output/contract.js';
-import type { End } from '../../../core/queue/output/ending.js';
-import { GAP, LOST } from '../../../core/queue/output/markers.js';
-import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/queue/output/projections.js';
-import type { OutputSource, ReadOptions } from '../../../core/queue/output/reader.js';
-import { readStreamPages } from '../../../core/queue/output/stream.js';
+import { applyEntries } from '../../../core/data/output/apply-entries.js';
+import type { EndEntry, StreamEntry } from '../../../core/data/output/contract.js';
+import type { End } from '../../../core/data/output/ending.js';
+import { GAP, LOST } from '../../../core/data/output/markers.js';
+import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/data/output/projections.js';
+import type { OutputSource, ReadOptions } from '../../../core/data/output/reader.js';
+import { readStreamPages } from '../../../core/data/output/stream.js';
 import { Assembler } from './assembler.js';
 import type { UiContent } from './builder.js';
 import { isOpenCall } from './closing.js';

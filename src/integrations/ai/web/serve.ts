@@ -4,13 +4,13 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Scope } from '../../../core/queue/access/contract.js';
-import { issueStreamToken } from '../../../core/queue/access/stream-tokens.js';
-import type { StreamEntry } from '../../../core/queue/output/contract.js';
-import { findSubject } from '../../../core/queue/output/ending.js';
-import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/queue/output/projections.js';
-import type { OutputSource, ReadOptions } from '../../../core/queue/output/reader.js';
-import { readStreamPages } from '../../../core/queue/output/stream.js';
+import type { Scope } from '../../../core/access/contract.js';
+import { issueStreamToken } from '../../../core/access/stream-tokens.js';
+import type { StreamEntry } from '../../../core/data/output/contract.js';
+import { findSubject } from '../../../core/data/output/ending.js';
+import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/data/output/projections.js';
+import type { OutputSource, ReadOptions } from '../../../core/data/output/reader.js';
+import { readStreamPages } from '../../../core/data/output/stream.js';
 import {
   type Hidden,
   hidden,

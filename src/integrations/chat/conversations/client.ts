@@ -4,7 +4,7 @@ import type { Page } from '../../../base/paging.js';
 import { checkFilter } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
-import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/task/untrusted/contract.js';
 import { type Conversation, conversationId, conversationQuery, type Transcript, transcriptQuery } from './contract.js';
 import type { ChatDeps } from './ports.js';
 import { deleteConversation, readTurns } from './turns.js';

@@ -1,9 +1,9 @@
 // What the stream of an open turn cannot show, because no agent is running the task that would write it.
 
+import { DEFERRING_CODES, RATE_LIMIT_WAIT } from '../../../core/queue/attempt/rules/verdict.js';
+import { membersOf } from '../../../core/queue/graph/cancellation/members.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { membersOf } from '../../../core/queue/tasks/cancellation/members.js';
-import { APPROVAL, REFUSAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
-import { DEFERRING_CODES, RATE_LIMIT_WAIT } from '../../../core/queue/tasks/rules/verdict.js';
+import { APPROVAL, REFUSAL } from '../../../core/queue/task/rules/reserved-keys.js';
 import { parseAiStep } from '../../ai/history/model-steps.js';
 import { progressOfTask } from '../../ai/history/tool-calls.js';
 import type { MessagePart } from './contract.js';

@@ -3,7 +3,7 @@
 // Invariant: the new answer repeats no finished effect. A kept effect may depend on what a model said before it, so the
 // unstreamed responses before it are kept too. The tool calls of the answer itself are kept as its parts.
 
-import type { Numbered, Progress, StepEntry } from '../../../core/runtime/adapter/history.js';
+import type { Numbered, Progress, StepEntry } from '../../../core/adapter/history.js';
 import { loadedEntry, mayBeEffect, type RecordedCall, withInner, workOfTree } from '../../ai/history/tool-calls.js';
 import { compact } from '../../ai/web/builder.js';
 import type { ChatMessage, KeptCall, KeptStep, KeptWork, MadeCall, TurnState } from './contract.js';

@@ -4,7 +4,7 @@
 // application's stream, whose transforms may mask them. What only a model may see is in the turn's memory.
 
 import { redactText } from '../../../base/telemetry/redact.js';
-import type { Progress } from '../../../core/runtime/adapter/history.js';
+import type { Progress } from '../../../core/adapter/history.js';
 import {
   progressOfCancelled,
   progressOfTask,

@@ -1,11 +1,11 @@
 // What chats need from their process.
 import type { Clock } from '../../../base/time/clock.js';
+import type { Histories } from '../../../core/adapter/history.js';
+import type { OutputSource } from '../../../core/data/output/reader.js';
 import type { Emitter } from '../../../core/emitter.js';
-import type { OutputSource } from '../../../core/queue/output/reader.js';
 import type { TaskLookup } from '../../../core/queue/task/lookup.js';
-import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import type { Histories } from '../../../core/runtime/adapter/history.js';
+import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import type { SingleTaskSpec } from '../../../core/tasks/contract.js';
 import type { EffectStore } from '../../../core/tasks/effects/store.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import type { ConversationStore } from './store.js';

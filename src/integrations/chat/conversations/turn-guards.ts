@@ -1,7 +1,8 @@
 // Tells the core which turns may not run again, as a fork or as the replay of a dead letter.
+
+import { CannotFork } from '../../../core/adapter/history.js';
 import type { Turns } from '../../../core/ports/modules.js';
-import type { TaskMessage } from '../../../core/queue/tasks/contract.js';
-import { CannotFork } from '../../../core/runtime/adapter/history.js';
+import type { TaskMessage } from '../../../core/tasks/contract.js';
 import { ORDER_KEY_PREFIX } from './contract.js';
 import type { ConversationStore } from './store.js';
 

@@ -4,9 +4,9 @@
 // is stored before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
 
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
-import { LOST } from '../../../core/queue/output/markers.js';
-import { isFinal, type SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { LOST } from '../../../core/data/output/markers.js';
+import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/task/untrusted/contract.js';
+import { isFinal, type SingleTaskSpec } from '../../../core/tasks/contract.js';
 import { readMessage } from '../../ai/web/read.js';
 import type { ChatMessage, Turn, TurnMemory } from './contract.js';
 import { delayPart, isDelayed, withDecision } from './delays.js';

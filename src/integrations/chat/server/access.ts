@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { identity, limitKey } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { SubmitOptions } from '../../../core/queue/tasks/client.js';
+import type { SubmitOptions } from '../../../core/tasks/client.js';
 import type { ConversationName } from '../conversations/store.js';
 import type { ChatApproval } from '../protocol.js';
 

@@ -1,7 +1,7 @@
 // Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
 import { clip } from '../../../base/clip.js';
 import { CONVERSATION_LABEL } from '../../../core/ports/reserved-names.js';
-import { toSpec } from '../../../core/queue/tasks/client.js';
+import { toSpec } from '../../../core/tasks/client.js';
 import type { TurnInput } from '../agent.js';
 import { finishedSteps, withResults } from '../calls.js';
 import { type ChatMessage, ORDER_KEY_PREFIX, type Turn } from '../conversations/contract.js';

@@ -2,9 +2,9 @@
 
 import { deferred } from '../../../base/async/deferred.js';
 import { onAbort } from '../../../base/async/on-abort.js';
+import { messageForUser } from '../../../core/data/output/projections.js';
+import { Wakeups } from '../../../core/data/output/wakeups.js';
 import type { Emitter } from '../../../core/emitter.js';
-import { messageForUser } from '../../../core/queue/output/projections.js';
-import { Wakeups } from '../../../core/queue/output/wakeups.js';
 import { hiddenParts } from '../../ai/web/parts.js';
 import type { ChatMessage, MessagePart, Turn } from '../conversations/contract.js';
 import { memoryOf, readTurns } from '../conversations/turns.js';

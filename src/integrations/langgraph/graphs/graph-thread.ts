@@ -1,11 +1,11 @@
 // Takes over the thread of a task's graph from earlier attempts, for agents of the SDK and of the HTTP API alike.
 
 import { NotSupported } from '../../../base/errors/errors.js';
+import { shortKey, type TaskEffects } from '../../../core/adapter/index.js';
 import type { Client } from '../../../core/ports/client.js';
-import type { TaskMessage } from '../../../core/queue/tasks/contract.js';
-import { LeaseLost } from '../../../core/queue/tasks/errors.js';
-import { inputDigest } from '../../../core/queue/tasks/prepare.js';
-import { shortKey, type TaskEffects } from '../../../core/runtime/adapter/index.js';
+import { inputDigest } from '../../../core/queue/submit/prepare.js';
+import { LeaseLost } from '../../../core/queue/task/errors.js';
+import type { TaskMessage } from '../../../core/tasks/contract.js';
 import { GraphChanged } from './errors.js';
 import type { GraphStore } from './store.js';
 

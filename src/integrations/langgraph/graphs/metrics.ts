@@ -1,6 +1,6 @@
 // Counts the checkpoints of graphs in the metric that workflows use.
 import type { Counts } from '../../../base/telemetry/define-event.js';
-import { checkpoints } from '../../../core/queue/tasks/metrics.js';
+import { checkpoints } from '../../../core/queue/task/metrics.js';
 import type { graphEvents } from './events.js';
 
 export const counts: Counts<typeof graphEvents> = {

@@ -1,8 +1,8 @@
 // Saves and finds the checkpoints of programs that use the HTTP API.
 
 import type { Emitter } from '../../../core/emitter.js';
-import { LeaseLost } from '../../../core/queue/tasks/errors.js';
-import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { LeaseLost } from '../../../core/queue/task/errors.js';
+import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import type { CheckpointChange, CheckpointSearch, FoundCheckpoint } from './contract.js';
 import { givenName } from './names.js';
 import type { GraphStore, Token } from './store.js';

@@ -1,9 +1,9 @@
 // The questions that a task has asked its caller, and their answers, as its history records them.
 import type { Instance } from '../../../app/instance.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import type { CallerQuestion, Entry, MessageEntry, WaitEntry } from '../../../core/runtime/workflows/history.js';
-import { adopt } from '../../../core/runtime/workflows/ownership.js';
-import { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import type { CallerQuestion, Entry, MessageEntry, WaitEntry } from '../../../core/workflows/histories/history.js';
+import { adopt } from '../../../core/workflows/histories/ownership.js';
+import { Progress } from '../../../core/workflows/histories/progress/progress.js';
 
 const READ_BATCH = 5000;
 

@@ -1,7 +1,7 @@
 // Follows a task until it has ended or needs its caller.
 import type { Artifact, StreamResponse, TaskStatus } from '@a2a-js/sdk';
 import type { Cancel } from '../../../base/time/clock.js';
-import { News } from '../../../core/queue/output/wakeups.js';
+import { News } from '../../../core/data/output/wakeups.js';
 import { endsTurn } from './status.js';
 import { artifactOf, type ShowOptions, STREAM, type TaskView } from './task-view.js';
 

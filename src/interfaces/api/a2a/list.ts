@@ -3,8 +3,8 @@ import { type Task as A2aTask, type ListTasksRequest, type ListTasksResponse, Ta
 import { z } from 'zod';
 import type { Instance } from '../../../app/instance.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { eachTask } from '../../../core/queue/tasks/views/list.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { eachTask } from '../../../core/tasks/views/list.js';
 import type { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { AGENT_LABEL, CONTEXT_LABEL, contextOf } from './status.js';
 import type { TaskView } from './task-view.js';

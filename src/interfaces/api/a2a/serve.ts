@@ -11,7 +11,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { SSE_TYPE, sseBody, UNBUFFERED } from '../../../base/net/sse.js';
-import { ArtifactNotFound } from '../../../core/runtime/artifacts/errors.js';
+import { ArtifactNotFound } from '../../../core/data/artifacts/errors.js';
 import { findExposed } from '../../../modules/tenancy/exposure/exposed.js';
 import { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { publicUrl } from '../public-url.js';

@@ -3,8 +3,8 @@ import { type Message, type Part, Role, TaskState, type TaskStatus } from '@a2a-
 import { digestOf } from '../../../base/json/digest.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { RETRYABLE_KEY } from '../../../core/ports/exposure/contract.js';
-import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
-import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
+import { isFinal, type Task } from '../../../core/tasks/contract.js';
 import { publicError } from '../../../modules/tenancy/exposure/rules.js';
 import type { Question } from './dialogue.js';
 import { partsOf, textPart } from './parts.js';

@@ -11,7 +11,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { validate } from '../../../base/validation/validate.js';
-import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
+import { isFinal, type Task } from '../../../core/tasks/contract.js';
 import { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { longPoll } from '../long-poll.js';
 import { REQUEST_ENDED } from '../request-end.js';

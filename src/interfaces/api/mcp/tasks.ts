@@ -2,7 +2,7 @@
 import { ProtocolError, ProtocolErrorCode } from '@modelcontextprotocol/server';
 import { type DetailedTask, type Task as McpTask, TasksExtension } from '@modelcontextprotocol/server/ext/tasks';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
+import { isFinal, type Task } from '../../../core/tasks/contract.js';
 import type { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { resultOf } from './tools.js';
 

@@ -2,7 +2,7 @@
 import type { CallToolResult, Tool } from '@modelcontextprotocol/server';
 import { intendedSchema } from '../../../base/json/intended-schema.js';
 import type { Schema } from '../../../base/json/schema-keywords.js';
-import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
+import { isFinal, type Task } from '../../../core/tasks/contract.js';
 import { type ExposedCapability, publicError } from '../../../modules/tenancy/exposure/rules.js';
 import { ArgumentConverter } from './arguments.js';
 import { structured, toolError } from './results.js';

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { name, taskId } from '../../../base/names.js';
 import { loadError } from '../../../base/process/packages.js';
-import { artifactName } from '../../../core/runtime/artifacts/contract.js';
+import { artifactName } from '../../../core/data/artifacts/contract.js';
 import { OF_GUEST } from '../../operations/scoping.js';
 import { BYTES_TYPE, JSON_TYPE } from '../body-parsers.js';
 import { type Route, route } from '../route.js';

@@ -3,9 +3,9 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { agentName, taskId } from '../../../base/names.js';
-import { blobRef } from '../../../core/queue/blobs/contract.js';
-import { type Artifact, artifact, artifactName, mediaType } from '../../../core/runtime/artifacts/contract.js';
-import { ArtifactTooLarge } from '../../../core/runtime/artifacts/errors.js';
+import { type Artifact, artifact, artifactName, mediaType } from '../../../core/data/artifacts/contract.js';
+import { ArtifactTooLarge } from '../../../core/data/artifacts/errors.js';
+import { blobRef } from '../../../core/data/blobs/contract.js';
 import { httpAgentsOf } from '../../http-agents/agents.js';
 import { instance } from '../../operations/http-agents.js';
 import { OF_AGENT, OF_TASK } from '../../operations/scoping.js';

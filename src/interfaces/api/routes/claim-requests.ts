@@ -3,9 +3,9 @@
 import { z } from 'zod';
 import { agentName } from '../../../base/names.js';
 import { gives, takes } from '../../../base/validation/named-schemas.js';
-import { allowedCapabilities } from '../../../core/queue/access/rules.js';
-import { requestEvent } from '../../../core/queue/requests/contract.js';
-import { traceExtras } from '../../../core/queue/tasks/contract.js';
+import { allowedCapabilities } from '../../../core/access/rules.js';
+import { requestEvent } from '../../../core/messaging/requests/contract.js';
+import { traceExtras } from '../../../core/tasks/contract.js';
 import { httpAgentsOf } from '../../http-agents/agents.js';
 import { instance } from '../../operations/http-agents.js';
 import { pollFields } from '../../operations/http-messages.js';

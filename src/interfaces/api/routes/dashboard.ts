@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { RouteNotFound } from '../../../base/errors/http-errors.js';
 import type { Config } from '../../../base/process/config.js';
-import { providerOrigins, SETTINGS_ELEMENT, type SignInSettings } from '../../../core/queue/access/sign-in.js';
+import { providerOrigins, SETTINGS_ELEMENT, type SignInSettings } from '../../../core/access/sign-in.js';
 import { dashboardFiles } from '../dashboard-files.js';
 import { type Call, type Route, type RouteResponse, route } from '../route.js';
 

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';
 import { SSE_TYPE } from '../../../base/net/sse.js';
-import { readLogEntries } from '../../../core/queue/output/logs/read.js';
+import { readLogEntries } from '../../../core/data/output/logs/read.js';
 import { END_ID, entryEvents } from '../../../integrations/ai/web/events.js';
 import { logQuery } from '../../operations/logs.js';
 import { OF_OUTPUT } from '../../operations/scoping.js';

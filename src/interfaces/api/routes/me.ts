@@ -1,8 +1,8 @@
 // The route that returns the caller's identity and permissions.
 
 import { gives } from '../../../base/validation/named-schemas.js';
-import { caller, highestRole } from '../../../core/queue/access/contract.js';
-import type { Authenticator } from '../../../core/queue/access/store.js';
+import { caller, highestRole } from '../../../core/access/contract.js';
+import type { Authenticator } from '../../../core/access/store.js';
 import { NO_WORK } from '../../operations/scoping.js';
 import { actorOf } from '../actor.js';
 import { ok, route } from '../route.js';

@@ -4,22 +4,15 @@ import { z } from 'zod';
 import { runId, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
 import { tenantFilter } from '../../../base/paging.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { missingPermission } from '../../../core/queue/access/rules.js';
-import { findRefusal, refusedOutcome } from '../../../core/queue/dead-letters/refusals.js';
-import {
-  isFinal,
-  run,
-  sourceId,
-  type TaskOutcome,
-  taskOutcome,
-  taskState,
-} from '../../../core/queue/tasks/contract.js';
-import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import { isNotFound } from '../../../core/queue/tasks/pending.js';
-import { forgetWait, recordWaitOverHttp } from '../../../core/queue/tasks/replay/client-waits.js';
-import { areInScope, isInScope } from '../../../core/queue/tasks/scope.js';
-import { resolveSourceId } from '../../../core/queue/tasks/source-id.js';
-import { VALUE_ERRORS } from '../../../core/queue/values/errors.js';
+import { missingPermission } from '../../../core/access/rules.js';
+import { VALUE_ERRORS } from '../../../core/data/values/errors.js';
+import { TaskNotFound } from '../../../core/queue/task/errors.js';
+import { isFinal, run, sourceId, type TaskOutcome, taskOutcome, taskState } from '../../../core/tasks/contract.js';
+import { isNotFound } from '../../../core/tasks/pending.js';
+import { findRefusal, refusedOutcome } from '../../../core/tasks/refusals.js';
+import { forgetWait, recordWaitOverHttp } from '../../../core/tasks/replay/client-waits.js';
+import { areInScope, isInScope } from '../../../core/tasks/scope.js';
+import { resolveSourceId } from '../../../core/tasks/source-id.js';
 import { namedAgent } from '../actor.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';

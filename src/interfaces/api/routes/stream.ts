@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';
 import { SSE_TYPE } from '../../../base/net/sse.js';
-import { projectionFor } from '../../../core/queue/output/projections.js';
+import { projectionFor } from '../../../core/data/output/projections.js';
 import { streamFormat } from '../../../integrations/ai/web/contract.js';
 import { openStream } from '../../../integrations/ai/web/serve.js';
 import { OF_OUTPUT } from '../../operations/scoping.js';

@@ -1,7 +1,7 @@
 // Reads the options --budget and --on-budget-spent.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { validate } from '../../../base/validation/validate.js';
-import { type Amounts, amounts, type OnBudgetSpent, onBudgetSpent } from '../../../core/queue/budgets/contract.js';
+import { type Amounts, amounts, type OnBudgetSpent, onBudgetSpent } from '../../../core/policies/budgets/contract.js';
 
 /** Reads values such as usd=5. `what` names the option or argument in errors. */
 export function readAmounts(given: readonly string[], what: string): Amounts {

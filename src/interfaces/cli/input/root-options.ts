@@ -2,8 +2,8 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { validate } from '../../../base/validation/validate.js';
-import { type RootFields, taskLabels } from '../../../core/queue/tasks/contract.js';
-import { readLabels } from '../../../core/queue/tasks/labels.js';
+import { readLabels } from '../../../core/queue/task/labels.js';
+import { type RootFields, taskLabels } from '../../../core/tasks/contract.js';
 import type { Options } from '../program/command.js';
 import { readBudgetOptions } from './budget-options.js';
 import { quote } from './option-values.js';

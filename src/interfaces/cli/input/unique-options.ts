@@ -1,6 +1,6 @@
 // Reads the options --unique, --unique-for, --debounce and --max-wait.
 import { InvalidInput } from '../../../base/errors/errors.js';
-import type { SubmitOptions } from '../../../core/queue/tasks/client.js';
+import type { SubmitOptions } from '../../../core/tasks/client.js';
 import { type Options, text } from '../program/command.js';
 import { readDuration } from './option-values.js';
 

@@ -3,8 +3,8 @@
 import { clip } from '../../../base/clip.js';
 import { redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { ChunkEntry } from '../../../core/queue/output/contract.js';
-import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
+import type { ChunkEntry } from '../../../core/data/output/contract.js';
+import { errorLine } from '../../../core/tasks/rules/error-line.js';
 import type { UiChunk } from '../../../integrations/ai/web/builder.js';
 import { isResult } from '../../../integrations/ai/web/ui-chunk.js';
 import { howToAnswer } from '../../../modules/views/why/rules/approval.js';

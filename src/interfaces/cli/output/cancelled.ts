@@ -1,8 +1,8 @@
 // Prints the result of cancelling a task or workflow.
 
 import { count } from '../../../base/wording.js';
-import type { Cancelled } from '../../../core/queue/tasks/cancellation/sweep.js';
-import { stateName } from '../../../core/queue/tasks/rules/state-names.js';
+import type { Cancelled } from '../../../core/queue/graph/cancellation/sweep.js';
+import { stateName } from '../../../core/tasks/rules/state-names.js';
 import { EXITS } from '../program/exits.js';
 import type { Output } from './output.js';
 

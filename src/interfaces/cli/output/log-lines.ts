@@ -1,6 +1,6 @@
 // Formats the log lines of tasks.
-import type { LogLevel, LogLine } from '../../../core/queue/output/logs/contract.js';
-import { droppedText, fieldsText } from '../../../core/queue/output/logs/text.js';
+import type { LogLevel, LogLine } from '../../../core/data/output/logs/contract.js';
+import { droppedText, fieldsText } from '../../../core/data/output/logs/text.js';
 import { paint, printable } from './output.js';
 
 const COLORS: Readonly<Record<LogLevel, (text: string) => string>> = {

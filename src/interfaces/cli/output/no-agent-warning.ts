@@ -1,7 +1,7 @@
 // Warns after a submission if no agent offers its capability. With a misspelt name, the task would wait forever.
 import type { Client } from '../../../app/client/client.js';
-import { unofferedText } from '../../../core/queue/tasks/events.js';
-import { unofferedOf } from '../../../core/queue/tasks/rules/unoffered.js';
+import { unofferedOf } from '../../../core/queue/deliver/rules/unoffered.js';
+import { unofferedText } from '../../../core/queue/task/events.js';
 import { type Output, paintErr } from './output.js';
 
 /** `next`: specific advice, by capability, on starting an agent that offers it. */

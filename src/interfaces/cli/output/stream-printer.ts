@@ -1,7 +1,7 @@
 // Prints the entries of a stream. Text goes to stdout as it arrives, and everything about it to stderr.
 import type { Clock } from '../../../base/time/clock.js';
-import type { ChunkEntry, StreamEntry } from '../../../core/queue/output/contract.js';
-import { isMarker } from '../../../core/queue/output/markers.js';
+import type { ChunkEntry, StreamEntry } from '../../../core/data/output/contract.js';
+import { isMarker } from '../../../core/data/output/markers.js';
 import { isUiChunk } from '../../../integrations/ai/web/ui-chunk.js';
 import { CallLines } from './call-lines.js';
 import { type Output, paintErr, printable, printableJson, write } from './output.js';

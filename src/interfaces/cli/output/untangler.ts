@@ -1,7 +1,7 @@
 // Reorders the chunks of parallel steps and tasks, so that a terminal shows whole lines instead of alternating tokens.
 // Chunks are held while another passage is in the middle of a line and still emits.
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { ChunkEntry } from '../../../core/queue/output/contract.js';
+import type { ChunkEntry } from '../../../core/data/output/contract.js';
 import { Passages } from '../../../integrations/ai/web/passages.js';
 
 /** A passage that has emitted nothing for this long gives way. */

@@ -18,10 +18,10 @@ import { parseRedisUrl, redactUrl } from '../../../base/redis/address.js';
 import { keyPrefix, openRedis, type RedisOptions } from '../../../base/redis/client.js';
 import { connectError } from '../../../base/redis/store-errors.js';
 import { untraced } from '../../../base/telemetry/untraced.js';
-import { Blobs } from '../../../core/queue/blobs/blobs.js';
-import type { Chain } from '../../../core/queue/journal/chain.js';
-import type { Journal } from '../../../core/queue/journal/store.js';
-import { loadValues } from '../../../core/queue/values/values.js';
+import { Blobs } from '../../../core/data/blobs/blobs.js';
+import { loadValues } from '../../../core/data/values/values.js';
+import type { Chain } from '../../../core/journal/chain.js';
+import type { Journal } from '../../../core/journal/store.js';
 
 const CONNECT_TIMEOUT_MS = 3000;
 

@@ -2,8 +2,8 @@
 
 import type { Client } from '../../../app/client/client.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
-import { unknownTenantText } from '../../../core/queue/budgets/events.js';
-import { checkSpelling, unknownTenant } from '../../../core/queue/tasks/budget/unknown-tenants.js';
+import { unknownTenantText } from '../../../core/policies/budgets/events.js';
+import { checkSpelling, unknownTenant } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
 import { refuseLossyServers } from '../../../modules/views/overview/lossy-servers.js';
 import { readTenant } from '../input/option-values.js';
 import type { Output } from '../output/output.js';

@@ -3,8 +3,8 @@
 import type { AgentDefinition } from '../../../app/agent/define.js';
 import type { Client } from '../../../app/client/client.js';
 import type { Config } from '../../../base/process/config.js';
-import type { CapabilityContract } from '../../../core/queue/tasks/capability-contract.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { CapabilityContract } from '../../../core/tasks/capability-contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
 
 export interface SampleAgent {
   as(id: string, config: Config, without?: readonly string[]): AgentDefinition;

@@ -1,7 +1,7 @@
 // What the inbox shows of a request, and the API calls that decide it. Pure functions.
 
-import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
-import type { ApprovalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
+import { approveCommand } from '../../../core/tasks/approvals/command.js';
+import type { ApprovalQuestion } from '../../../core/tasks/approvals/contract.js';
 import { actionText } from '../../../modules/collaboration/sessions/rules.js';
 import type { InboxItem } from '../../../modules/views/approvals/contract.js';
 

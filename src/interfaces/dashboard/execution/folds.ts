@@ -1,5 +1,5 @@
 // Folds a fan-out, which is many similar siblings, into one summary. Pure functions.
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { type Item, sum } from './tree.js';
 
 export interface Fold {

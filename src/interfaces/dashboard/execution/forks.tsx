@@ -1,5 +1,5 @@
 // The links between a workflow and its forks.
-import { FORK_LABEL } from '../../../core/runtime/workflows/fork-label.js';
+import { FORK_LABEL } from '../../../core/workflows/histories/fork-label.js';
 import { count } from '../format.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';

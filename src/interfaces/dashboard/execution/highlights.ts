@@ -1,5 +1,5 @@
 // What a reader looks for first in an execution: the cause of its failure, and where its cost went. Pure functions.
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { type Fold, folded, isFold } from './folds.js';
 import { isAsking } from './status.js';
 import { type Item, isFailure, type Tree } from './tree.js';

@@ -1,8 +1,8 @@
 // The top of the execution screen: what ran, how it ended, why it failed and what it cost.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
-import type { Budget } from '../../../core/queue/budgets/contract.js';
-import { FORK_LABEL } from '../../../core/runtime/workflows/fork-label.js';
+import type { Budget } from '../../../core/policies/budgets/contract.js';
+import { FORK_LABEL } from '../../../core/workflows/histories/fork-label.js';
 import type { Execution } from '../../../modules/views/executions/contract.js';
 import { save } from '../api.js';
 import { recount } from '../approvals/count.js';

@@ -1,5 +1,5 @@
 // An execution as a tree, with the sums of each subtree. Pure functions.
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import type { ExecutionNode } from '../../../modules/views/executions/contract.js';
 
 export interface Item {

@@ -1,5 +1,5 @@
 // The parts of a message of the AI SDK: text, reasoning, tool calls, approvals, sub-agents, files and sources.
-import { SUBTASK } from '../../../core/queue/output/markers.js';
+import { SUBTASK } from '../../../core/data/output/markers.js';
 import { isToolPart, toolNameOf, type UiPart } from '../../../integrations/ai/web/builder.js';
 import { Mark } from '../components.js';
 import { count, type Mark as MarkKind } from '../format.js';

@@ -1,6 +1,6 @@
 // Builds the message of a task from its own chunks, with the translator that serves pages. Pure functions.
-import type { ChunkEntry, EndEntry } from '../../../core/queue/output/contract.js';
-import { SUBTASK } from '../../../core/queue/output/markers.js';
+import type { ChunkEntry, EndEntry } from '../../../core/data/output/contract.js';
+import { SUBTASK } from '../../../core/data/output/markers.js';
 import { Assembler } from '../../../integrations/ai/web/assembler.js';
 import { messageOf, type UiPart } from '../../../integrations/ai/web/parts.js';
 import { UiMessage } from '../../../integrations/ai/web/ui-message.js';

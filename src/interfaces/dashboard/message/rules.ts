@@ -1,5 +1,5 @@
 // How the parts of a message are arranged and linked. Users and models write them, so no field is trusted. Pure functions.
-import { SUBTASK } from '../../../core/queue/output/markers.js';
+import { SUBTASK } from '../../../core/data/output/markers.js';
 import { isToolPart, type UiPart } from '../../../integrations/ai/web/builder.js';
 
 export interface Placed {

@@ -1,5 +1,5 @@
 // The files that a task has stored. They are only downloaded, never opened in the dashboard's origin.
-import type { Artifact } from '../../../core/runtime/artifacts/contract.js';
+import type { Artifact } from '../../../core/data/artifacts/contract.js';
 import { mayOperate, save } from '../api.js';
 import { Action } from '../components.js';
 

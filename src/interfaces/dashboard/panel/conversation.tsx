@@ -1,6 +1,6 @@
 // A model call as a conversation: the messages so far, the tool calls with their results, and what each call cost.
 
-import { decisionText } from '../../../core/runtime/workflows/decision-text.js';
+import { decisionText } from '../../../core/workflows/histories/decision-text.js';
 import { endingText } from '../../../integrations/ai/history/model-steps.js';
 import type { ChoiceReason } from '../../../integrations/ai/models/contract.js';
 import type { ToolCall, Turn } from '../../../modules/views/details/contract.js';

@@ -1,8 +1,8 @@
 // The remaining fields of a task, and the link to its trace.
 
 import type { ComponentChildren } from 'preact';
-import type { Budget } from '../../../core/queue/budgets/contract.js';
-import { chainText } from '../../../core/queue/tasks/untrusted/rules.js';
+import type { Budget } from '../../../core/policies/budgets/contract.js';
+import { chainText } from '../../../core/queue/task/untrusted/rules.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { formatTime } from '../components.js';
 import { costText } from '../format.js';

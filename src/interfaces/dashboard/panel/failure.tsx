@@ -1,7 +1,7 @@
 // The error of a task or step, with its cause first, and the attempts that failed.
 import type { ComponentChildren } from 'preact';
 import { describeError } from '../../../base/errors/describe.js';
-import type { PastAttempt } from '../../../core/queue/tasks/contract.js';
+import type { PastAttempt } from '../../../core/tasks/contract.js';
 import type { ExecutionNode } from '../../../modules/views/executions/contract.js';
 import { Ago } from '../components.js';
 import { linkTo } from '../execution/links.js';

@@ -1,5 +1,5 @@
 // The top of the panel: where the selected task or step is, its name and state, and its main figures.
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { Mark } from '../components.js';
 import { linkTo } from '../execution/links.js';
 import { sum } from '../execution/tree.js';

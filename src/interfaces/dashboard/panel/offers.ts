@@ -1,7 +1,7 @@
 // The actions that apply to a task or step in its present state, each with its API call and its command. Pure functions.
-import type { Scope } from '../../../core/queue/access/contract.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import type { Preview } from '../../../core/runtime/workflows/preview-rewind.js';
+import type { Scope } from '../../../core/access/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import type { Preview } from '../../../core/workflows/histories/preview-rewind.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import type { WhyAction } from '../../../modules/views/tasks/contract.js';
 import { jsonIn } from '../form/values.js';

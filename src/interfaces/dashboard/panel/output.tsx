@@ -1,10 +1,10 @@
 // The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { ChunkEntry, StreamEntry } from '../../../core/queue/output/contract.js';
-import type { LogLine } from '../../../core/queue/output/logs/contract.js';
-import { droppedText, fieldsText } from '../../../core/queue/output/logs/text.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { ChunkEntry, StreamEntry } from '../../../core/data/output/contract.js';
+import type { LogLine } from '../../../core/data/output/logs/contract.js';
+import { droppedText, fieldsText } from '../../../core/data/output/logs/text.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import { isUiChunk } from '../../../integrations/ai/web/ui-chunk.js';
 import { nextRequest, taskRequests } from '../../../modules/views/details/requests.js';
 import { get, Problem } from '../api.js';

@@ -1,6 +1,6 @@
 // A selected step of a workflow, graph or handler: its outcome, its conversation, and what its code wrote.
 
-import { decisionText } from '../../../core/runtime/workflows/decision-text.js';
+import { decisionText } from '../../../core/workflows/histories/decision-text.js';
 import { modelResultOf, parseAiStep, toolResultOf } from '../../../integrations/ai/history/model-steps.js';
 import type { StepDetails, TaskDetails } from '../../../modules/views/details/contract.js';
 import { stepRequest } from '../../../modules/views/details/requests.js';

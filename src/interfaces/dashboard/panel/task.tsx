@@ -1,9 +1,9 @@
 // A selected task: why it waits or failed, what can be done, its input and result, and what it wrote.
 
 import type { Superseded } from '../../../core/queue/dead-letters/contract.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { countedAttempt } from '../../../core/queue/tasks/rules/attempt-count.js';
-import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
+import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { countedAttempt } from '../../../core/tasks/rules/attempt-count.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { caller } from '../api.js';
 import { ApprovalForm } from '../approvals/form.js';

@@ -1,6 +1,6 @@
 // An input or result: a string as it is, anything else as JSON.
-import type { ValueRef } from '../../../core/queue/values/contract.js';
-import { blobText } from '../../../core/queue/values/rules.js';
+import type { ValueRef } from '../../../core/data/values/contract.js';
+import { blobText } from '../../../core/data/values/rules.js';
 import { Code } from '../components.js';
 
 interface Props {

@@ -1,6 +1,6 @@
 // The authorization code flow with PKCE, for a public client. Loaded on demand.
 import * as oauth from 'oauth4webapi';
-import { CALLBACK_PATH, providerOrigins, type SignInSettings } from '../../../core/queue/access/sign-in.js';
+import { CALLBACK_PATH, providerOrigins, type SignInSettings } from '../../../core/access/sign-in.js';
 
 /** The secrets of one sign-in, kept while the user is at the provider. */
 export interface Attempt {

@@ -7,7 +7,7 @@ import {
   returnPath,
   SETTINGS_ELEMENT,
   type SignInSettings,
-} from '../../../core/queue/access/sign-in.js';
+} from '../../../core/access/sign-in.js';
 import { beforeRequests, signIn, signInReason, signOut } from '../api.js';
 import { disconnect, reconnect } from '../live.js';
 import { go } from '../router.js';

@@ -1,5 +1,5 @@
 // One thread: its messages with their read receipts, its participants, and the task that it is about.
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { MessageRecord, ThreadRecord, ThreadState } from '../../../modules/collaboration/threads/contract.js';
 import { Ago, Command, Mark, WithData } from '../components.js';
 import { count, type Mark as MarkKind, titleOf } from '../format.js';

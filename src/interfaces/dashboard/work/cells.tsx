@@ -1,5 +1,5 @@
 // Table cells that several lists share.
-import { withoutStepIds } from '../../../core/queue/tasks/rules/error-line.js';
+import { withoutStepIds } from '../../../core/tasks/rules/error-line.js';
 import { Status } from '../components.js';
 import type { Mark as MarkKind } from '../format.js';
 import { at } from '../router.js';

@@ -1,6 +1,6 @@
 // The filters of the Work screen, as they are kept in the URL and sent to the API. Pure functions.
 
-import { statesNamed } from '../../../core/queue/tasks/rules/state-names.js';
+import { statesNamed } from '../../../core/tasks/rules/state-names.js';
 import { EXECUTION_STATES, parseSearch, timeOf } from '../../../modules/views/search/rules.js';
 import { TASK_STATES } from '../format.js';
 

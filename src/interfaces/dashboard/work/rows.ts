@@ -1,6 +1,6 @@
 // What the rows of the Work screen say about executions and tasks. Pure functions.
 
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { ListedExecution } from '../../../modules/views/search/contract.js';
 import { costText, count, type Mark, markOf } from '../format.js';
 

@@ -1,6 +1,6 @@
 // The list of all tasks, including the steps of workflows and other subtasks.
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { STATE_NAMES } from '../../../core/queue/tasks/rules/state-names.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { STATE_NAMES } from '../../../core/tasks/rules/state-names.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { markOf, titleOf } from '../format.js';
 import { NameCell, StateCell } from './cells.js';

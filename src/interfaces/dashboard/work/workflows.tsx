@@ -1,5 +1,5 @@
 // The list of workflows with their current steps, including nested workflows and those that a program runs itself.
-import type { WorkflowState } from '../../../core/runtime/workflows/contract.js';
+import type { WorkflowState } from '../../../core/workflows/histories/contract.js';
 import { currentStep } from '../../../integrations/ai/history/model-steps.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { nameOf, stateOf } from '../workflow.js';

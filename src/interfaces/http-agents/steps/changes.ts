@@ -4,19 +4,13 @@
 // turn to the next, so a repeated turn begins in the same state. The state ends when the code has reached every step.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import {
-  FIT_START,
-  type Fit,
-  ordinaryOf,
-  owed,
-  type ResumedFit,
-} from '../../../core/runtime/agent/durable/changes/fit.js';
-import { type Landmark, landmarksOf } from '../../../core/runtime/agent/durable/changes/frontier.js';
-import { mismatchLines } from '../../../core/runtime/agent/durable/changes/mismatches.js';
-import { patchLandmarks } from '../../../core/runtime/agent/durable/changes/patches.js';
-import type { History } from '../../../core/runtime/agent/durable/history.js';
-import { encodeNote } from '../../../core/runtime/workflows/notes.js';
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import { FIT_START, type Fit, ordinaryOf, owed, type ResumedFit } from '../../../core/workflows/engine/changes/fit.js';
+import { type Landmark, landmarksOf } from '../../../core/workflows/engine/changes/frontier.js';
+import { mismatchLines } from '../../../core/workflows/engine/changes/mismatches.js';
+import { patchLandmarks } from '../../../core/workflows/engine/changes/patches.js';
+import type { History } from '../../../core/workflows/engine/history.js';
+import { encodeNote } from '../../../core/workflows/histories/notes.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 import { shownStep } from '../../../integrations/ai/history/model-steps.js';
 import { isUnlock } from './completions.js';
 import { type Command, MAX_OPEN_STEPS, type PatchFacts, type TurnRequest, type TurnResponse } from './contract.js';

@@ -3,16 +3,16 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { compileSchema } from '../../../base/json/schema.js';
-import { checkAcquireOptions } from '../../../core/queue/locks/client.js';
-import { submitTask } from '../../../core/queue/tasks/client.js';
-import { withoutCaller } from '../../../core/runtime/agent/durable/ask-caller.js';
-import { taskFailure } from '../../../core/runtime/agent/durable/context-steps.js';
-import type { Execution } from '../../../core/runtime/agent/durable/execution.js';
-import type { Acquired, LockTickets } from '../../../core/runtime/agent/durable/lock-tickets.js';
-import type { LockStep, Step } from '../../../core/runtime/agent/durable/step.js';
-import { decisionStep, sleepStep, taskEnd } from '../../../core/runtime/agent/durable/waits.js';
-import { isInternal } from '../../../core/runtime/workflows/history.js';
-import { checkedState } from '../../../core/runtime/workflows/state.js';
+import { checkAcquireOptions } from '../../../core/policies/locks/client.js';
+import { submitTask } from '../../../core/tasks/client.js';
+import { withoutCaller } from '../../../core/workflows/engine/ask-caller.js';
+import { taskFailure } from '../../../core/workflows/engine/context-steps.js';
+import type { Execution } from '../../../core/workflows/engine/execution.js';
+import type { Acquired, LockTickets } from '../../../core/workflows/engine/lock-tickets.js';
+import type { LockStep, Step } from '../../../core/workflows/engine/step.js';
+import { decisionStep, sleepStep, taskEnd } from '../../../core/workflows/engine/waits.js';
+import { isInternal } from '../../../core/workflows/histories/history.js';
+import { checkedState } from '../../../core/workflows/histories/state.js';
 import { isUnlock, thrownBy } from './completions.js';
 import type { Command } from './contract.js';
 import type { RemoteHost } from './host.js';
@@ -159,7 +159,7 @@ export class Commands {
     };
   }
 
-  /** As in durable/lock-sections.ts: a failed section keeps its lock, since the next attempt may continue it. */
+  /** As in engine/lock-sections.ts: a failed section keeps its lock, since the next attempt may continue it. */
   #unlock({ name, failed }: Of<'unlock'>): () => Promise<unknown> {
     const { execution, tickets } = this.#deps;
     const ticket = this.#ticketOf(lockStepOf(name));

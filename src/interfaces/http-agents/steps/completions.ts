@@ -3,11 +3,11 @@ import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { reportedAdvice } from '../../../base/errors/reported-advice.js';
 import { adviceOf, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
 import type { Json } from '../../../base/json/value.js';
-import { placeAfter } from '../../../core/runtime/agent/durable/changes/patches.js';
-import { errorOf } from '../../../core/runtime/agent/durable/failures.js';
-import { ErrorClasses, Unstorable } from '../../../core/runtime/agent/durable/values.js';
-import { byPlace, type Numbered, placeOf, type StepEntry } from '../../../core/runtime/workflows/history.js';
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import { placeAfter } from '../../../core/workflows/engine/changes/patches.js';
+import { errorOf } from '../../../core/workflows/engine/failures.js';
+import { ErrorClasses, Unstorable } from '../../../core/workflows/engine/values.js';
+import { byPlace, type Numbered, placeOf, type StepEntry } from '../../../core/workflows/histories/history.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 import type { Completion, Failure, Outcome, StepError } from './contract.js';
 
 /** The limits of the completions in one response. The agent gets the others when its code asks for them. */

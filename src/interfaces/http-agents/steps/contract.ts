@@ -6,11 +6,11 @@ import { httpAdviceFields } from '../../../base/errors/reported-advice.js';
 import { innerErrors } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { name } from '../../../base/names.js';
+import { lockMode, lockName } from '../../../core/policies/locks/contract.js';
 import { voteSpec } from '../../../core/ports/votes/contract.js';
-import { lockMode, lockName } from '../../../core/queue/locks/contract.js';
-import { risk, singleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import { questionText } from '../../../core/runtime/agent/durable/ask-caller.js';
+import { untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { risk, singleTaskSpec } from '../../../core/tasks/contract.js';
+import { questionText } from '../../../core/workflows/engine/ask-caller.js';
 
 /** The maximum number of steps that are open concurrently. */
 export const MAX_OPEN_STEPS = 20_000;

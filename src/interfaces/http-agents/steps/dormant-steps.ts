@@ -2,18 +2,18 @@
 // only when it has ended. The others are dormant, so that a turn costs the same however many are open.
 //
 // Invariant: a dormant step is open in the agent, and runs there or waits in the history. The engine records nothing that ends after
-// it (durable/agenda.ts). This is only a cache: it is rebuilt unless the list of steps and the history both continue it.
+// it (engine/agenda.ts). This is only a cache: it is rebuilt unless the list of steps and the history both continue it.
 
-import { MAX_NAMED } from '../../../core/runtime/agent/durable/activity.js';
-import type { DormantWaits } from '../../../core/runtime/agent/durable/agenda.js';
-import { AwaitedTargets } from '../../../core/runtime/agent/durable/awaited-targets.js';
-import { FollowedTasks } from '../../../core/runtime/agent/durable/followed-tasks.js';
-import type { History } from '../../../core/runtime/agent/durable/history.js';
-import { trialOf } from '../../../core/runtime/agent/durable/trial.js';
-import { type Scheduled, WaitSchedule } from '../../../core/runtime/agent/durable/wait-schedule.js';
-import type { StepKind } from '../../../core/runtime/workflows/contract.js';
-import type { Numbered, WaitEntry } from '../../../core/runtime/workflows/history.js';
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import { MAX_NAMED } from '../../../core/workflows/engine/activity.js';
+import type { DormantWaits } from '../../../core/workflows/engine/agenda.js';
+import { AwaitedTargets } from '../../../core/workflows/engine/awaited-targets.js';
+import { FollowedTasks } from '../../../core/workflows/engine/followed-tasks.js';
+import type { History } from '../../../core/workflows/engine/history.js';
+import { trialOf } from '../../../core/workflows/engine/trial.js';
+import { type Scheduled, WaitSchedule } from '../../../core/workflows/engine/wait-schedule.js';
+import type { StepKind } from '../../../core/workflows/histories/contract.js';
+import type { Numbered, WaitEntry } from '../../../core/workflows/histories/history.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 import type { Command, TurnRequest } from './contract.js';
 import type { RemoteHost } from './host.js';
 import { StepNames } from './names.js';

@@ -1,16 +1,11 @@
 // context.once() and context.handOff() for HTTP agents. Both are recorded among the effects of the task.
 import type { Json } from '../../../base/json/value.js';
 import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
-import { LeaseLost } from '../../../core/queue/tasks/errors.js';
-import {
-  failureKey,
-  readFailures,
-  recordOf,
-  withdrawalKey,
-} from '../../../core/runtime/agent/attempt/failure-records.js';
-import { requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
-import type { HandOffOptions } from '../../../core/runtime/agent/durable/step-options.js';
-import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
+import { LeaseLost } from '../../../core/queue/task/errors.js';
+import { failureKey, readFailures, recordOf, withdrawalKey } from '../../../core/worker/attempt/failure-records.js';
+import { requestHandOff } from '../../../core/workflows/engine/hand-off.js';
+import type { HandOffOptions } from '../../../core/workflows/engine/step-options.js';
+import { TaskView } from '../../../core/workflows/engine/task-view.js';
 import type { HandOffResponse, OnceRequest, OnceResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { handlerReading } from './readings.js';

@@ -7,18 +7,18 @@ import { MusterError } from '../../../base/errors/muster-error.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
 import { createHandlerLog } from '../../../base/telemetry/handler-log.js';
 import type { Await } from '../../../base/waiting.js';
-import { failureOf } from '../../../core/queue/tasks/attempts/settle.js';
-import type { BudgetPolicy } from '../../../core/queue/tasks/budget/policy.js';
-import type { Task, TaskMessage } from '../../../core/queue/tasks/contract.js';
-import { LeaseLost, Suspended } from '../../../core/queue/tasks/errors.js';
-import { isUnderBudget, originBelow, placeOf } from '../../../core/queue/tasks/lineage.js';
-import type { Origin } from '../../../core/queue/tasks/origin.js';
-import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
-import { acquiredBy, isStricter, type Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import type { Log } from '../../../core/runtime/agent/attempt/context.js';
-import { Effects } from '../../../core/runtime/agent/attempt/effects.js';
-import { RecordedCalls } from '../../../core/runtime/agent/attempt/recorded-calls.js';
-import { type AcquiringDeps, acquireMark, withLiveMark } from '../../../core/runtime/agent/attempt/untrusted.js';
+import type { BudgetPolicy } from '../../../core/policies/budgets/tasks/policy.js';
+import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
+import { failureOf } from '../../../core/queue/attempt/settle.js';
+import { LeaseLost, Suspended } from '../../../core/queue/task/errors.js';
+import { isUnderBudget, originBelow, placeOf } from '../../../core/queue/task/lineage.js';
+import type { Origin } from '../../../core/queue/task/origin.js';
+import { acquiredBy, isStricter, type Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import type { Task, TaskMessage } from '../../../core/tasks/contract.js';
+import type { Log } from '../../../core/worker/attempt/context.js';
+import { Effects } from '../../../core/worker/attempt/effects.js';
+import { RecordedCalls } from '../../../core/worker/attempt/recorded-calls.js';
+import { type AcquiringDeps, acquireMark, withLiveMark } from '../../../core/worker/attempt/untrusted.js';
 import {
   awaitedBy,
   type EarlyEnd,
@@ -26,8 +26,8 @@ import {
   type Stop,
   type Suspension,
   type WorkGuard,
-} from '../../../core/runtime/agent/durable/host.js';
-import { isOutage, throughOutages } from '../../../core/runtime/agent/durable/outage.js';
+} from '../../../core/workflows/engine/host.js';
+import { isOutage, throughOutages } from '../../../core/workflows/engine/outage.js';
 import { type AttemptRef, httpAgentsOf } from '../agents.js';
 import { budgetPolicyFor, type HttpAttempt } from '../budget.js';
 import type { Ended, Stopping } from './contract.js';

@@ -1,10 +1,10 @@
 // Records how the steps with `undo` ended that were still running when the attempt of an HTTP agent did. Compensation
 // waits for this report, so that it neither runs such code a second time nor overtakes it.
 import { agentOf } from '../../../base/instances.js';
-import { History } from '../../../core/runtime/agent/durable/history.js';
-import { undoableEnd } from '../../../core/runtime/agent/workflow/undo.js';
-import type { Entry, WaitEntry } from '../../../core/runtime/workflows/history.js';
-import { encodeNote } from '../../../core/runtime/workflows/notes.js';
+import { History } from '../../../core/workflows/engine/history.js';
+import { undoableEnd } from '../../../core/workflows/flow/undo.js';
+import type { Entry, WaitEntry } from '../../../core/workflows/histories/history.js';
+import { encodeNote } from '../../../core/workflows/histories/notes.js';
 import { hasReturned, resultOf } from './completions.js';
 import type { TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';

@@ -1,8 +1,8 @@
 // Records the end of an `undo` that an HTTP agent reports after its attempt has ended. The next attempt waits for that
-// (workflow/undo-across-losses.ts).
+// (flow/undo-across-losses.ts).
 import { isHttpInstanceOf } from '../../../base/instances.js';
-import { encodeNote } from '../../../core/runtime/workflows/notes.js';
-import { readProgress } from '../../../core/runtime/workflows/read-progress.js';
+import { encodeNote } from '../../../core/workflows/histories/notes.js';
+import { readProgress } from '../../../core/workflows/histories/read-progress.js';
 import { hasReturned } from './completions.js';
 import type { UndoRequest } from './contract.js';
 import type { HostRequest } from './host.js';

@@ -1,9 +1,9 @@
 // Passes to the engine what a turn says about the steps of a library, such as muster.pydantic_ai.
 
-import type { Roles } from '../../../core/runtime/agent/durable/roles.js';
-import type { Trial } from '../../../core/runtime/agent/durable/trial.js';
-import type { StepRole } from '../../../core/runtime/workflows/contract.js';
-import { impliedRole } from '../../../core/runtime/workflows/release-0.2/implied-role.js';
+import type { Roles } from '../../../core/workflows/engine/roles.js';
+import type { Trial } from '../../../core/workflows/engine/trial.js';
+import type { StepRole } from '../../../core/workflows/histories/contract.js';
+import { impliedRole } from '../../../core/workflows/histories/release-0.2/implied-role.js';
 import type { TurnRequest } from './contract.js';
 
 export function declareLibrarySteps(request: TurnRequest, roles: Roles, trial: Trial | undefined): void {

@@ -1,7 +1,7 @@
 // Translates between the names that an HTTP agent gives its steps and those in the history, which differ if an earlier
-// holder of the task has used a name. See core/runtime/workflows/step-owners.ts.
+// holder of the task has used a name. See core/workflows/histories/step-owners.ts.
 
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 import type { Command, TurnRequest, TurnResponse } from './contract.js';
 
 export class StepNames {

@@ -6,8 +6,8 @@
 import type { Instance } from '../../../app/instance.js';
 import { Cache, stringBytes } from '../../../base/cache.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { MAX_CACHED_MS } from '../../../core/queue/tasks/attempts/cached.js';
-import type { StepRole } from '../../../core/runtime/workflows/contract.js';
+import { MAX_CACHED_MS } from '../../../core/tasks/cached.js';
+import type { StepRole } from '../../../core/workflows/histories/contract.js';
 import type { AttemptRef } from '../agents.js';
 import { type Command, MAX_OPEN_STEPS, type TurnRequest } from './contract.js';
 

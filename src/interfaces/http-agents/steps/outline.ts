@@ -2,10 +2,10 @@
 // needs them before the replay arrives there, to find the record that belongs to a call.
 import { propertyOf } from '../../../base/errors/record.js';
 import type { Json } from '../../../base/json/value.js';
-import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
-import { policyOf } from '../../../core/queue/tasks/rules/verdict.js';
-import { History } from '../../../core/runtime/agent/durable/history.js';
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import { policyOf } from '../../../core/queue/attempt/rules/verdict.js';
+import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
+import { History } from '../../../core/workflows/engine/history.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 import type { Outline } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { StepNames } from './names.js';

@@ -1,10 +1,10 @@
 // Stores what the schemas of an HTTP agent have made of stored values. Only the agent understands these readings.
 import { digestOf } from '../../../base/json/digest.js';
 import type { Json } from '../../../base/json/value.js';
-import { LeaseLost } from '../../../core/queue/tasks/errors.js';
-import type { History } from '../../../core/runtime/agent/durable/history.js';
-import { readingEffect } from '../../../core/runtime/agent/readings/input.js';
-import { encodeNote } from '../../../core/runtime/workflows/notes.js';
+import { LeaseLost } from '../../../core/queue/task/errors.js';
+import { readingEffect } from '../../../core/worker/readings/input.js';
+import type { History } from '../../../core/workflows/engine/history.js';
+import { encodeNote } from '../../../core/workflows/histories/notes.js';
 import type { OnceRequest, OnceResponse, TurnRequest, TurnResponse } from './contract.js';
 import type { RemoteHost } from './host.js';
 

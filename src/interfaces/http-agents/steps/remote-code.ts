@@ -1,8 +1,8 @@
 // Stands in for the code of steps, which runs in an HTTP agent. The engine calls a step's code in every turn: the call
 // returns the outcome that the agent reports, or else stays pending for the rest of the turn.
-import type { Execution } from '../../../core/runtime/agent/durable/execution.js';
-import type { WorkGuard } from '../../../core/runtime/agent/durable/host.js';
-import type { CodeStep } from '../../../core/runtime/agent/durable/step.js';
+import type { Execution } from '../../../core/workflows/engine/execution.js';
+import type { WorkGuard } from '../../../core/workflows/engine/host.js';
+import type { CodeStep } from '../../../core/workflows/engine/step.js';
 import { resultOf } from './completions.js';
 import type { Command, TurnResponse } from './contract.js';
 

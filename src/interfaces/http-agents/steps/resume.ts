@@ -2,9 +2,9 @@
 
 import { passesAdmission } from '../../../app/manager/on-behalf/claimed-task.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
-import { resumeCached } from '../../../core/queue/tasks/attempts/cached.js';
-import { announceStart } from '../../../core/queue/tasks/attempts/claim.js';
-import { LeaseLost, TaskNotFound } from '../../../core/queue/tasks/errors.js';
+import { announceStart } from '../../../core/queue/attempt/claim.js';
+import { LeaseLost, TaskNotFound } from '../../../core/queue/task/errors.js';
+import { resumeCached } from '../../../core/tasks/cached.js';
 import { httpAgentsOf } from '../agents.js';
 import type { HostRequest } from './host.js';
 

@@ -4,19 +4,15 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import type { Json } from '../../../base/json/value.js';
-import { LeaseLost, TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
-import { placeAfter } from '../../../core/runtime/agent/durable/changes/patches.js';
-import { handOverIfDue } from '../../../core/runtime/agent/durable/hand-over.js';
-import type { History } from '../../../core/runtime/agent/durable/history.js';
-import { planRetry, type Ran, type Tries } from '../../../core/runtime/agent/durable/run-code.js';
-import { codeFor } from '../../../core/runtime/agent/workflow/run.js';
-import { type FindUndoable, type Undoable, undoSteps } from '../../../core/runtime/agent/workflow/undo.js';
-import {
-  isStillRunning,
-  MAX_WAIT_MS,
-  recordUndoStart,
-} from '../../../core/runtime/agent/workflow/undo-across-losses.js';
+import { LeaseLost, TaskNotFound } from '../../../core/queue/task/errors.js';
+import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
+import { placeAfter } from '../../../core/workflows/engine/changes/patches.js';
+import { handOverIfDue } from '../../../core/workflows/engine/hand-over.js';
+import type { History } from '../../../core/workflows/engine/history.js';
+import { planRetry, type Ran, type Tries } from '../../../core/workflows/engine/run-code.js';
+import { codeFor } from '../../../core/workflows/flow/run.js';
+import { type FindUndoable, type Undoable, undoSteps } from '../../../core/workflows/flow/undo.js';
+import { isStillRunning, MAX_WAIT_MS, recordUndoStart } from '../../../core/workflows/flow/undo-across-losses.js';
 import { patchFacts } from './changes.js';
 import { completionOf, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
 import type { Failure, UndoRequest, UndoResponse } from './contract.js';

@@ -1,6 +1,6 @@
 // Sorts the steps whose results the code of an HTTP agent has rejected by how each runs again.
-import { beganAt } from '../../../core/runtime/agent/durable/repeats.js';
-import type { Progress } from '../../../core/runtime/workflows/progress/progress.js';
+import { beganAt } from '../../../core/workflows/engine/repeats.js';
+import type { Progress } from '../../../core/workflows/histories/progress/progress.js';
 
 interface Unusable {
   /** They run again in the next attempt, in their places. */

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { validate } from '../../../base/validation/validate.js';
-import { fileRecords } from '../../../core/runtime/workflows/file-records.js';
+import { fileRecords } from '../../../core/workflows/histories/file-records.js';
 import { checkText } from '../../../integrations/changes/check-text.js';
 import { checkRemote, offeredVersions } from './served-check.js';
 import { type ServedWorld, serveWorld } from './served-world.js';

@@ -4,7 +4,7 @@
 
 import type { MemoryWorld } from '../../../app/memory-stores.js';
 import { sleep, systemClock } from '../../../base/time/clock.js';
-import { TIMEOUT_GRACE_MS } from '../../../core/queue/tasks/recovery/rescuer.js';
+import { TIMEOUT_GRACE_MS } from '../../../core/queue/timers/services.js';
 import { StoredData } from '../stored-data.js';
 import { extendLeases, extendLocks, nextStoredDeadline, releaseDueRetries, renewedLocks } from '../stored-times.js';
 import type { SkippingClock } from './skipping-clock.js';

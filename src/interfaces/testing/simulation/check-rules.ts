@@ -1,5 +1,5 @@
 // Checks the guarantees about limits, schedules and circuit breakers in a history. check.ts checks those about tasks.
-import { readUses } from '../../../core/queue/limits/uses.js';
+import { readUses } from '../../../core/policies/limits/uses.js';
 import type { Entry, EntryOf } from './history.js';
 
 type Fail = (rule: string, subject: string, text: string) => void;

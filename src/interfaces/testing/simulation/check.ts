@@ -1,7 +1,7 @@
 // Checks a history for violations of the guarantees in docs/operations/guarantees.md. It follows each task through the
 // changes in the store, and compares what clients and agents saw with that.
 import { splitTaskId } from '../../../base/names.js';
-import type { FailureRule } from '../../../core/queue/tasks/contract.js';
+import type { FailureRule } from '../../../core/tasks/contract.js';
 import { RuleChecker } from './check-rules.js';
 import type { EntryOf, History } from './history.js';
 
@@ -15,7 +15,7 @@ export interface Violation {
 }
 
 /**
- * The maximum attempts lost with their agents (core/queue/tasks/recovery/rescuer.ts), plus one that may be lost
+ * The maximum attempts lost with their agents (core/queue/timers/services.ts), plus one that may be lost
  * concurrently.
  */
 const MAX_LOST = 6;

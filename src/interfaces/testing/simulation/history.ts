@@ -1,7 +1,7 @@
 // The history of a simulation: everything that happened, in the order in which the store executed it. It is plain data.
 // check.ts checks it, failure-text.ts prints it, and its digest shows whether two simulations were identical.
 import { createHash } from 'node:crypto';
-import type { FailureRule } from '../../../core/queue/tasks/contract.js';
+import type { FailureRule } from '../../../core/tasks/contract.js';
 
 /** `at`: ms since the simulation began. `by`: the process. */
 interface BaseEntry {

@@ -9,7 +9,7 @@ import { NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
 import { refusePromise } from '../../../base/validation/promises.js';
-import { onWarning } from '../../../core/queue/tasks/attempts/warnings.js';
+import { onWarning } from '../../../core/queue/attempt/warnings.js';
 import { StoredData } from '../stored-data.js';
 import { FastForward } from './fast-forward.js';
 import { type PendingApproval, pendingApproval } from './pending-approval.js';

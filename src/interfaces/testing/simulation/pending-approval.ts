@@ -3,8 +3,8 @@
 import type { ApproveOptions, Client } from '../../../app/client/client.js';
 import { storeReader } from '../../../app/stores.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import type { ApprovalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
-import { isFinal } from '../../../core/queue/tasks/contract.js';
+import type { ApprovalQuestion } from '../../../core/tasks/approvals/contract.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { taskItems } from '../../../modules/views/approvals/inbox.js';
 
 const PAGE = 100;

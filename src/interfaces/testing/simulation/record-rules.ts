@@ -2,9 +2,9 @@
 // rather than from the reply, so that the history is correct even if the script has a bug.
 
 import type { Reply } from '../../../base/redis/embedded/replies.js';
-import { LIMIT } from '../../../core/queue/limits/keys.js';
-import type { ScheduleSpec } from '../../../core/queue/schedules/contract.js';
-import { SCHEDULE } from '../../../core/queue/schedules/keys.js';
+import { LIMIT } from '../../../core/policies/limits/keys.js';
+import type { ScheduleSpec } from '../../../core/schedules/contract.js';
+import { SCHEDULE } from '../../../core/schedules/keys.js';
 import type { StoredData } from '../stored-data.js';
 import type { Entry, EntryOf } from './history.js';
 
@@ -20,27 +20,27 @@ const UNCHANGED = ['stale', 'waits', 'overlaps'];
 export function entriesOf(data: StoredData, path: string, args: readonly string[], reply: Reply): Unsigned[] {
   const [subject, ...rest] = args.slice(TASK_PREAMBLE) as [string, ...string[]];
   switch (path) {
-    case 'core/queue/tasks/redis/lua/settle':
+    case 'core/queue/attempt/settle':
       return settlements(rest, reply as Reply[]);
-    case 'core/queue/limits/limit-set':
-    case 'core/queue/limits/limit-clear': {
+    case 'core/policies/limits/limit-set':
+    case 'core/policies/limits/limit-clear': {
       const most = data.fields(LIMIT, data.keys.limit(subject)).concurrency;
       return [{ what: 'limit', key: subject, ...(most !== undefined && { most }) }];
     }
-    case 'core/queue/schedules/schedule-put':
+    case 'core/schedules/schedule-put':
       return reply === 'stored' ? [scheduleSeen(data, subject, 'put')] : [];
-    case 'core/queue/schedules/schedule-change':
+    case 'core/schedules/schedule-change':
       return reply === 1 ? [scheduleSeen(data, subject, rest[0]!)] : [];
-    case 'core/queue/schedules/schedule-fire': {
+    case 'core/schedules/schedule-fire': {
       const outcome = outcomeOf(reply);
       const [_revision, _kind, _decidedOn, moment] = rest;
       return UNCHANGED.includes(outcome) ? [] : [{ ...scheduleSeen(data, subject, outcome), moment: Number(moment) }];
     }
-    case 'core/queue/breakers/probe': {
+    case 'core/policies/breakers/probe': {
       const [breaker, holder, leaseMs] = args.slice(BREAKER_PREAMBLE) as [string, string, string];
       return outcomeOf(reply) === 'granted' ? [{ what: 'probe', breaker, holder, leaseMs: Number(leaseMs) }] : [];
     }
-    case 'core/queue/breakers/probed': {
+    case 'core/policies/breakers/probed': {
       const [breaker, holder] = args.slice(BREAKER_PREAMBLE) as [string, string];
       return [{ what: 'probed', breaker, holder }];
     }

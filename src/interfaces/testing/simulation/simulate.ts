@@ -7,7 +7,7 @@ import type { Ports } from '../../../app/instance.js';
 import { nextTurn } from '../../../base/async/event-loop.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
-import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
 import { type Violation, violationsOf } from './check.js';
 import { type Fault, isEverywhere } from './faults.js';
 import { Fleet, type Member, type SimulatedAgent } from './fleet.js';

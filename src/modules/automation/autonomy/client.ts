@@ -1,7 +1,7 @@
 // client.autonomy: measures and controls how much the fleet does without human intervention.
 
 import { checkOptions } from '../../../base/validation/options.js';
-import type { TaskHandle } from '../../../core/queue/tasks/client.js';
+import type { TaskHandle } from '../../../core/tasks/client.js';
 import type { Autonomy as Shares } from './contract.js';
 import type { AutonomyHost } from './ports.js';
 import { readAutonomy } from './read.js';

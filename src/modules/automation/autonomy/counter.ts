@@ -5,8 +5,8 @@
 import type { FailureEmitter } from '../../../base/async/service.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
-import { type CountedEvent, EventCounter } from '../../../core/queue/events/counter.js';
-import { parseEvent } from '../../../core/queue/events/parse-event.js';
+import { type CountedEvent, EventCounter } from '../../../core/messaging/events/counter.js';
+import { parseEvent } from '../../../core/messaging/events/parse-event.js';
 import { Dependents, VOTE } from './dependents.js';
 import { addCounts, count, idsOf, SIGNAL_READERS, type Signal } from './rules.js';
 import { type AutonomyStore, type Counts, DAY_MS, type Series } from './store.js';

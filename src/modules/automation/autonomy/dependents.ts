@@ -1,6 +1,6 @@
 // Tracks the tasks that depend on a decision: the ancestors of its task, and tasks that opened or await a vote.
 import { splitTaskId } from '../../../base/names.js';
-import type { EventData } from '../../../core/queue/events/parse-event.js';
+import type { EventData } from '../../../core/messaging/events/parse-event.js';
 
 /** Beyond this number, the oldest links are dropped. */
 const MAX_LINKS = 100_000;

@@ -2,9 +2,9 @@
 
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
-import type { PendingWork } from '../../../core/queue/pending-work/indexes.js';
-import type { Registry } from '../../../core/queue/registry/registry.js';
-import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
+import type { PendingWork } from '../../../core/pending-work.js';
+import type { Registry } from '../../../core/registry/registry.js';
+import type { ScheduleStore } from '../../../core/schedules/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { TaskCommands } from '../../../core/tasks/commands.js';
 import type { RiskStore } from './risk/store.js';

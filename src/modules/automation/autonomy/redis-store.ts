@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import { replies } from '../../../core/queue/tasks/redis/reading.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import type { AutonomyKeys } from './keys.js';
 import { addCounts } from './rules.js';
 import {

@@ -2,8 +2,8 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { NONE } from '../../../base/telemetry/define-metric.js';
+import type { EventData } from '../../../core/messaging/events/parse-event.js';
 import { RULE } from '../../../core/ports/reserved-names.js';
-import type { EventData } from '../../../core/queue/events/parse-event.js';
 import { type Autonomy, type AutonomySeries, HUMAN_ACTIONS, type HumanAction, TARGET } from './contract.js';
 import { type Counts, DAY_MS, type Marks, type Series } from './store.js';
 

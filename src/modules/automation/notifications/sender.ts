@@ -3,9 +3,9 @@
 import { reportFailure, type Service } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
-import { ManagerWorker } from '../../../core/queue/tasks/attempts/manager-worker.js';
-import { failedWith, type SettleDeps } from '../../../core/queue/tasks/attempts/settle.js';
-import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
+import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
+import { failedWith, type SettleDeps } from '../../../core/queue/attempt/settle.js';
+import { ManagerWorker } from '../../../core/tasks/on-behalf/manager-worker.js';
 import { sealedNotification } from './contract.js';
 import { NotificationFailed } from './errors.js';
 import type { NotificationHost } from './ports.js';

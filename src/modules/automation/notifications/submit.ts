@@ -2,7 +2,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
-import { submitTask, toSpec } from '../../../core/queue/tasks/client.js';
+import { submitTask, toSpec } from '../../../core/tasks/client.js';
 import { type Notification, type StoredRule, notification as schema } from './contract.js';
 import type { NotificationHost } from './ports.js';
 import { POST_TIMEOUT_MS } from './send.js';

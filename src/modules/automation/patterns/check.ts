@@ -2,8 +2,8 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { validate } from '../../../base/validation/validate.js';
-import { parametersSchema } from '../../../core/queue/registry/short-schema.js';
-import { validateRun } from '../../../core/queue/tasks/rules/graph.js';
+import { validateRun } from '../../../core/queue/submit/rules/graph.js';
+import { parametersSchema } from '../../../core/registry/short-schema.js';
 import { KINDS, type Pattern, type PatternStep, pattern as patternSchema } from './contract.js';
 import { ancestors, dependenciesOf, type Steps } from './order.js';
 import { inputShape, objectOf, resultShape, type Shape, shapeAt } from './shapes.js';

@@ -1,8 +1,8 @@
 // Pins the workflows that began without a release to the oldest release, once their own agents are gone. That release is
 // then needed until they end or are moved.
-import { isReady, recordOf, takersOf } from '../../../core/queue/releases/rules.js';
-import { versionOf } from '../../../core/runtime/workflows/rules.js';
-import type { StoredWorkflow } from '../../../core/runtime/workflows/store.js';
+import { isReady, recordOf, takersOf } from '../../../core/policies/releases/rules.js';
+import { versionOf } from '../../../core/workflows/histories/rules.js';
+import type { StoredWorkflow } from '../../../core/workflows/histories/store.js';
 import { batches } from './move.js';
 import type { ReleaseHost } from './ports.js';
 import type { Snapshot } from './read.js';

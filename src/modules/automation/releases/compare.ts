@@ -3,14 +3,14 @@
 // A request counts for the release of its first attempt, wherever it ends. The span begins after the latest outage of
 // the current release, in which the two breakers have let different shares of the work fail.
 
-import { fleetBreaker, inRelease } from '../../../core/queue/breakers/rules.js';
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../../core/queue/costs/rules.js';
-import type { Ranked } from '../../../core/queue/releases/rules.js';
-import { draw } from '../../../core/queue/routes/draw.js';
+import { fleetBreaker, inRelease } from '../../../core/policies/breakers/rules.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../../core/policies/costs/rules.js';
+import type { Ranked } from '../../../core/policies/releases/rules.js';
+import { draw } from '../../../core/policies/routing/draw.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { hasUndoKey } from '../../../core/queue/tasks/rules/of-workflow.js';
+import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { Comparison, Side } from './contract.js';
 import { median, type Request, sideOf } from './judge.js';
 import type { ReleaseStores } from './ports.js';

@@ -1,9 +1,9 @@
 // Sums up the requests of a release, and judges a canary by them. Pure functions.
 
 import { formatDuration } from '../../../base/time/duration.js';
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../../core/queue/costs/rules.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../../core/policies/costs/rules.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { Comparison, RollbackRule, Side } from './contract.js';
 
 const MIN_REQUESTS = 20;

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { repeat, type Service } from '../../../base/async/service.js';
-import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
 import { adopter } from './adopt.js';
 import { breachOf } from './judge.js';
 import { rollBackRelease } from './manage.js';

@@ -3,11 +3,11 @@
 import { errorMessage } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
 import { redactText } from '../../../base/telemetry/redact.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { isReady, releaseOf, standingOf } from '../../../core/queue/releases/rules.js';
-import type { OpenRun } from '../../../core/queue/releases/store.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { versionOf } from '../../../core/runtime/workflows/rules.js';
+import { isReady, releaseOf, standingOf } from '../../../core/policies/releases/rules.js';
+import type { OpenRun } from '../../../core/policies/releases/store.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { versionOf } from '../../../core/workflows/histories/rules.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
 import type { Stay, Verdicts } from './contract.js';
 import type { ReleaseHost } from './ports.js';

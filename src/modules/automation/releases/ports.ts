@@ -1,17 +1,17 @@
 // What the operation of releases needs from the process. app/ supplies it.
 
 import type { Clock } from '../../../base/time/clock.js';
+import type { Values } from '../../../core/data/values/values.js';
 import type { Emitter } from '../../../core/emitter.js';
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
-import type { CostStore } from '../../../core/queue/costs/store.js';
-import type { Journal } from '../../../core/queue/journal/store.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
-import type { ReleaseStore } from '../../../core/queue/releases/store.js';
-import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
-import type { Values } from '../../../core/queue/values/values.js';
-import type { WorkflowStore } from '../../../core/runtime/workflows/store.js';
+import type { Journal } from '../../../core/journal/store.js';
+import type { BreakerStore } from '../../../core/policies/breakers/store.js';
+import type { CostStore } from '../../../core/policies/costs/store.js';
+import type { ReleaseStore } from '../../../core/policies/releases/store.js';
+import type { AgentStore } from '../../../core/registry/store.js';
+import type { ScheduleStore } from '../../../core/schedules/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { TaskCommands } from '../../../core/tasks/commands.js';
+import type { WorkflowStore } from '../../../core/workflows/histories/store.js';
 
 export interface ReleaseStores {
   readonly releases: ReleaseStore;

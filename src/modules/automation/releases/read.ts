@@ -1,8 +1,8 @@
 // Reads the state of releases.
 
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { standingAmong, takersOf } from '../../../core/queue/releases/rules.js';
-import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import { standingAmong, takersOf } from '../../../core/policies/releases/rules.js';
+import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import { compareCanary } from './compare.js';
 import type { Comparison, Release, ReleaseDetails, ServiceRelease } from './contract.js';
 import { ReleaseNotFound } from './errors.js';

@@ -1,6 +1,6 @@
 // Has an agent with the SDK check its own code. The agent's side is app/agent/check-offer.ts.
-import type { RequestOptions } from '../../../core/queue/requests/requests.js';
-import { CHECK_ACTION } from '../../../core/runtime/workflows/rules.js';
+import type { RequestOptions } from '../../../core/messaging/requests/requests.js';
+import { CHECK_ACTION } from '../../../core/workflows/histories/rules.js';
 import type { Verdicts } from './contract.js';
 import type { Checker } from './move-fit.js';
 

@@ -1,8 +1,14 @@
 // Derives the state of each release from its record, the agents and its pinned tasks. Pure functions.
 import { isoTime } from '../../../base/time/clock.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import { apartSince, releaseOf, type Standing, standingAmong, standingOf } from '../../../core/queue/releases/rules.js';
-import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import {
+  apartSince,
+  releaseOf,
+  type Standing,
+  standingAmong,
+  standingOf,
+} from '../../../core/policies/releases/rules.js';
+import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { Release, ServiceRelease } from './contract.js';
 import { noteOf } from './note.js';
 import type { Work } from './work.js';

@@ -1,12 +1,12 @@
 // Finds the releases that waiting and delayed tasks need, although the tasks are not pinned to them.
 import { isDeepStrictEqual } from 'node:util';
-import type { BacklogGroup } from '../../../core/queue/backlog/groups.js';
-import { type AgentRecord, isProcessOf } from '../../../core/queue/registry/contract.js';
-import { couldRun, isReady, recordOf, releaseOf } from '../../../core/queue/releases/rules.js';
-import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
-import { sharesOfNewWork } from '../../../core/queue/routes/fitting.js';
-import { hasRejected } from '../../../core/queue/routes/rules.js';
+import type { BacklogGroup } from '../../../core/policies/backlog/groups.js';
+import { couldRun, isReady, recordOf, releaseOf } from '../../../core/policies/releases/rules.js';
+import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
+import { sharesOfNewWork } from '../../../core/policies/routing/fitting.js';
+import { hasRejected } from '../../../core/policies/routing/rules.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
+import { type AgentRecord, isProcessOf } from '../../../core/registry/contract.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
 import type { ReleaseStores } from './ports.js';
 import { supersededAt } from './rules.js';

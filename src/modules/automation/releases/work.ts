@@ -1,5 +1,5 @@
 // Reads the unfinished work of each service of a release.
-import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
 import type { ReleaseStores } from './ports.js';
 
 /** How many pinned tasks and runs of a release are attributed to its services. */

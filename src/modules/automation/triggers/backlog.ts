@@ -1,6 +1,6 @@
 // What waits behind each trigger: events in the queue of a topic, and messages in another application's queue.
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { type InspectQueues, inspecting } from '../../../core/queue/subscriptions/operate.js';
+import { type InspectQueues, inspecting } from '../../../core/messaging/subscriptions/operate.js';
 import type { TriggerBacklog } from './contract.js';
 import type { TriggerHost, TriggerReader } from './ports.js';
 import { queueOf } from './rules.js';

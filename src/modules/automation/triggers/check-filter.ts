@@ -1,6 +1,6 @@
 // Finds filters that can never match, and gives the spelling that works. Pure functions.
 import { show } from '../../../base/names.js';
-import { isPublished } from '../../../core/queue/events/publish.js';
+import { isPublished } from '../../../core/messaging/events/publish.js';
 import { CONDITION, expressionsIn } from '../patterns/template.js';
 import type { EventTrigger } from './contract.js';
 import { type Clause, inScope, parseCondition } from './filter.js';

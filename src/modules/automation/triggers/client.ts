@@ -5,7 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
 import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
 import { LOOP } from './consumer.js';

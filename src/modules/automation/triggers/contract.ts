@@ -12,9 +12,9 @@ import {
 } from '../../../base/names.js';
 import { priorityInput } from '../../../base/priority.js';
 import { secretName } from '../../../base/process/secrets.js';
-import { scheduledTask } from '../../../core/queue/schedules/contract.js';
-import { taskLabels, uniqueness } from '../../../core/queue/tasks/contract.js';
-import { stepName } from '../../../core/runtime/workflows/contract.js';
+import { scheduledTask } from '../../../core/schedules/contract.js';
+import { taskLabels, uniqueness } from '../../../core/tasks/contract.js';
+import { stepName } from '../../../core/workflows/histories/contract.js';
 import { type Pattern, pattern } from '../patterns/contract.js';
 
 export const triggerName = name.meta({ description: 'The name of the trigger.' });

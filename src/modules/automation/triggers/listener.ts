@@ -4,7 +4,7 @@
 // application. Only the leader consumes that one, because it cannot be declared with a single active consumer.
 import { repeat, type Service } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
-import { declareSubscription, SubscriptionQueue } from '../../../core/queue/subscriptions/subscription-queue.js';
+import { declareSubscription, SubscriptionQueue } from '../../../core/messaging/subscriptions/subscription-queue.js';
 import { Consumer, LOOP } from './consumer.js';
 import type { EventTrigger } from './contract.js';
 import type { TriggerHost } from './ports.js';

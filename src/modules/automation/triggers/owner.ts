@@ -1,5 +1,5 @@
 // Whose a trigger is, and which trigger a name means for a tenant.
-import { type Owned, storedName } from '../../../core/queue/tasks/tenant-names.js';
+import { type Owned, storedName } from '../../../core/queue/submit/tenant-names.js';
 import type { TriggerStore } from './store.js';
 
 /** A trigger that takes its tenant from each event is shared. */

@@ -7,9 +7,9 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
 import { closest } from '../../../base/validation/closest.js';
 import { validate } from '../../../base/validation/validate.js';
-import { tenantPassedOn } from '../../../core/queue/events/topics.js';
-import { withKeysOf } from '../../../core/queue/tasks/confine.js';
-import { isForeign, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import { tenantPassedOn } from '../../../core/messaging/events/topics.js';
+import { withKeysOf } from '../../../core/queue/submit/confine.js';
+import { isForeign, ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import {
   type Expression,
   expressionsIn,

@@ -1,14 +1,14 @@
 // The reply that a trigger owes for a delivery: where it goes, and how its template becomes a body. The replies of all
-// entrances have one sender, in core/queue/tasks/replies/.
+// entrances have one sender, in core/queue/replies/.
 import { isGarbled } from '../../../base/bus/codec.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { shortString } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
-import { requireDestination } from '../../../core/queue/tasks/replies/destinations.js';
-import { oweRefusal, refusalOf } from '../../../core/queue/tasks/replies/owe.js';
-import { grantedRequest, type ReplyRequest } from '../../../core/queue/tasks/replies/request.js';
-import type { RenderReply } from '../../../core/queue/tasks/replies/sender.js';
+import { requireDestination } from '../../../core/queue/replies/destinations.js';
+import { oweRefusal, refusalOf } from '../../../core/queue/replies/owe.js';
+import { grantedRequest, type ReplyRequest } from '../../../core/queue/replies/request.js';
+import type { RenderReply } from '../../../core/queue/replies/sender.js';
 import { expressionsIn, fill, parseExpression, type Scope, textOf, valueAt } from '../patterns/template.js';
 import { isJsonType } from './body.js';
 import type { EventTrigger } from './contract.js';

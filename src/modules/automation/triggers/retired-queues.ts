@@ -3,7 +3,7 @@
 // Invariant: such a queue is deleted only when it is unbound and empty. The events in it that match the trigger's last
 // definition become dead letters, since the current definition was not written for them.
 import { waitForAll } from '../../../base/async/wait-for-all.js';
-import { SubscriptionQueue } from '../../../core/queue/subscriptions/subscription-queue.js';
+import { SubscriptionQueue } from '../../../core/messaging/subscriptions/subscription-queue.js';
 import { Consumer } from './consumer.js';
 import type { TriggerHost } from './ports.js';
 import { subscriptionOf } from './rules.js';

@@ -12,13 +12,13 @@ import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import { DELIVERY_CAPABILITY } from '../../../core/ports/reserved-names.js';
 import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
-import { ManagerWorker } from '../../../core/queue/tasks/attempts/manager-worker.js';
-import { failedWith, type SettleDeps } from '../../../core/queue/tasks/attempts/settle.js';
-import { isFinal, type TaskMessage } from '../../../core/queue/tasks/contract.js';
-import { needQueues } from '../../../core/queue/tasks/dispatch/agent-queues.js';
-import { withInputLoaded } from '../../../core/queue/tasks/large-input.js';
-import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
-import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
+import { failedWith, type SettleDeps } from '../../../core/queue/attempt/settle.js';
+import { needQueues } from '../../../core/queue/deliver/agent-queues.js';
+import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
+import { withInputLoaded } from '../../../core/queue/task/large-input.js';
+import { isFinal, type TaskMessage } from '../../../core/tasks/contract.js';
+import { ManagerWorker } from '../../../core/tasks/on-behalf/manager-worker.js';
 import { type EventTrigger, type StoredDelivery, storedDelivery } from './contract.js';
 import {
   type Blocked,

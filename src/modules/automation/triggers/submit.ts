@@ -4,12 +4,12 @@
 import { hash } from 'node:crypto';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { exceeds, stringify } from '../../../base/json/encode.js';
-import { submitTask } from '../../../core/queue/tasks/client.js';
-import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import type { Origin } from '../../../core/queue/tasks/origin.js';
-import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
-import { oweStored } from '../../../core/queue/tasks/replies/owe.js';
-import type { Submitted } from '../../../core/queue/tasks/submit/single.js';
+import { oweStored } from '../../../core/queue/replies/owe.js';
+import { runIdOfKey } from '../../../core/queue/submit/prepare.js';
+import type { Submitted } from '../../../core/queue/submit/single.js';
+import type { Origin } from '../../../core/queue/task/origin.js';
+import { submitTask } from '../../../core/tasks/client.js';
+import type { SingleTaskSpec } from '../../../core/tasks/contract.js';
 import { WorkTooLarge } from './errors.js';
 import type { TriggerHost, TriggerReader } from './ports.js';
 

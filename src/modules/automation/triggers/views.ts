@@ -3,7 +3,7 @@
 import { EVENT_NAMES } from '../../../app/catalog.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show } from '../../../base/names.js';
-import { matchesTopic } from '../../../core/queue/events/rules.js';
+import { matchesTopic } from '../../../core/messaging/events/rules.js';
 import { type BacklogDeps, readBacklogs } from './backlog.js';
 import { isReceived } from './check-filter.js';
 import type { EventTrigger, Plan, QueueMessage, SampleEvent, Trigger, WebhookCondition } from './contract.js';

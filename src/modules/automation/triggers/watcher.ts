@@ -2,8 +2,8 @@
 // share an idempotency key and create one task.
 import { setMaxListeners } from 'node:events';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
-import { submitTask } from '../../../core/queue/tasks/client.js';
-import { isFinal } from '../../../core/queue/tasks/contract.js';
+import { submitTask } from '../../../core/tasks/client.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { nothing } from '../../views/throughput/rules.js';
 import { callbackAddressRules, checkHealth } from './health-check.js';
 import type { TriggerHost } from './ports.js';

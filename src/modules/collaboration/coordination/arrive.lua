@@ -15,7 +15,7 @@
 
 -- @include base/redis/digits
 -- @include common
--- @include core/queue/tasks/untrusted/keep-mark
+-- @include core/queue/task/untrusted/keep-mark
 
 local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted, tenant = unpack(ARGV, 4, 13)
 local function has(list, wanted)

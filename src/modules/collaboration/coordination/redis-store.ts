@@ -6,7 +6,7 @@ import { Channels } from '../../../base/redis/channels.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { SyncKeys } from './keys.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
 

@@ -1,8 +1,8 @@
 // The interface of the sync point store.
 
 import type { Cancel } from '../../../base/time/clock.js';
-import type { Owned } from '../../../core/queue/tasks/tenant-names.js';
-import type { Marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import type { Marked } from '../../../core/policies/untrusted/marked.js';
+import type { Owned } from '../../../core/queue/submit/tenant-names.js';
 
 export interface Arrival extends Marked, Owned {
   /** The id of the sync point. */

@@ -7,6 +7,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { CallerContext } from '../../../core/context/caller-context.js';
+import { type Marked, marked, markOfTasks } from '../../../core/policies/untrusted/marked.js';
 import {
   type Handoff,
   type HandoffTerms,
@@ -14,11 +15,10 @@ import {
   readHandoffId,
   toHandoffId,
 } from '../../../core/ports/handoffs/contract.js';
-import { isProcessOf } from '../../../core/queue/registry/contract.js';
+import { idOfKey } from '../../../core/queue/submit/prepare.js';
+import { LeaseLost, TaskNotFound } from '../../../core/queue/task/errors.js';
 import type { StoredHandoff } from '../../../core/queue/task/lookup.js';
-import { LeaseLost, TaskNotFound } from '../../../core/queue/tasks/errors.js';
-import { idOfKey } from '../../../core/queue/tasks/prepare.js';
-import { type Marked, marked, markOfTasks } from '../../../core/queue/tasks/untrusted/marked.js';
+import { isProcessOf } from '../../../core/registry/contract.js';
 import type { Transfer } from '../../../core/tasks/effects/store.js';
 import { Threads } from '../threads/client.js';
 import { MAX_METADATA } from '../threads/contract.js';

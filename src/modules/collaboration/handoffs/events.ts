@@ -1,6 +1,6 @@
 // Events of handoffs.
 import { event } from '../../../base/telemetry/define-event.js';
-import type { OfTask } from '../../../core/queue/tasks/events.js';
+import type { OfTask } from '../../../core/queue/task/events.js';
 
 export const handoffEvents = {
   /** An agent asked to hand off a running task. See docs/guides/collaboration.md. */

@@ -1,6 +1,6 @@
 // What handoffs need from the process. app/ supplies it.
 
-import type { Registry } from '../../../core/queue/registry/registry.js';
+import type { Registry } from '../../../core/registry/registry.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { TaskCommands } from '../../../core/tasks/commands.js';
 import type { ThreadHost, ThreadStores } from '../threads/ports.js';

@@ -13,11 +13,11 @@ import { isoTime, sleep } from '../../../base/time/clock.js';
 import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
-import { type Decider, type Decision, recordable } from '../../../core/queue/journal/decisions.js';
-import { requireDecider } from '../../../core/queue/tasks/approvals/deciders.js';
-import { decisionAbout } from '../../../core/queue/tasks/approvals/decision.js';
-import { type Owned, requireOwn, storedName } from '../../../core/queue/tasks/tenant-names.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { type Decider, type Decision, recordable } from '../../../core/journal/decisions.js';
+import { marked } from '../../../core/policies/untrusted/marked.js';
+import { type Owned, requireOwn, storedName } from '../../../core/queue/submit/tenant-names.js';
+import { requireDecider } from '../../../core/tasks/approvals/deciders.js';
+import { decisionAbout } from '../../../core/tasks/approvals/decision.js';
 import type {
   Action,
   ActionType,

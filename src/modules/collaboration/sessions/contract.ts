@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
 import { RUN_PATTERN, show } from '../../../base/names.js';
-import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { untrusted } from '../../../core/queue/task/untrusted/contract.js';
 
 export const MAX_EVIDENCE = 10;
 /** The maximum JSON size of a session's context, and of each finding or action. */

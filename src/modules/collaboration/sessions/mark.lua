@@ -4,7 +4,7 @@
 -- Reply: 1 | 0: there is no such session
 
 -- @include common
--- @include core/queue/tasks/untrusted/keep-mark
+-- @include core/queue/task/untrusted/keep-mark
 
 local mark = ARGV[6]
 if redis.call('EXISTS', SESSION_KEY) == 0 then return 0 end

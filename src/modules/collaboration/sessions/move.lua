@@ -11,7 +11,7 @@
 -- Reply: {"done", 1 if this call changed it | 0} | {"conflict", status} | {"missing"} | {"unknown"}
 
 -- @include common
--- @include core/queue/ledger/outbox
+-- @include core/ledger/outbox
 
 local number, from, to, part, details, target, decision = unpack(ARGV, 6, 12)
 if redis.call('EXISTS', SESSION_KEY) == 0 then return { 'unknown' } end

@@ -2,9 +2,9 @@
 
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { Journal } from '../../../core/journal/store.js';
+import type { WithPermissions } from '../../../core/permissions.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
-import type { Journal } from '../../../core/queue/journal/store.js';
-import type { WithPermissions } from '../../../core/queue/permissions/permissions.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { SessionStore } from './store.js';
 

@@ -8,10 +8,10 @@ import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '..
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
+import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import { type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
-import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
+import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import {
   type Action,
   type ActionStatus,

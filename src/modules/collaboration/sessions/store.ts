@@ -1,10 +1,10 @@
 // The interface of the store of sessions.
 
+import type { Decision } from '../../../core/journal/decisions.js';
+import type { Marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import type { Decision } from '../../../core/queue/journal/decisions.js';
-import type { Owned } from '../../../core/queue/tasks/tenant-names.js';
-import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import type { Marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import type { Owned } from '../../../core/queue/submit/tenant-names.js';
+import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
 
 /** The capacity of a session. Must match `common.lua`. */

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { type Json, json } from '../../../base/json/value.js';
 import { identity, MAX_PARTICIPANTS, messageId, name, runId, taskId } from '../../../base/names.js';
-import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { untrusted } from '../../../core/queue/task/untrusted/contract.js';
 
 const MAX_TEXT = 32_768;
 export const MAX_METADATA = 16_384;

@@ -5,7 +5,7 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { toMessageId } from '../../../base/names.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { type Watch, watch } from '../../../core/queue/events/watch.js';
+import { type Watch, watch } from '../../../core/messaging/events/watch.js';
 import type { MessageRecord } from './contract.js';
 import type { ThreadHost } from './ports.js';
 import { toMessage } from './records.js';

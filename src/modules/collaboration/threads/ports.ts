@@ -4,8 +4,8 @@ import type { Middleware } from '../../../base/middleware.js';
 import type { Config } from '../../../base/process/config.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { Listeners } from '../../../core/messaging/events/listeners.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
-import type { Listeners } from '../../../core/queue/events/listeners.js';
 import type { ThreadStore } from './store.js';
 
 export interface ThreadStores {

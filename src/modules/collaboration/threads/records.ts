@@ -2,8 +2,8 @@
 
 import { toMessageId } from '../../../base/names.js';
 import { isoTime } from '../../../base/time/clock.js';
-import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { marked } from '../../../core/policies/untrusted/marked.js';
+import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { MessageRecord, ThreadRecord } from './contract.js';
 import type { StoredMessage, StoredThread } from './store.js';
 

@@ -2,9 +2,9 @@
 
 import type { Json } from '../../../base/json/value.js';
 import type { Cancel } from '../../../base/time/clock.js';
+import type { Marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import type { Owned } from '../../../core/queue/tasks/tenant-names.js';
-import type { Marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import type { Owned } from '../../../core/queue/submit/tenant-names.js';
 import type { ThreadState } from './contract.js';
 
 export interface NewThread extends Marked {

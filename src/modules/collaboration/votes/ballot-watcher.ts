@@ -3,7 +3,7 @@
 import { onAbort } from '../../../base/async/on-abort.js';
 import { reportFailure } from '../../../base/async/service.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { type Watch, watch } from '../../../core/queue/events/watch.js';
+import { type Watch, watch } from '../../../core/messaging/events/watch.js';
 import type { VoteHost } from './ports.js';
 import type { StoredVote } from './store.js';
 

@@ -12,7 +12,7 @@
 --   {"unknown"}: there is no such vote
 
 -- @include common
--- @include core/queue/tasks/untrusted/keep-mark
+-- @include core/queue/task/untrusted/keep-mark
 
 local id, voter, choice, ballot, untrusted, accepts_late = unpack(ARGV, 4, 9)
 local key = KEY.vote(id)

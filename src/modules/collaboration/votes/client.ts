@@ -16,6 +16,7 @@ import { checkFilter, checkOptions, type NamesOf } from '../../../base/validatio
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
+import { marked } from '../../../core/policies/untrusted/marked.js';
 import {
   type BallotSpec,
   ballotSpec,
@@ -24,11 +25,10 @@ import {
   type VoteOptions,
   voteSpec,
 } from '../../../core/ports/votes/contract.js';
-import { type AgentRecord, isReplica } from '../../../core/queue/registry/contract.js';
-import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
-import { idOfKey } from '../../../core/queue/tasks/prepare.js';
-import { ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
-import { marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import { idOfKey } from '../../../core/queue/submit/prepare.js';
+import { ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
+import { IdempotencyConflict } from '../../../core/queue/task/errors.js';
+import { type AgentRecord, isReplica } from '../../../core/registry/contract.js';
 import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';

@@ -2,7 +2,7 @@
 // each vote is ended by only one manager.
 
 import { inBackground, repeat, type Service } from '../../../base/async/service.js';
-import { whenPending } from '../../../core/queue/pending-work/indexes.js';
+import { whenPending } from '../../../core/pending-work.js';
 import type { VoteHost } from './ports.js';
 import type { StoredVote } from './store.js';
 

@@ -8,7 +8,7 @@
 
 -- @include base/redis/now
 -- @include base/redis/digits
--- @include core/queue/tasks/redis/lua/entry-codec
+-- @include core/queue/task/entry-codec
 
 local RETENTION = tonumber(ARGV[3])
 

@@ -3,10 +3,10 @@
 import type { Middleware } from '../../../base/middleware.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { Listeners } from '../../../core/messaging/events/listeners.js';
+import type { PendingWork } from '../../../core/pending-work.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
-import type { Listeners } from '../../../core/queue/events/listeners.js';
-import type { PendingWork } from '../../../core/queue/pending-work/indexes.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
+import type { AgentStore } from '../../../core/registry/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { TaskCommands } from '../../../core/tasks/commands.js';
 import type { VoteStore } from './store.js';

@@ -1,10 +1,10 @@
 // The interface of the vote store.
 
 import type { Cancel } from '../../../base/time/clock.js';
+import type { Marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import type { BallotSpec, Decision } from '../../../core/ports/votes/contract.js';
-import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import type { Marked } from '../../../core/queue/tasks/untrusted/marked.js';
+import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import type { Counts, Terms } from './rules.js';
 
 export interface NewVote extends Terms, Marked {

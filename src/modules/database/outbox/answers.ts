@@ -1,4 +1,4 @@
-// Answers the processes that look for a task in the outbox (core/queue/relays/). It runs beside the relay, so that a
+// Answers the processes that look for a task in the outbox (core/messaging/relays/). It runs beside the relay, so that a
 // backlog or an outage of RabbitMQ does not delay an answer.
 
 import { type FailureEmitter, repeat, reportFailure, type Service } from '../../../base/async/service.js';

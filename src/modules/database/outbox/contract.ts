@@ -7,10 +7,10 @@ import { limitKey, runId, shortString, taskId } from '../../../base/names.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
-import { singleTaskSpec, sourceId, taskMessage } from '../../../core/queue/tasks/contract.js';
-import { grantedRequest, type ReplyRequest } from '../../../core/queue/tasks/replies/request.js';
-import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
-import { messageKey, stepName } from '../../../core/runtime/workflows/contract.js';
+import { grantedRequest, type ReplyRequest } from '../../../core/queue/replies/request.js';
+import { untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { singleTaskSpec, sourceId, taskMessage } from '../../../core/tasks/contract.js';
+import { messageKey, stepName } from '../../../core/workflows/histories/contract.js';
 
 /** What the writer passes on to the work. Unknown fields are refused, since one might restrict the work. */
 const origin = z.strictObject({

@@ -8,12 +8,12 @@ import { readJson, roundedNumberIn, unsafeKeyIn } from '../../../base/json/parse
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
-import { submitTask } from '../../../core/queue/tasks/client.js';
-import { singleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
-import { requireOwn } from '../../../core/queue/tasks/tenant-names.js';
-import { requireRepeat } from '../../../core/runtime/workflows/known-event.js';
-import { hasAccepted, sendMessage } from '../../../core/runtime/workflows/outside.js';
+import { requireOwn } from '../../../core/queue/submit/tenant-names.js';
+import { findOrSurvivor } from '../../../core/queue/task/merged.js';
+import { submitTask } from '../../../core/tasks/client.js';
+import { singleTaskSpec } from '../../../core/tasks/contract.js';
+import { requireRepeat } from '../../../core/workflows/histories/known-event.js';
+import { hasAccepted, sendMessage } from '../../../core/workflows/histories/outside.js';
 import {
   isMessage,
   type MessageRow,

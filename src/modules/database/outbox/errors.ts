@@ -2,7 +2,7 @@
 
 import { Malformed } from '../../../base/errors/errors.js';
 import { defineError } from '../../../base/errors/muster-error.js';
-import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
+import { IdempotencyConflict } from '../../../core/queue/task/errors.js';
 
 export const RowParked = defineError(
   Malformed.code,

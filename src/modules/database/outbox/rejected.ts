@@ -8,9 +8,9 @@ import { NAME_PATTERN, RUN_PATTERN } from '../../../base/names.js';
 import { isKnown } from '../../../base/partitions.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../../core/instance.js';
-import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-message.js';
-import { NO_LIMITS, prepareTask } from '../../../core/queue/tasks/prepare.js';
-import { removeRejectedRow } from '../../../core/queue/tasks/submit/rejected-row.js';
+import { isWorthRetrying } from '../../../core/queue/attempt/store-message.js';
+import { NO_LIMITS, prepareTask } from '../../../core/queue/submit/prepare.js';
+import { removeRejectedRow } from '../../../core/tasks/submit/rejected-row.js';
 import { tenantOfRow } from './contract.js';
 import type { ClaimedRow } from './store.js';
 

@@ -16,17 +16,17 @@ import {
 import { currentExtras, currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
-import { checkOwnTopic, type EventOrigin } from '../../../core/queue/events/topics.js';
-import { type SubmitOptions, TaskHandle } from '../../../core/queue/tasks/client.js';
-import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
-import { checkLabels } from '../../../core/queue/tasks/lineage.js';
-import { type Carried, carriedBy, type Origin } from '../../../core/queue/tasks/origin.js';
-import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
-import { sourceIdOfKey } from '../../../core/queue/tasks/source-id.js';
-import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
-import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
-import { newName } from '../../../core/queue/tasks/tenant-names.js';
-import type { NewMessage } from '../../../core/runtime/workflows/outside.js';
+import { checkOwnTopic, type EventOrigin } from '../../../core/messaging/events/topics.js';
+import { runIdOfKey } from '../../../core/queue/submit/prepare.js';
+import { withAbsoluteTimes } from '../../../core/queue/submit/relative-times.js';
+import { mayCollide } from '../../../core/queue/submit/tenant-keys.js';
+import { newName } from '../../../core/queue/submit/tenant-names.js';
+import { checkLabels } from '../../../core/queue/task/lineage.js';
+import { type Carried, carriedBy, type Origin } from '../../../core/queue/task/origin.js';
+import { type SubmitOptions, TaskHandle } from '../../../core/tasks/client.js';
+import type { SingleTaskSpec } from '../../../core/tasks/contract.js';
+import { sourceIdOfKey } from '../../../core/tasks/source-id.js';
+import type { NewMessage } from '../../../core/workflows/histories/outside.js';
 import { schemaOf, setupError } from '../tables.js';
 import { type Row, replyFields } from './contract.js';
 

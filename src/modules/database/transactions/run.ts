@@ -16,7 +16,7 @@ import {
 } from '../../../base/postgres/application.js';
 import type { Config } from '../../../base/process/config.js';
 import { sleep, systemClock, systemRandom } from '../../../base/time/clock.js';
-import { decodeValue, encodeValue } from '../../../core/runtime/agent/durable/values.js';
+import { decodeValue, encodeValue } from '../../../core/workflows/engine/values.js';
 import { schemaOf, setupError } from '../tables.js';
 import { isConflict, isShutdown, isTransient } from './failures.js';
 import { withHandle } from './handle.js';

@@ -1,7 +1,7 @@
 // What background replays need from the process. app/ supplies it.
 
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
-import type { PendingWork, WorkKind } from '../../../core/queue/pending-work/indexes.js';
+import type { PendingWork, WorkKind } from '../../../core/pending-work.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { ReplayStore } from './store.js';
 

@@ -3,7 +3,7 @@
 import { inBackground, repeat, type Service } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
-import { whenPending } from '../../../core/queue/pending-work/indexes.js';
+import { whenPending } from '../../../core/pending-work.js';
 import { DeadLetters, type ReplayOptions } from '../dead-letters.js';
 import type { ReplayProgress } from '../replay.js';
 import type { ReplayHost } from './ports.js';

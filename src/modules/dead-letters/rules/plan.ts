@@ -4,9 +4,9 @@
 import { splitTaskId } from '../../../base/names.js';
 import { ChangeLost, CommitsLost, HistoryDeleted } from '../../../core/ports/recovery/errors.js';
 import type { DeadLetter, Superseded } from '../../../core/queue/dead-letters/contract.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { isRunByManagers } from '../../../core/queue/tasks/rules/of-managers.js';
-import { hasUndoKey } from '../../../core/queue/tasks/rules/of-workflow.js';
+import { isRunByManagers } from '../../../core/queue/task/rules/of-managers.js';
+import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
+import type { Task } from '../../../core/tasks/contract.js';
 
 export interface PlanInput {
   readonly letter: DeadLetter;

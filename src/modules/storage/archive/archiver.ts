@@ -1,7 +1,7 @@
 // The manager's services for the archive: one moves finished trees there, and one applies the retention policy to it.
 
 import { repeat, type Service } from '../../../base/async/service.js';
-import { ARCHIVE_FORMAT } from '../../../core/queue/formats/store.js';
+import { ARCHIVE_FORMAT } from '../../../core/formats/store.js';
 import type { ArchiveHost } from './ports.js';
 import type { Archive } from './store.js';
 

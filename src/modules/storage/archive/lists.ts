@@ -1,9 +1,9 @@
 // Lists runs and tasks of Redis and of the archive in one order, as if the archive were another partition.
 
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
-import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
-import { isWantedRun } from '../../../core/queue/tasks/records.js';
 import type { TaskStore } from '../../../core/stores.js';
+import { isFinal, type Task } from '../../../core/tasks/contract.js';
+import { isWantedRun } from '../../../core/tasks/queries/records.js';
 import type { PageFilter, RunFilter, RunPage, TaskFilter, TaskPage } from '../../../core/tasks/queries/store.js';
 import { joinRunPages, joinTaskPages } from '../partitions/pages.js';
 import type { ArchiveAccess } from './access.js';

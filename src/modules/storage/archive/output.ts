@@ -1,15 +1,15 @@
 // The chunks and log lines of an archived tree: which of them expire early, and how they are read.
 
 import { splitTaskId } from '../../../base/names.js';
-import { toPage } from '../../../core/queue/output/redis-store.js';
-import { isUnder } from '../../../core/queue/output/rules.js';
+import { toPage } from '../../../core/data/output/redis-store.js';
+import { isUnder } from '../../../core/data/output/rules.js';
 import {
   type OutputPage,
   PAGE_BYTES,
   PAGE_RECORDS,
   type ReadQuery,
   type Unreadable,
-} from '../../../core/queue/output/store.js';
+} from '../../../core/data/output/store.js';
 import type { OutputLine, TreeRecord } from './record.js';
 
 /** The position of the last item of a record. It is converted, because a slice would keep the record on the heap. */

@@ -2,8 +2,8 @@
 
 import { NotSupported } from '../../../base/errors/errors.js';
 import type { Field, Values } from '../../../base/redis/fields.js';
-import type { Channel } from '../../../core/queue/output/store.js';
-import type { CoveredTask } from '../../../core/queue/tasks/cancellation/store.js';
+import type { Channel } from '../../../core/data/output/store.js';
+import type { CoveredTask } from '../../../core/queue/graph/cancellation/store.js';
 
 const FORMAT = 1;
 

@@ -3,11 +3,11 @@
 import type { Redis } from 'ioredis';
 import { joinTaskId } from '../../../base/names.js';
 import { type Argument, runScript, type Script } from '../../../base/redis/script.js';
+import { OUTPUT } from '../../../core/data/output/keys.js';
+import type { Channel } from '../../../core/data/output/store.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
-import { OUTPUT } from '../../../core/queue/output/keys.js';
-import type { Channel } from '../../../core/queue/output/store.js';
-import { isNewer } from '../../../core/queue/tasks/records.js';
-import { tenantIndex } from '../../../core/queue/tasks/redis/run-indexes.js';
+import { tenantIndex } from '../../../core/queue/task/run-indexes.js';
+import { isNewer } from '../../../core/tasks/queries/records.js';
 import { type Command, deleting, inParts, type Layout, layoutsOf, pairs, toProperties, writing } from './layout.js';
 import { held, onHeap } from './off-heap.js';
 import { positionOf } from './output.js';

@@ -1,8 +1,8 @@
 // Turns a tree into what PostgreSQL stores of it.
 
-import { toStoredBudget } from '../../../core/queue/budgets/fields.js';
-import { isAlone } from '../../../core/queue/tasks/records.js';
-import { FAILURE_READER } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { toStoredBudget } from '../../../core/policies/budgets/fields.js';
+import { FAILURE_READER } from '../../../core/queue/task/rules/reserved-keys.js';
+import { isAlone } from '../../../core/tasks/queries/records.js';
 import type { ExecutionState } from '../../views/search/contract.js';
 import { divideOutput } from './output.js';
 import { type Packed, pack } from './packing.js';

@@ -3,12 +3,12 @@
 import { splitTaskId } from '../../../base/names.js';
 import { overlay } from '../../../base/overlay.js';
 import type { StoredHandoff, TaskCursor } from '../../../core/queue/task/lookup.js';
-import { isFinal, type Task, type TaskOutcome } from '../../../core/queue/tasks/contract.js';
-import { runOfOne, toPastAttempt } from '../../../core/queue/tasks/records.js';
-import { answerKeysIn, QUESTION } from '../../../core/queue/tasks/rules/approvals.js';
 import type { TaskStore } from '../../../core/stores.js';
+import { isFinal, type Task, type TaskOutcome } from '../../../core/tasks/contract.js';
 import type { Observed } from '../../../core/tasks/effects/store.js';
+import { runOfOne, toPastAttempt } from '../../../core/tasks/queries/records.js';
 import type { PageFilter, TaskCount, TaskPage } from '../../../core/tasks/queries/store.js';
+import { answerKeysIn, QUESTION } from '../../../core/tasks/rules/approvals.js';
 import type { ArchiveAccess } from './access.js';
 import type { ArchiveLists } from './lists.js';
 import type { TaskLine } from './record.js';

@@ -4,9 +4,9 @@
 // the facts that have an index, in the order of lists.
 
 import { agentOf } from '../../../base/instances.js';
-import { isOfRoot, searchedStrings } from '../../../core/queue/tasks/records.js';
-import { indexedLabels, labelDigest } from '../../../core/queue/tasks/redis/run-indexes.js';
-import { RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
+import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
+import { indexedLabels, labelDigest } from '../../../core/queue/task/run-indexes.js';
+import { isOfRoot, searchedStrings } from '../../../core/tasks/queries/records.js';
 import type { ListedRun, PageFilter, RunFilter } from '../../../core/tasks/queries/store.js';
 import { type Packed, unpack } from './packing.js';
 import { type RunLine, toRecord } from './record.js';

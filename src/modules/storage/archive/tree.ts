@@ -3,9 +3,9 @@
 import { joinTaskId } from '../../../base/names.js';
 import type { Values } from '../../../base/redis/fields.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
+import { rootOfTask } from '../../../core/queue/task/lineage.js';
 import type { PastAttemptTimes, TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
-import type { Task, TaskOutcome } from '../../../core/queue/tasks/contract.js';
-import { rootOfTask } from '../../../core/queue/tasks/lineage.js';
+import type { Task, TaskOutcome } from '../../../core/tasks/contract.js';
 import {
   isNewer,
   isWantedTask,
@@ -17,7 +17,7 @@ import {
   toTask,
   toTreeDetails,
   toTreeTask,
-} from '../../../core/queue/tasks/records.js';
+} from '../../../core/tasks/queries/records.js';
 import { type ListedRun, PAGE_BYTES, type PageFilter, type TaskPage } from '../../../core/tasks/queries/store.js';
 import { type RunLine, type TaskLine, type TreeRecord, valuesOf } from './record.js';
 

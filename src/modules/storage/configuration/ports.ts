@@ -2,16 +2,16 @@
 
 import type { NamesOf } from '../../../base/redis/keys.js';
 import type { Clock } from '../../../base/time/clock.js';
+import type { KeyStore } from '../../../core/access/store.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import type { Emitter } from '../../../core/emitter.js';
+import type { BreakerStore } from '../../../core/policies/breakers/store.js';
+import type { LimitStore } from '../../../core/policies/limits/store.js';
+import type { ReleaseStore } from '../../../core/policies/releases/store.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
 import type { TenantStore } from '../../../core/ports/tenants/store.js';
-import type { KeyStore } from '../../../core/queue/access/store.js';
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
-import type { LimitStore } from '../../../core/queue/limits/store.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
-import type { ReleaseStore } from '../../../core/queue/releases/store.js';
-import type { ScheduleStore } from '../../../core/queue/schedules/store.js';
+import type { AgentStore } from '../../../core/registry/store.js';
+import type { ScheduleStore } from '../../../core/schedules/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { riskKeys } from '../../automation/autonomy/risk/keys.js';
 import type { RiskStore } from '../../automation/autonomy/risk/store.js';

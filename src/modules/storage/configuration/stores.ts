@@ -1,7 +1,7 @@
 // Connects the stores of the features to the configuration in PostgreSQL: their changes are saved before they resolve.
 
 import { overlay } from '../../../base/overlay.js';
-import type { KeyStore } from '../../../core/queue/access/store.js';
+import type { KeyStore } from '../../../core/access/store.js';
 import type { StoredRule } from '../../automation/notifications/contract.js';
 import type { StoredTrigger } from '../../automation/triggers/store.js';
 import { Configuration, type ConfigurationDeps } from './configuration.js';

@@ -2,8 +2,8 @@
 // scripts need to know the live agents. Partition 0 serves queries about agents.
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { LimitsSpread } from '../../../base/partitions.js';
-import type { AgentCard, AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
+import type { AgentCard, AgentRecord } from '../../../core/registry/contract.js';
+import type { AgentStore } from '../../../core/registry/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import { PartitionRouter } from './router.js';
 

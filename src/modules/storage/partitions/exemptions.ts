@@ -1,8 +1,8 @@
 // Passes exemptions from cancelled trees on to other partitions. Only the partition of a task knows that the task was
 // replayed, or added to its run, after a mark was stored. Another partition learns that when it refuses a child.
 
+import { exemptionFrom } from '../../../core/queue/graph/cancellation/rules.js';
 import type { NewTask, SubmitAnswer, SubmitRunAnswer } from '../../../core/queue/submit/store.js';
-import { exemptionFrom } from '../../../core/queue/tasks/cancellation/rules.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { PartitionRouter } from './router.js';
 

@@ -1,11 +1,11 @@
 // Copies pauses, caps, fleet-wide breakers and releases from partition 0 to the others, whose scripts enforce them. The
 // process that makes a change copies it. Managers repeat the copy, since that process may fail, or a partition lose its data.
 
+import type { Cap } from '../../../core/policies/backlog/caps.js';
 import type { ClosedGates } from '../../../core/policies/breakers/gate-store.js';
-import type { Cap } from '../../../core/queue/backlog/caps.js';
-import { isFleetWide } from '../../../core/queue/breakers/rules.js';
-import type { BreakerAnswer } from '../../../core/queue/breakers/store.js';
-import type { StoredRelease } from '../../../core/queue/releases/store.js';
+import { isFleetWide } from '../../../core/policies/breakers/rules.js';
+import type { BreakerAnswer } from '../../../core/policies/breakers/store.js';
+import type { StoredRelease } from '../../../core/policies/releases/store.js';
 import type { PartitionStores } from './ports.js';
 import { PartitionRouter, type Report } from './router.js';
 

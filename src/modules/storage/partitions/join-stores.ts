@@ -2,12 +2,12 @@
 
 import type { Stores } from '../../../app/stores.js';
 import { fractionOf } from '../../../base/redis/memory.js';
-import type { BudgetStore } from '../../../core/queue/budgets/store.js';
-import type { CostStore } from '../../../core/queue/costs/store.js';
+import type { OutputStore } from '../../../core/data/output/store.js';
+import type { FormatStore } from '../../../core/formats/store.js';
+import type { BudgetStore } from '../../../core/policies/budgets/store.js';
+import type { CostStore } from '../../../core/policies/costs/store.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { type DeadLetterStore, type LetterKey, newestOf } from '../../../core/queue/dead-letters/store.js';
-import type { FormatStore } from '../../../core/queue/formats/store.js';
-import type { OutputStore } from '../../../core/queue/output/store.js';
 import type { AuditStore } from '../../views/audit/store.js';
 import { joinGroups } from '../../views/overview/deferred.js';
 import type { OverviewStore, TaskCounts } from '../../views/overview/store.js';

@@ -1,9 +1,9 @@
 // Merges one sorted page from each partition into a single page.
 
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { isNewer } from '../../../core/queue/tasks/records.js';
 import type { TaskStore } from '../../../core/stores.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { isNewer } from '../../../core/tasks/queries/records.js';
 import type { ListedRun, RunPage, TaskPage } from '../../../core/tasks/queries/store.js';
 
 /** `next` is the partition's cursor, unset at the end of its list. */

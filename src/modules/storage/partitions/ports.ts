@@ -2,9 +2,9 @@
 
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
-import type { BreakerStore } from '../../../core/queue/breakers/store.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
-import type { ReleaseStore } from '../../../core/queue/releases/store.js';
+import type { BreakerStore } from '../../../core/policies/breakers/store.js';
+import type { ReleaseStore } from '../../../core/policies/releases/store.js';
+import type { AgentStore } from '../../../core/registry/store.js';
 import type { Partitioning, TaskStore } from '../../../core/stores.js';
 
 export interface PartitionStores {

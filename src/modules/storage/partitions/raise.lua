@@ -3,7 +3,7 @@
 -- ARGV[4]: the number
 -- Reply: 1
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local used = tonumber(ARGV[4])
 local epoch = KEY.epoch

@@ -1,5 +1,5 @@
 // The releases of a partitioned installation. Agents join every partition, so each has all records, and its own pins.
-import type { ReleaseStore } from '../../../core/queue/releases/store.js';
+import type { ReleaseStore } from '../../../core/policies/releases/store.js';
 import { PartitionRouter } from './router.js';
 
 export function joinReleaseStores(stores: readonly ReleaseStore[]): ReleaseStore {

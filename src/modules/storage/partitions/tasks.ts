@@ -1,15 +1,15 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
 import { CLASSES } from '../../../base/bus/names.js';
+import { joinGroups } from '../../../core/policies/backlog/groups.js';
+import type { PickKind } from '../../../core/policies/routing/pick-lists.js';
 import type { Openings } from '../../../core/policies/routing/store.js';
 import type { Settlement } from '../../../core/queue/attempt/store.js';
-import { joinGroups } from '../../../core/queue/backlog/groups.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import type { PickKind } from '../../../core/queue/tasks/rules/pick-lists.js';
-import { isInPartitionOf } from '../../../core/queue/tasks/rules/targets.js';
+import { isInPartitionOf } from '../../../core/queue/waits/rules/targets.js';
 import type { TaskTimes } from '../../../core/queue/waits/store.js';
 import type { TaskStore } from '../../../core/stores.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { PageFilter, TaskFilter, TaskPage, WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { withExemptions } from './exemptions.js';
 import { joinRunPages, joinTaskPages, mergePages } from './pages.js';

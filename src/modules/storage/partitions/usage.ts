@@ -6,7 +6,7 @@ import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { systemClock } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
-import { EPOCH } from '../../../core/queue/tasks/keys.js';
+import { EPOCH } from '../../../core/queue/task/keys.js';
 import type { Partitioning } from '../../../core/stores.js';
 import type { PartitionStores } from './ports.js';
 

@@ -1,8 +1,8 @@
 // Makes the reads of configuration wait for the first stage of a recovery.
 
 import { overlay } from '../../../base/overlay.js';
+import type { KeyStore } from '../../../core/access/store.js';
 import type { Recovery } from '../../../core/ports/recovery/store.js';
-import type { KeyStore } from '../../../core/queue/access/store.js';
 import type { Kind } from '../configuration/store.js';
 import { savingKeys } from '../configuration/stores.js';
 import type { Coordinator } from './coordinator.js';

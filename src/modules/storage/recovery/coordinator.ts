@@ -10,7 +10,7 @@ import { type Cancel, systemClock as clock, sleep } from '../../../base/time/clo
 import { pausesWork, type RecoveryState } from '../../../core/ports/recovery/contract.js';
 import { Recovering } from '../../../core/ports/recovery/errors.js';
 import type { Recovery, RecoveryStore } from '../../../core/ports/recovery/store.js';
-import { recover } from '../../../core/runtime/workflows/recovery.js';
+import { recover } from '../../../core/workflows/histories/recovery.js';
 import type { RecoveryHost, RecoveryStores } from './ports.js';
 
 /** How long a call waits for a pass. */

@@ -5,14 +5,14 @@
 import { errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
 import { partitionOf } from '../../../base/partitions.js';
+import { ERASE_ACTION } from '../../../core/journal/chain.js';
 import { HistoryDeleted } from '../../../core/ports/recovery/errors.js';
 import type { Conclusion } from '../../../core/ports/recovery/store.js';
-import { ERASE_ACTION } from '../../../core/queue/journal/chain.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
-import { readProgress } from '../../../core/runtime/workflows/read-progress.js';
-import { isOver } from '../../../core/runtime/workflows/rules.js';
+import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
+import type { Task } from '../../../core/tasks/contract.js';
+import { readProgress } from '../../../core/workflows/histories/read-progress.js';
+import { isOver } from '../../../core/workflows/histories/rules.js';
 import type { RecoveryHost } from './ports.js';
 
 const UNFINISHED = ['running', 'suspended', 'blocked', 'scheduled', 'limited', 'retrying', 'ready', 'dispatched'];

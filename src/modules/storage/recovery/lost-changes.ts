@@ -5,15 +5,15 @@
 
 import { errorRecord, withoutStack } from '../../../base/errors/record.js';
 import { partitionOf } from '../../../base/partitions.js';
+import { ERASE_ACTION } from '../../../core/journal/chain.js';
+import type { JournalEntry } from '../../../core/journal/store.js';
 import type { RecoveryState } from '../../../core/ports/recovery/contract.js';
 import { ChangeLost, Recovering } from '../../../core/ports/recovery/errors.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { fingerprintOf } from '../../../core/queue/dead-letters/letter.js';
+import { parseDeadLetterId } from '../../../core/queue/dead-letters/message.js';
 import { keyOf } from '../../../core/queue/dead-letters/store.js';
-import { ERASE_ACTION } from '../../../core/queue/journal/chain.js';
-import type { JournalEntry } from '../../../core/queue/journal/store.js';
-import { parseDeadLetterId } from '../../../core/queue/tasks/attempts/dead-letter.js';
-import { catchUp } from '../../../core/runtime/workflows/catch-up.js';
+import { catchUp } from '../../../core/workflows/histories/catch-up.js';
 import { waitForLetters } from '../../dead-letters/arrivals.js';
 import { pagesOf } from '../../dead-letters/find.js';
 import type { LetterFilter } from '../../dead-letters/rules/filter.js';

@@ -15,19 +15,14 @@ import type {
   RecoveryStore,
   TaskFacts,
 } from '../../../core/ports/recovery/store.js';
-import type { TaskState } from '../../../core/queue/tasks/contract.js';
-import { latestDeath } from '../../../core/queue/tasks/records.js';
-import {
-  type TaskConnection,
-  type TaskStoreOptions,
-  taskConnection,
-} from '../../../core/queue/tasks/redis/connection.js';
-import { taskScript } from '../../../core/queue/tasks/redis/scripts.js';
-import { markJson } from '../../../core/queue/tasks/untrusted/rules.js';
+import { type TaskConnection, type TaskStoreOptions, taskConnection } from '../../../core/queue/task/connection.js';
+import { markJson } from '../../../core/queue/task/untrusted/rules.js';
+import type { TaskState } from '../../../core/tasks/contract.js';
+import { latestDeath } from '../../../core/tasks/queries/records.js';
 import type { InstallationDatabase } from './database.js';
 import type { RecoveryKeys } from './ports.js';
 
-const CONCLUDE = taskScript('conclude');
+const CONCLUDE = loadScript('core/tasks/recovery', 'conclude');
 const check = loadReader('modules/storage/recovery', 'check');
 const hold = loadScript('modules/storage/recovery', 'hold');
 const markHistory = loadScript('modules/storage/recovery', 'mark-history');

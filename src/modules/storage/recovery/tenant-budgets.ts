@@ -4,10 +4,10 @@
 import { errorMessage } from '../../../base/errors/record.js';
 import { overlay } from '../../../base/overlay.js';
 import { systemClock as clock } from '../../../base/time/clock.js';
+import { isStoreUnavailable } from '../../../core/journal/record.js';
+import type { BudgetStore, StoredBudget, TenantPeriod } from '../../../core/policies/budgets/store.js';
+import { tenantOfBudget } from '../../../core/policies/budgets/tenant.js';
 import type { Recovery } from '../../../core/ports/recovery/store.js';
-import type { BudgetStore, StoredBudget, TenantPeriod } from '../../../core/queue/budgets/store.js';
-import { tenantOfBudget } from '../../../core/queue/budgets/tenant.js';
-import { isStoreUnavailable } from '../../../core/queue/journal/record.js';
 import type { RecoveryStores } from './ports.js';
 
 /** After a failed comparison, usage that is at most somewhat behind is used for this long without another. */
@@ -24,7 +24,7 @@ export function restoringTenants(
 
   const restore = (tenant: TenantPeriod, runId: string): Promise<void> => {
     const { restoreTenantUsage } =
-      require('../../../core/queue/budgets/restore-tenant.js') as typeof import('../../../core/queue/budgets/restore-tenant.js');
+      require('../../../core/policies/budgets/restore-tenant.js') as typeof import('../../../core/policies/budgets/restore-tenant.js');
     const { name } = tenant;
     const done =
       running.get(name) ?? restoreTenantUsage(stores, tenant, clock.now(), runId).finally(() => running.delete(name));

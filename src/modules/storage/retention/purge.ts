@@ -4,8 +4,8 @@ import { taskQueue } from '../../../base/bus/names.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { Purge, PurgeReport, Reviewed } from '../../../core/ports/retention/contract.js';
-import { sweepTrees } from '../../../core/queue/tasks/cancellation/sweeper.js';
-import { purgeHistories, recordEnds } from '../../../core/runtime/workflows/expiry.js';
+import { sweepTrees } from '../../../core/queue/graph/cancellation/sweeper.js';
+import { purgeHistories, recordEnds } from '../../../core/workflows/histories/expiry.js';
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
 import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
@@ -13,7 +13,7 @@ import { releaseReferences } from './references.js';
 
 /**
  * A process that has assigned a task checks for up to 6 s that Redis has not lost it, and would store a purged task
- * again (tasks/dispatch/assigned/sender.ts).
+ * again (assigned/sender.ts).
  */
 const MIN_AGE_MS = 7000;
 /** How far the caller's clock may be ahead of that of Redis. */

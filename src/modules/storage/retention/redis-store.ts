@@ -14,7 +14,7 @@ import type {
   SavedPeriod,
   Subject,
 } from '../../../core/ports/retention/store.js';
-import { EPOCH } from '../../../core/queue/tasks/keys.js';
+import { EPOCH } from '../../../core/queue/task/keys.js';
 import { atLeast, longest } from './rules.js';
 
 const script = (name: string) => loadScript('modules/storage/retention', name);

@@ -1,9 +1,9 @@
 // Removes the references of tasks that no longer need a tree's artifacts, a session or a thread, so that retention
 // applies to those again.
 
+import { CHECK_INTERVAL_MS } from '../../../core/data/blobs/store.js';
 import type { Referred } from '../../../core/ports/retention/store.js';
-import { CHECK_INTERVAL_MS } from '../../../core/queue/blobs/store.js';
-import { survivorsOf } from '../../../core/queue/tasks/merged.js';
+import { survivorsOf } from '../../../core/queue/task/merged.js';
 import type { RetentionStores } from './ports.js';
 
 type TasksWithLetters = () => Promise<ReadonlySet<string>>;

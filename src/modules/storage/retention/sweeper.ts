@@ -4,7 +4,7 @@
 import { repeat, type Service } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import type { RetentionPolicy } from '../../../core/ports/retention/store.js';
-import { reviewHistories } from '../../../core/runtime/workflows/expiry.js';
+import { reviewHistories } from '../../../core/workflows/histories/expiry.js';
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
 import { DeadLetters } from '../../dead-letters/dead-letters.js';
 import { countLetters } from './old-letters.js';

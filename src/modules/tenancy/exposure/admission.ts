@@ -1,8 +1,8 @@
 // Bounds the unfinished and the daily tasks of an outside caller, across all API processes. A task is recorded before it
 // is stored. Finished tasks are removed only when the caller reaches the limit, so ending a task costs nothing extra.
 
-import { isArchived } from '../../../core/queue/tasks/archived.js';
-import { isFinal } from '../../../core/queue/tasks/contract.js';
+import { isArchived } from '../../../core/tasks/archived.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { TooManyTasks } from './errors.js';
 import type { ExposureHost } from './ports.js';
 

@@ -1,7 +1,7 @@
 // The capabilities that callers outside the fleet may start. A capability stays exposed while its agents restart.
 
 import type { Protocol } from '../../../core/ports/exposure/contract.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import { NotExposed } from './errors.js';
 import type { ExposureHost } from './ports.js';
 import { currentRecords, type ExposedCapability, exposedAs } from './rules.js';

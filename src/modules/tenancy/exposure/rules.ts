@@ -1,5 +1,8 @@
 // Decides which capabilities are exposed, who owns a task, and what its owner is told.
 import { digestOf } from '../../../base/json/digest.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { type Ranked, rankedAs } from '../../../core/policies/releases/rules.js';
+import { fittingAgents } from '../../../core/policies/routing/fitting.js';
 import {
   CALLER_LABEL,
   type Detail,
@@ -9,11 +12,8 @@ import {
   PROTOCOL_LABEL,
   type Protocol,
 } from '../../../core/ports/exposure/contract.js';
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import type { AgentRecord, CapabilityRecord } from '../../../core/queue/registry/contract.js';
-import { type Ranked, rankedAs } from '../../../core/queue/releases/rules.js';
-import { fittingAgents } from '../../../core/queue/routes/fitting.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { AgentRecord, CapabilityRecord } from '../../../core/registry/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
 
 /** `parameters` and `result` are JSON Schemas. */
 export interface ExposedCapability

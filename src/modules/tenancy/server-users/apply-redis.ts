@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { RedisAclRefused } from '../../../base/errors/errors.js';
 import { storeError } from '../../../base/redis/store-errors.js';
 import { systemNames } from '../../../base/time/clock.js';
-import { isAgentUser, isPoolUser } from '../../../core/queue/access/identity.js';
+import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
 import type { ApplyOptions } from './apply.js';
 import type { Passwords } from './definitions.js';
 import { aclRules, type RedisUser } from './redis-users.js';

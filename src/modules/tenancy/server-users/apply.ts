@@ -1,7 +1,7 @@
 // Compares the broker's users with the desired state and lists the changes, which can be previewed before they are
 // applied. Idempotent.
 
-import { isAgentUser, isPoolUser } from '../../../core/queue/access/identity.js';
+import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
 import type { BrokerUser } from './broker-users.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
 import type { Management } from './management.js';

@@ -14,8 +14,8 @@ import {
   exchangeName,
   subscriptionKey,
 } from '../../../base/bus/topology.js';
-import { agentUser, poolUser } from '../../../core/queue/access/identity.js';
-import { addressOfDestination } from '../../../core/queue/tasks/replies/destinations.js';
+import { agentUser, poolUser } from '../../../core/access/identity.js';
+import { addressOfDestination } from '../../../core/queue/replies/destinations.js';
 import { connectionNames, type Grants, isPrefix, type Roster, type RosterAgent, type RosterUser } from './roster.js';
 
 export interface TopicRight {

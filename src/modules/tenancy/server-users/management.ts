@@ -1,6 +1,6 @@
 // A client for the RabbitMQ management API, used to read and write users and permissions.
 import { keepAlive } from '../../../base/process/keep-alive.js';
-import { ManagementFailed } from '../../../core/queue/access/errors.js';
+import { ManagementFailed } from '../../../core/access/errors.js';
 
 const TIMEOUT_MS = 15_000;
 

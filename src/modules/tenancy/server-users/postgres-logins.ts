@@ -2,7 +2,7 @@
 import { scramSecret } from '../../../base/postgres/password.js';
 import { groupsOf, quoted } from '../../../base/postgres/privileges.js';
 import { list } from '../../../base/wording.js';
-import { isAgentUser, isPoolUser } from '../../../core/queue/access/identity.js';
+import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
 import type { ApplyOptions } from './apply.js';
 import type { Passwords } from './definitions.js';
 import { change, ifRole, type PostgresChange, type PostgresPlan } from './postgres-change.js';

@@ -5,9 +5,9 @@ import { createHash } from 'node:crypto';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import { OVER_HTTP } from '../../../base/instances.js';
 import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
-import { approvalsGrant, destinationGrant } from '../../../core/queue/permissions/permissions.js';
-import { grantPattern } from '../../../core/queue/tasks/replies/destinations.js';
-import { suffixedPattern } from '../../../core/queue/tasks/tenant-names.js';
+import { approvalsGrant, destinationGrant } from '../../../core/permissions.js';
+import { grantPattern } from '../../../core/queue/replies/destinations.js';
+import { suffixedPattern } from '../../../core/queue/submit/tenant-names.js';
 import { agentsUser, userName } from './broker-users.js';
 import type { Grants, Roster, RosterAgent, RosterUser } from './roster.js';
 

@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { agentName, foreignQueueName, NAME_PATTERN, name, shortString } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
-import { isOfPool } from '../../../core/queue/access/identity.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import { isOfPool } from '../../../core/access/identity.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 
 /**
  * manager: full access to the installation; also for the HTTP API, which claims tasks for agents. operator: the CLI.

@@ -5,6 +5,17 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { LIMIT_PATTERN } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import { ApiKeys } from '../../../core/access/api-keys.js';
+import type { RecordChange } from '../../../core/journal/changes.js';
+import { isStoreUnavailable } from '../../../core/journal/record.js';
+import { requireAccess } from '../../../core/permissions.js';
+import { type Amounts, amounts } from '../../../core/policies/budgets/contract.js';
+import { ANY_PROCESS, restoreTenantUsage } from '../../../core/policies/budgets/restore-tenant.js';
+import { checkSpelling } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
+import { periodOf } from '../../../core/policies/budgets/tenant.js';
+import { checkUnits } from '../../../core/policies/costs/units.js';
+import { type LimitOptions, Limits } from '../../../core/policies/limits/client.js';
+import { BURST_PROBLEM, isBurstValid, readRate } from '../../../core/policies/limits/contract.js';
 import {
   type CreatedTenant,
   type NewTenant,
@@ -16,17 +27,6 @@ import {
   tenantLimitKey,
   tenantName,
 } from '../../../core/ports/tenants/contract.js';
-import { ApiKeys } from '../../../core/queue/access/api-keys.js';
-import { type Amounts, amounts } from '../../../core/queue/budgets/contract.js';
-import { ANY_PROCESS, restoreTenantUsage } from '../../../core/queue/budgets/restore-tenant.js';
-import { periodOf } from '../../../core/queue/budgets/tenant.js';
-import { checkUnits } from '../../../core/queue/costs/units.js';
-import type { RecordChange } from '../../../core/queue/journal/changes.js';
-import { isStoreUnavailable } from '../../../core/queue/journal/record.js';
-import { type LimitOptions, Limits } from '../../../core/queue/limits/client.js';
-import { BURST_PROBLEM, isBurstValid, readRate } from '../../../core/queue/limits/contract.js';
-import { requireAccess } from '../../../core/queue/permissions/permissions.js';
-import { checkSpelling } from '../../../core/queue/tasks/budget/unknown-tenants.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import type { TenantHost } from './ports.js';
 import { describeTenants, limitOfTenant, readTenant, settingsOfTenant } from './read.js';

@@ -1,17 +1,17 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
 
+import { viewOf } from '../../../core/access/api-keys.js';
+import type { KeyRecord } from '../../../core/access/store.js';
+import { mayAccess } from '../../../core/permissions.js';
+import { endAbandoned } from '../../../core/policies/budgets/abandoned.js';
+import { exact } from '../../../core/policies/budgets/contract.js';
+import { restoreTenantUsage } from '../../../core/policies/budgets/restore-tenant.js';
+import { amountOf, isSpent, leftOf } from '../../../core/policies/budgets/rules.js';
+import type { StoredBudget } from '../../../core/policies/budgets/store.js';
+import { tenantBudget } from '../../../core/policies/budgets/tenant.js';
+import { toLimit } from '../../../core/policies/limits/client.js';
+import type { Limit } from '../../../core/policies/limits/contract.js';
 import { type Tenant, type TenantRecord, tenantLimitKey } from '../../../core/ports/tenants/contract.js';
-import { viewOf } from '../../../core/queue/access/api-keys.js';
-import type { KeyRecord } from '../../../core/queue/access/store.js';
-import { endAbandoned } from '../../../core/queue/budgets/abandoned.js';
-import { exact } from '../../../core/queue/budgets/contract.js';
-import { restoreTenantUsage } from '../../../core/queue/budgets/restore-tenant.js';
-import { amountOf, isSpent, leftOf } from '../../../core/queue/budgets/rules.js';
-import type { StoredBudget } from '../../../core/queue/budgets/store.js';
-import { tenantBudget } from '../../../core/queue/budgets/tenant.js';
-import { toLimit } from '../../../core/queue/limits/client.js';
-import type { Limit } from '../../../core/queue/limits/contract.js';
-import { mayAccess } from '../../../core/queue/permissions/permissions.js';
 import { isErased } from './erased.js';
 import { TenantNotFound } from './errors.js';
 import type { TenantStores } from './ports.js';

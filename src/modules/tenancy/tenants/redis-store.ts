@@ -6,7 +6,7 @@ import type { CoreKeys } from '../../../core/catalog.js';
 import type { TenantRecord } from '../../../core/ports/tenants/contract.js';
 import { byName, type TenantStore } from '../../../core/ports/tenants/store.js';
 
-const change = loadScript('core/queue/access', 'change');
+const change = loadScript('core/access', 'change');
 
 export class RedisTenantStore implements TenantStore {
   readonly #redis: Redis;

@@ -1,8 +1,8 @@
 // Removes what is configured and counted for a tenant. Its tasks, charges and keys are not affected.
 
+import { budgetTarget } from '../../../core/policies/budgets/rules.js';
+import { tenantBudget } from '../../../core/policies/budgets/tenant.js';
 import { tenantLimitKey } from '../../../core/ports/tenants/contract.js';
-import { budgetTarget } from '../../../core/queue/budgets/rules.js';
-import { tenantBudget } from '../../../core/queue/budgets/tenant.js';
 import type { TenantHost } from './ports.js';
 
 /** Removes the record, the limit and the counters of the budget. Safe to repeat. Resolves to whether it had a record. */

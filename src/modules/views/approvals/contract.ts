@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
 import { taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { approvalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
+import { approvalQuestion } from '../../../core/tasks/approvals/contract.js';
 import { action } from '../../collaboration/sessions/contract.js';
 
 const common = {

@@ -1,11 +1,11 @@
 // The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
 
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { costText } from '../../../core/queue/costs/report.js';
-import { ownerOf } from '../../../core/queue/journal/decisions.js';
-import { matches } from '../../../core/queue/journal/search.js';
-import type { JournalEntry } from '../../../core/queue/journal/store.js';
-import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { ownerOf } from '../../../core/journal/decisions.js';
+import { matches } from '../../../core/journal/search.js';
+import type { JournalEntry } from '../../../core/journal/store.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { costText } from '../../../core/policies/costs/report.js';
+import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
 import { actionText } from '../../collaboration/sessions/rules.js';
 import { ownName } from '../tree/names.js';
 import { readPaths } from '../tree/paths.js';

@@ -5,7 +5,7 @@
 import { splitTaskId } from '../../../base/names.js';
 import { chronologicalKey } from '../../../base/paging.js';
 import { isoTime } from '../../../base/time/clock.js';
-import { handlerQuestions, startQuestion } from '../../../core/queue/tasks/approvals/questions.js';
+import { handlerQuestions, startQuestion } from '../../../core/tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
 import { joinPath } from '../tree/names.js';

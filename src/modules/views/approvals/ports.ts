@@ -1,6 +1,6 @@
 // What the approvals inbox needs from the process. app/ supplies it.
 
-import type { Journal } from '../../../core/queue/journal/store.js';
+import type { Journal } from '../../../core/journal/store.js';
 import type { Reading, TaskStore } from '../../../core/stores.js';
 import type { SessionStore } from '../../collaboration/sessions/store.js';
 import type { OverviewStore } from '../overview/store.js';

@@ -6,7 +6,7 @@
 -- Reply, per key: {1 if the task still waits for it | 0, state of the dependency | '',
 --   "listed" | "not" | "unsure": the list is longer than the maximum}
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local id, most = ARGV[4], tonumber(ARGV[5])
 local run, own_key = split(id)

@@ -6,8 +6,8 @@
 import type { Bus } from '../../../base/bus/port.js';
 import { lettersQueue, malformedQueue } from '../../../base/bus/topology.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
+import { messagesIn } from '../../../core/queue/dead-letters/message.js';
 import type { DeadLetterStore, LetterKey } from '../../../core/queue/dead-letters/store.js';
-import { messagesIn } from '../../../core/queue/tasks/attempts/dead-letter.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { Finding } from './rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter, type LetterQueueCounts } from './rules/letter.js';

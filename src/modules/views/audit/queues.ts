@@ -5,8 +5,8 @@
 import type { Bus } from '../../../base/bus/port.js';
 import { INBOX_READ_AHEAD, inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { AgentStore } from '../../../core/queue/registry/store.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
+import type { AgentStore } from '../../../core/registry/store.js';
 import type { Finding } from './rules/invariants.js';
 import { checkQueue } from './rules/run.js';
 import type { AuditStore, UnclaimedTask } from './store.js';

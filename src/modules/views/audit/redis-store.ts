@@ -10,8 +10,8 @@ import { loadScript, type Reply, runScript } from '../../../base/redis/script.js
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
-import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/tasks/rules/outbox.js';
-import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
+import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/deliver/rules/outbox.js';
+import { isFinalState } from '../../../core/queue/task/rules/states.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
 import { walkAll } from './walk.js';

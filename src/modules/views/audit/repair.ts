@@ -2,7 +2,7 @@
 // verified afterwards.
 
 import { rescueAll } from '../../../core/queue/attempt/rescue.js';
-import { handBack } from '../../../core/queue/tasks/attempts/settle.js';
+import { handBack } from '../../../core/queue/attempt/settle.js';
 import type { AuditDeps, AuditFinding } from './audit.js';
 import { queueOf } from './queues.js';
 import type { Finding, Repair } from './rules/invariants.js';

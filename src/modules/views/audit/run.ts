@@ -1,6 +1,6 @@
 // Runs the audit for the CLI and the HTTP API.
 
-import { recorded } from '../../../core/queue/journal/record.js';
+import { recorded } from '../../../core/journal/record.js';
 import { indexSyncOf } from '../../dead-letters/dead-letters.js';
 import { Audit, type AuditOptions, type AuditReport } from './audit.js';
 import type { AuditHost } from './ports.js';

@@ -25,18 +25,18 @@
 --   {where it waits as the head of its lane | '', 1 if it is in its lane | 0} | 0 if it needs no lane
 --   its fault in the queue of its order key | '', see order.lua
 
--- @include core/queue/tasks/redis/lua/common
--- @include core/queue/tasks/redis/lua/run-indexes
--- @lazy core/queue/locks/task-locks
--- @lazy core/queue/admission/limits
--- @lazy core/queue/tasks/redis/lua/order
--- @lazy core/queue/admission/gates
--- @lazy core/queue/admission/suspects
--- @lazy core/queue/tasks/redis/lua/upstream
--- @lazy core/queue/admission/grace
--- @lazy core/queue/routes/routes
--- @lazy core/queue/releases/pins
--- @include core/queue/backlog/groups
+-- @include core/queue/task/common
+-- @include core/queue/task/run-indexes
+-- @lazy core/policies/locks/task-locks
+-- @lazy core/policies/limits/limits
+-- @lazy core/queue/submit/order
+-- @lazy core/policies/breakers/gates
+-- @lazy core/policies/suspects/suspects
+-- @lazy core/queue/graph/upstream
+-- @lazy core/queue/attempt/grace
+-- @lazy core/policies/routing/routes
+-- @lazy core/policies/releases/pins
+-- @include core/policies/backlog/groups
 
 local INDEXES = { KEY.timers, KEY.deadlines, KEY.releasing, KEY.retention, KEY.runs, KEY.burying, KEY.suspended }
 local function exists(key) return redis.call('EXISTS', key) end

@@ -1,6 +1,7 @@
 // The interface through which the audit reads tasks and runs. It never writes: repairs go through the TaskStore.
-import type { TaskState } from '../../../core/queue/tasks/contract.js';
-import type { OrderFault } from '../../../core/queue/tasks/rules/order.js';
+
+import type { OrderFault } from '../../../core/queue/submit/rules/order.js';
+import type { TaskState } from '../../../core/tasks/contract.js';
 
 type StoredState = Exclude<TaskState, 'dispatched'>;
 

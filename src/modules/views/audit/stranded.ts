@@ -2,11 +2,11 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { sleep } from '../../../base/time/clock.js';
-import { arrivedFor, isMessage } from '../../../core/runtime/workflows/missed-wakeups.js';
-import { canOutliveTask } from '../../../core/runtime/workflows/ownership.js';
-import { readProgress } from '../../../core/runtime/workflows/read-progress.js';
-import { isRecoverable, isUnfinished } from '../../../core/runtime/workflows/recovery.js';
-import type { WorkflowQuery } from '../../../core/runtime/workflows/store.js';
+import { arrivedFor, isMessage } from '../../../core/workflows/histories/missed-wakeups.js';
+import { canOutliveTask } from '../../../core/workflows/histories/ownership.js';
+import { readProgress } from '../../../core/workflows/histories/read-progress.js';
+import { isRecoverable, isUnfinished } from '../../../core/workflows/histories/recovery.js';
+import type { WorkflowQuery } from '../../../core/workflows/histories/store.js';
 import type { WorkflowAudit } from '../audit/audit.js';
 import { type Finding, RULES } from '../audit/rules/invariants.js';
 import type { AuditHost } from './ports.js';

@@ -1,9 +1,9 @@
 // Reads the backlog for the gauges of metrics.ts.
 
 import type { Bus } from '../../../base/bus/port.js';
-import { sharesOfNewWork } from '../../../core/queue/routes/fitting.js';
-import { readTags } from '../../../core/queue/routes/names.js';
-import { brokerStateOf } from '../../../core/runtime/outages/alarms.js';
+import { sharesOfNewWork } from '../../../core/policies/routing/fitting.js';
+import { readTags } from '../../../core/policies/routing/names.js';
+import { brokerStateOf } from '../../../core/worker/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
 import type { BacklogSources, Startable } from './metrics.js';
 import { type Load, readWaits, WorkReader } from './read.js';

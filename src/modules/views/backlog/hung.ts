@@ -4,7 +4,7 @@
 
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { groupBy } from '../../../base/group-by.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { QuietAttempt, Running } from '../overview/store.js';
 import { attemptMs, recentlyCompleted } from '../why/position.js';

@@ -2,7 +2,7 @@
 
 import { PRIORITIES } from '../../../base/priority.js';
 import { capability, gauge, many, type Now, readingFrom } from '../../../base/telemetry/define-metric.js';
-import type { BacklogGroup } from '../../../core/queue/backlog/groups.js';
+import type { BacklogGroup } from '../../../core/policies/backlog/groups.js';
 import type { Need } from '../overview/contract.js';
 
 /** See waits.ts. */

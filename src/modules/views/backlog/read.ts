@@ -1,7 +1,7 @@
 // Reads the waiting and running work, for `muster status`, `muster doctor`, the dashboard and the metrics.
 
-import { readBacklog } from '../../../core/queue/backlog/store.js';
-import { type BrokerState, failedPublish, withAlarm } from '../../../core/runtime/outages/alarms.js';
+import { readBacklog } from '../../../core/policies/backlog/store.js';
+import { type BrokerState, failedPublish, withAlarm } from '../../../core/worker/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
 import type { CrashingTask, Running } from '../overview/store.js';
 import { type Hung, HungAttempts, MIN_QUIET_MS } from './hung.js';

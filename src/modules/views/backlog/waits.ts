@@ -1,15 +1,15 @@
 // Derives why each group of the backlog waits, with the rules of `muster task why`. Pure functions.
 
-import { type BacklogGroup, isReady } from '../../../core/queue/backlog/groups.js';
-import type { CountedBacklog } from '../../../core/queue/backlog/store.js';
-import { fleetWideBreakers } from '../../../core/queue/breakers/rules.js';
-import type { BreakerChange } from '../../../core/queue/breakers/store.js';
-import { countLimited } from '../../../core/queue/limits/backlog.js';
-import type { LimitBacklog } from '../../../core/queue/limits/store.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { Pause } from '../../../core/queue/registry/store.js';
-import { type Ranked, standingOf } from '../../../core/queue/releases/rules.js';
-import { readTags } from '../../../core/queue/routes/names.js';
+import { type BacklogGroup, isReady } from '../../../core/policies/backlog/groups.js';
+import type { CountedBacklog } from '../../../core/policies/backlog/store.js';
+import { fleetWideBreakers } from '../../../core/policies/breakers/rules.js';
+import type { BreakerChange } from '../../../core/policies/breakers/store.js';
+import { countLimited } from '../../../core/policies/limits/backlog.js';
+import type { LimitBacklog } from '../../../core/policies/limits/store.js';
+import { type Ranked, standingOf } from '../../../core/policies/releases/rules.js';
+import { readTags } from '../../../core/policies/routing/names.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
+import type { Pause } from '../../../core/registry/store.js';
 import type { WhyReason } from '../tasks/contract.js';
 import { causeOfWait, type WaitCause } from '../why/rules/queued.js';
 import { splitByFit } from '../why/rules/unfit.js';

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { json } from '../../../base/json/value.js';
 import { taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { budget } from '../../../core/queue/budgets/contract.js';
-import { cost } from '../../../core/queue/costs/contract.js';
-import { approvalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
-import { artifact } from '../../../core/runtime/artifacts/contract.js';
-import { workflow, workflowStep } from '../../../core/runtime/workflows/contract.js';
+import { artifact } from '../../../core/data/artifacts/contract.js';
+import { budget } from '../../../core/policies/budgets/contract.js';
+import { cost } from '../../../core/policies/costs/contract.js';
+import { approvalQuestion } from '../../../core/tasks/approvals/contract.js';
+import { workflow, workflowStep } from '../../../core/workflows/histories/contract.js';
 import { CALL_OUTCOMES, CHOICE_REASONS } from '../../../integrations/ai/models/contract.js';
 import { shownTask, why } from '../tasks/contract.js';
 

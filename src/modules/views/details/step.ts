@@ -2,12 +2,12 @@
 
 import { describeError } from '../../../base/errors/describe.js';
 import { redactError } from '../../../base/telemetry/redact.js';
-import { blobText, MAX_SHOWN_BYTES } from '../../../core/queue/values/rules.js';
-import { encodeValue } from '../../../core/runtime/agent/durable/values.js';
-import { hasOpaque, rebuilt } from '../../../core/runtime/agent/readings/difference.js';
-import { isInternal, type StepEntry, type WaitEntry } from '../../../core/runtime/workflows/history.js';
-import { viewStep } from '../../../core/runtime/workflows/view.js';
+import { blobText, MAX_SHOWN_BYTES } from '../../../core/data/values/rules.js';
 import type { CoreReader } from '../../../core/stores.js';
+import { hasOpaque, rebuilt } from '../../../core/worker/readings/difference.js';
+import { encodeValue } from '../../../core/workflows/engine/values.js';
+import { isInternal, type StepEntry, type WaitEntry } from '../../../core/workflows/histories/history.js';
+import { viewStep } from '../../../core/workflows/histories/view.js';
 import {
   type AiStep,
   endingOf,

@@ -1,10 +1,10 @@
 // Arranges the tasks of a tree and the steps of their handlers as one execution. Pure functions.
 // Invariant: every node is listed once, after its parent, or is counted in `omitted`.
-import { type Amounts, exact } from '../../../core/queue/budgets/contract.js';
-import { addAmounts, addEstimate, isInSteps } from '../../../core/queue/costs/rules.js';
-import type { StepCostRow, TaskCostRow } from '../../../core/queue/costs/store.js';
+import { type Amounts, exact } from '../../../core/policies/budgets/contract.js';
+import { addAmounts, addEstimate, isInSteps } from '../../../core/policies/costs/rules.js';
+import type { StepCostRow, TaskCostRow } from '../../../core/policies/costs/store.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { isFinal, type TaskState } from '../../../core/queue/tasks/contract.js';
+import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
 import type { Pattern } from '../../automation/patterns/contract.js';
 import { arrange, membersOf } from '../tree/assemble.js';
 import { OMITTED } from '../tree/names.js';

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { cost, estimated } from '../../../core/queue/costs/contract.js';
-import { taskState } from '../../../core/queue/tasks/contract.js';
+import { cost, estimated } from '../../../core/policies/costs/contract.js';
+import { taskState } from '../../../core/tasks/contract.js';
 
 const segment = z.strictObject({
   kind: z.enum(['queued', 'running', 'waiting', 'retry_delay']).meta({

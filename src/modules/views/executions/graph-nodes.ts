@@ -1,6 +1,6 @@
 // Reduces the runs of a graph's nodes to one step per node, which is also the unit of costs, logs and output.
 // Runs of a node that overlap, as those of Send do, count as one.
-import type { NodeEntry } from '../../../core/runtime/workflows/history.js';
+import type { NodeEntry } from '../../../core/workflows/histories/history.js';
 import type { Cause } from './causes.js';
 import { addRun, newStep, type StepRecord } from './step-record.js';
 

@@ -2,8 +2,8 @@
 import { Cache, stringBytes } from '../../../base/cache.js';
 import { systemClock } from '../../../base/time/clock.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import type { Entry } from '../../../core/runtime/workflows/history.js';
-import type { StoredWorkflow, WorkflowStore } from '../../../core/runtime/workflows/store.js';
+import type { Entry } from '../../../core/workflows/histories/history.js';
+import type { StoredWorkflow, WorkflowStore } from '../../../core/workflows/histories/store.js';
 import type { History } from './nodes.js';
 import { StepLog } from './steps.js';
 

@@ -1,12 +1,12 @@
 // Builds the nodes of one task: its own, and those of the steps of its handler. Pure functions.
 // Invariant: their costs add up to the cost of the task.
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../../core/queue/costs/rules.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../../core/policies/costs/rules.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { isFinal, MAX_STEP } from '../../../core/queue/tasks/contract.js';
-import { hasUndoKey } from '../../../core/queue/tasks/rules/of-workflow.js';
-import type { StoredWorkflow } from '../../../core/runtime/workflows/store.js';
+import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
+import { isFinal, MAX_STEP } from '../../../core/tasks/contract.js';
+import type { StoredWorkflow } from '../../../core/workflows/histories/store.js';
 import { readableName } from '../../../integrations/ai/history/model-steps.js';
 import { ownName } from '../tree/names.js';
 import { causeOf } from './causes.js';

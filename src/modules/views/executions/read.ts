@@ -1,10 +1,10 @@
 // Reads the execution that a task or run belongs to.
 
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { isFinal, type Run } from '../../../core/queue/tasks/contract.js';
-import { RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
-import { findRoot } from '../../../core/queue/tasks/views/list.js';
+import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
 import type { CoreReader } from '../../../core/stores.js';
+import { isFinal, type Run } from '../../../core/tasks/contract.js';
+import { findRoot } from '../../../core/tasks/views/list.js';
 import { type Pattern, pattern } from '../../automation/patterns/contract.js';
 import { readMembers } from '../tree/read.js';
 import { assemble } from './assemble.js';

@@ -2,7 +2,7 @@
 // Invariant: the segments of a node are in order and disjoint, even if the clocks of the stored times disagree.
 
 import type { TreeTask, TreeTaskDetails } from '../../../core/queue/task/lookup.js';
-import { isFinal } from '../../../core/queue/tasks/contract.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import type { ExecutionNode, Segment } from './contract.js';
 import { nextAttempt, type StepRecord } from './step-record.js';
 

@@ -1,6 +1,6 @@
 // Derives the kind and the readable name of a step from its name in the history. Pure functions.
-import { isInternal } from '../../../core/runtime/workflows/history.js';
-import { impliedRole } from '../../../core/runtime/workflows/release-0.2/implied-role.js';
+import { isInternal } from '../../../core/workflows/histories/history.js';
+import { impliedRole } from '../../../core/workflows/histories/release-0.2/implied-role.js';
 import type { ExecutionNode } from './contract.js';
 import type { StepRecord } from './step-record.js';
 

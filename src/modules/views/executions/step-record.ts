@@ -1,6 +1,6 @@
 // The times and the end of one step, as a history gives them.
 
-import type { RecordedDecision, StepKind, StepRole } from '../../../core/runtime/workflows/contract.js';
+import type { RecordedDecision, StepKind, StepRole } from '../../../core/workflows/histories/contract.js';
 import type { Cause } from './causes.js';
 
 /** A stretch in which a step ran or waited. Times are Unix ms. */

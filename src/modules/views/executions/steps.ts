@@ -1,5 +1,5 @@
 // Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
-import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../../../core/runtime/workflows/history.js';
+import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../../../core/workflows/histories/history.js';
 import { Labels, readableName } from '../../../integrations/ai/history/model-steps.js';
 import { causeOf } from './causes.js';
 import { GraphNodes } from './graph-nodes.js';

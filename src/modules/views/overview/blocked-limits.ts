@@ -2,8 +2,8 @@
 
 import { shellQuote } from '../../../base/shell-quote.js';
 import { count } from '../../../base/wording.js';
-import { blockingLimits } from '../../../core/queue/limits/backlog.js';
-import type { LimitBacklog } from '../../../core/queue/limits/store.js';
+import { blockingLimits } from '../../../core/policies/limits/backlog.js';
+import type { LimitBacklog } from '../../../core/policies/limits/store.js';
 import type { Need } from './contract.js';
 
 export function blockedLimitNeeds(backlog: LimitBacklog, nowMs: number): Need[] {

@@ -1,15 +1,15 @@
 // Reports the workflows that deployed code does not fit. Pure functions.
 
 import { count, list } from '../../../base/wording.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
+import { mismatchText } from '../../../core/workflows/histories/mismatch.js';
 import {
   KINDS,
   MAX_WORKFLOWS,
   type MismatchedType,
   type MissingVersion,
-} from '../../../core/runtime/mismatches/store.js';
-import { isMissing, offeredVersions } from '../../../core/runtime/mismatches/versions.js';
-import { mismatchText } from '../../../core/runtime/workflows/mismatch.js';
+} from '../../../core/workflows/mismatches/store.js';
+import { isMissing, offeredVersions } from '../../../core/workflows/mismatches/versions.js';
 import { shownStep } from '../../../integrations/ai/history/model-steps.js';
 import type { Need } from './contract.js';
 import { type Deferred, type DeferredGroup, missingVersionOf } from './deferred.js';

@@ -1,6 +1,6 @@
 // The schema of the overview: what needs attention, and how busy the fleet is.
 import { z } from 'zod';
-import { subscriptionState } from '../../../core/queue/subscriptions/contract.js';
+import { subscriptionState } from '../../../core/messaging/subscriptions/contract.js';
 import { triggerBacklog } from '../../automation/triggers/contract.js';
 import { outboxState } from '../../database/outbox/contract.js';
 

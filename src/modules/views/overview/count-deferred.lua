@@ -4,7 +4,7 @@
 -- ARGV[4..]: the longest deferral in ms, maximum number of tasks to scan among timers and among ready tasks, the codes
 -- Reply: 1 if tasks were left out | 0, then for each group: {capability, count, one of its tasks, JSON of its error}
 
--- @include core/queue/backlog/groups
+-- @include core/policies/backlog/groups
 
 local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
 local codes, groups, in_order, is_seen = {}, {}, {}, {}

@@ -5,7 +5,7 @@
 -- Reply: {{capability, count}, ...}, {{id, capability, instance, ms since when it is quiet}, ...},
 --   {{instance, count}, ...}
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local before = tonumber(ARGV[4])
 -- WAIT_NOTE in tasks/rules/wait-note.ts.

@@ -1,11 +1,11 @@
 #!lua flags=no-writes
--- Finds the suspects that were lost often enough as the only suspect of their process (admission/suspects.lua).
+-- Finds the suspects that were lost often enough as the only suspect of their process (suspects/suspects.lua).
 -- Such a task has a seat in a process, or waits for one in a list of the gate, where each loss moves it to the end.
 --
 -- ARGV[4..]: that number of losses; how many entries of each list to read; the key of the seats; the keys of the lists
 -- Reply: {{id, capability, losses, losses as the only suspect}, ...}
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local min_lost_alone, max_entries, seats = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
 local lists = { unpack(ARGV, 7) }

@@ -2,8 +2,8 @@
 
 import { shellQuote } from '../../../base/shell-quote.js';
 import { count } from '../../../base/wording.js';
-import { type CapState, subjectOf } from '../../../core/queue/backlog/caps.js';
-import { describeTotals, totalsByCap } from '../../../core/queue/backlog/waitlist/store.js';
+import { type CapState, subjectOf } from '../../../core/policies/backlog/caps.js';
+import { describeTotals, totalsByCap } from '../../../core/policies/backlog/waitlist/store.js';
 import type { Need } from './contract.js';
 import type { ServerProblem } from './server-rules.js';
 

@@ -1,6 +1,6 @@
 // Samples the queues and slots of the fleet, for charts.
 
-import { busySlots } from '../../../core/queue/registry/contract.js';
+import { busySlots } from '../../../core/registry/contract.js';
 import { readWaits } from '../backlog/read.js';
 import { countBy } from '../backlog/waits.js';
 import type { FleetLoad } from '../throughput/charts/recorder.js';

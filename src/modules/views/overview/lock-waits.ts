@@ -2,7 +2,7 @@
 import { agentOf } from '../../../base/instances.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { count, list } from '../../../base/wording.js';
-import type { LockState } from '../../../core/queue/locks/store.js';
+import type { LockState } from '../../../core/policies/locks/store.js';
 import type { Need } from './contract.js';
 
 const LONG_WAIT_MS = 60_000;

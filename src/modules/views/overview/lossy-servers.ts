@@ -8,7 +8,7 @@ import { repeat, type Service } from '../../../base/async/service.js';
 import { baseTopology, capabilityTopology, ladderTopology, subscriptionTopology } from '../../../base/bus/topology.js';
 import { InvalidConfig } from '../../../base/errors/errors.js';
 import type { Config } from '../../../base/process/config.js';
-import { ManagementFailed } from '../../../core/queue/access/errors.js';
+import { ManagementFailed } from '../../../core/access/errors.js';
 import { openManagement, vhostOf } from '../../tenancy/server-users/management.js';
 import type { PolicyInfo } from '../../tenancy/server-users/policies.js';
 import { mayHarm, policyProblems, type QueueInfo, withPolicies } from './policy-rules.js';

@@ -2,7 +2,7 @@
 
 import { agentOf } from '../../../base/instances.js';
 import { systemClock } from '../../../base/time/clock.js';
-import { dataTermsOf } from '../../../core/queue/tasks/approvals/questions.js';
+import { dataTermsOf } from '../../../core/tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { readReleases } from '../../automation/releases/read.js';
 import { isWatched } from '../../automation/triggers/rules.js';

@@ -2,8 +2,8 @@
 
 import { groupBy } from '../../../base/group-by.js';
 import { count } from '../../../base/wording.js';
-import { queueOfRequest } from '../../../core/queue/tasks/replies/request.js';
-import { type FailedReply, MAX_FAILED } from '../../../core/queue/tasks/replies/store.js';
+import { queueOfRequest } from '../../../core/queue/replies/request.js';
+import { type FailedReply, MAX_FAILED } from '../../../core/queue/replies/store.js';
 import type { Need } from './contract.js';
 
 export function replyNeeds(failed: readonly FailedReply[]): Need[] {

@@ -1,7 +1,7 @@
 // Reports the tenants whose budgets stop their tasks.
-import { amountOf, raiseCommand } from '../../../core/queue/budgets/rules.js';
-import type { BudgetStore, StoredBudget } from '../../../core/queue/budgets/store.js';
-import { tenantBudget } from '../../../core/queue/budgets/tenant.js';
+import { amountOf, raiseCommand } from '../../../core/policies/budgets/rules.js';
+import type { BudgetStore, StoredBudget } from '../../../core/policies/budgets/store.js';
+import { tenantBudget } from '../../../core/policies/budgets/tenant.js';
 import type { Need } from './contract.js';
 
 export async function readSpentTenants(budgets: BudgetStore, limit: number): Promise<StoredBudget[]> {

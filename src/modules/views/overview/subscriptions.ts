@@ -2,9 +2,9 @@
 
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { count } from '../../../base/wording.js';
-import type { SubscriptionState } from '../../../core/queue/subscriptions/contract.js';
-import { statesOf } from '../../../core/queue/subscriptions/operate.js';
-import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
+import type { SubscriptionState } from '../../../core/messaging/subscriptions/contract.js';
+import { statesOf } from '../../../core/messaging/subscriptions/operate.js';
+import { errorLine } from '../../../core/tasks/rules/error-line.js';
 import type { Need } from './contract.js';
 import type { OverviewReader } from './ports.js';
 

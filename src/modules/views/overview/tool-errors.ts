@@ -1,7 +1,7 @@
 // Reports the capabilities whose tools have failed recently. Pure functions.
 
 import { count } from '../../../base/wording.js';
-import { TOOL_ERROR } from '../../../core/queue/tasks/rules/tool-errors.js';
+import { TOOL_ERROR } from '../../../core/queue/task/rules/tool-errors.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import type { Need } from './contract.js';
 

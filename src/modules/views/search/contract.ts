@@ -1,7 +1,7 @@
 // The schema of an entry in the list of executions. An execution is a root with all its descendants.
 import { z } from 'zod';
 import { taskId } from '../../../base/names.js';
-import { sourceId, taskState } from '../../../core/queue/tasks/contract.js';
+import { sourceId, taskState } from '../../../core/tasks/contract.js';
 
 export const executionState = z.enum(['running', 'completed', 'failed', 'cancelled']).meta({
   description: 'running: the root has not ended; it may be queued or waiting. failed: a task of the root is dead.',

@@ -1,11 +1,11 @@
 // Reads what a list shows about one root, without reading its tree.
-import type { BudgetStore } from '../../../core/queue/budgets/store.js';
+import type { BudgetStore } from '../../../core/policies/budgets/store.js';
 import type { TaskLookup } from '../../../core/queue/task/lookup.js';
-import type { Run, Task } from '../../../core/queue/tasks/contract.js';
-import { isOfRoot } from '../../../core/queue/tasks/records.js';
-import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
-import { patternNameOf, RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
+import { patternNameOf, RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
+import type { Run, Task } from '../../../core/tasks/contract.js';
+import { isOfRoot } from '../../../core/tasks/queries/records.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
+import { errorLine } from '../../../core/tasks/rules/error-line.js';
 import type { ListedExecution } from './contract.js';
 import { summaryOf } from './summary.js';
 

@@ -1,9 +1,9 @@
 // Lists executions, newest first. The work for one page is bounded, however much is stored.
 import { splitTaskId } from '../../../base/names.js';
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
-import { hasLabels } from '../../../core/queue/tasks/records.js';
-import { isOfTenant } from '../../../core/queue/tasks/views/list.js';
+import { hasLabels } from '../../../core/tasks/queries/records.js';
 import type { PageFilter } from '../../../core/tasks/queries/store.js';
+import { isOfTenant } from '../../../core/tasks/views/list.js';
 import type { ExecutionState, ListedExecution } from './contract.js';
 import { describeRoot, type SearchStores } from './describe.js';
 

@@ -1,7 +1,7 @@
 // Summarizes the input of a task in one line, so that the rows of a list differ. Pure functions.
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { shorten } from '../../../base/wording.js';
-import type { Labels } from '../../../core/queue/tasks/contract.js';
+import type { Labels } from '../../../core/tasks/contract.js';
 
 const MAX_FIELDS = 6;
 

@@ -1,7 +1,7 @@
 // Lists the tasks that are awaiting a person's approval.
 import { splitTaskId } from '../../../base/names.js';
-import { dataTermsOf } from '../../../core/queue/tasks/approvals/questions.js';
 import type { TaskStore } from '../../../core/stores.js';
+import { dataTermsOf } from '../../../core/tasks/approvals/questions.js';
 import { withPaths } from '../tree/paths.js';
 import type { WaitingApproval } from './contract.js';
 

@@ -2,10 +2,10 @@
 import { z } from 'zod';
 import { name, runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { cost } from '../../../core/queue/costs/contract.js';
-import { lastLogLines } from '../../../core/queue/output/logs/contract.js';
-import { givenApproval } from '../../../core/queue/tasks/approvals/contract.js';
-import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../../../core/queue/tasks/contract.js';
+import { lastLogLines } from '../../../core/data/output/logs/contract.js';
+import { cost } from '../../../core/policies/costs/contract.js';
+import { givenApproval } from '../../../core/tasks/approvals/contract.js';
+import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../../../core/tasks/contract.js';
 
 export const shownTask = gives(
   'ShownTask',

@@ -1,9 +1,9 @@
 // Lists runs and summarizes their tasks.
 
+import { TaskNotFound } from '../../../core/queue/task/errors.js';
 import type { RunCursor } from '../../../core/queue/task/lookup.js';
-import { isFinal, type TaskState } from '../../../core/queue/tasks/contract.js';
-import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
 import type { CoreReader } from '../../../core/stores.js';
+import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
 import type { RunFilter, TaskCount } from '../../../core/tasks/queries/store.js';
 import type { ListedRun, RunSummary } from './contract.js';
 

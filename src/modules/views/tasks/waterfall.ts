@@ -1,7 +1,7 @@
 // Reads the waterfall of a run: how long each of its tasks waited and ran.
 
+import { TaskNotFound } from '../../../core/queue/task/errors.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
-import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
 import type { CoreReader } from '../../../core/stores.js';
 import type { PageFilter } from '../../../core/tasks/queries/store.js';
 import type { Waterfall } from './contract.js';

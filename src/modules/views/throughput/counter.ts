@@ -2,8 +2,8 @@
 
 import type { FailureEmitter } from '../../../base/async/service.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
-import { type CountedEvent, EventCounter } from '../../../core/queue/events/counter.js';
-import { type EventData, parseEvent } from '../../../core/queue/events/parse-event.js';
+import { type CountedEvent, EventCounter } from '../../../core/messaging/events/counter.js';
+import { type EventData, parseEvent } from '../../../core/messaging/events/parse-event.js';
 import { addCounts, bucketOf, nothing } from './rules.js';
 import { ALL, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
 

@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Clock, systemClock } from '../../../base/time/clock.js';
-import { replies } from '../../../core/queue/tasks/redis/reading.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
 import type { ThroughputKeys } from './keys.js';

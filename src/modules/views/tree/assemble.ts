@@ -1,8 +1,8 @@
 // Arranges the members of a tree depth first, and sums their states, costs and durations. Pure functions.
 // Invariant: every stored member is listed exactly once, after its parent, and is counted in each of its ancestors.
-import { type Amounts, exact } from '../../../core/queue/budgets/contract.js';
+import { type Amounts, exact } from '../../../core/policies/budgets/contract.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { isFinal, type TaskState } from '../../../core/queue/tasks/contract.js';
+import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
 import type { TaskTree, TreeNode, TreeTotals } from './contract.js';
 import { OMITTED, ownName } from './names.js';
 

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { taskState } from '../../../core/queue/tasks/contract.js';
+import { taskState } from '../../../core/tasks/contract.js';
 
 /** Unlike a budget, a sum over many tasks may have any number of units. */
 const cost = z.record(z.string(), z.number());

@@ -1,7 +1,7 @@
 // Applies a reader's filter, including its tree, to entries of the event feed.
-import { type FeedFilter, GAP, matchesFilter } from '../../../core/queue/events/rules.js';
-import type { FeedEntry } from '../../../core/queue/events/store.js';
-import { TreeFilter, type TreeFilterDeps } from '../../../core/queue/tasks/tree-filter.js';
+import { type FeedFilter, GAP, matchesFilter } from '../../../core/messaging/events/rules.js';
+import type { FeedEntry } from '../../../core/messaging/events/store.js';
+import { TreeFilter, type TreeFilterDeps } from '../../../core/tasks/tree-filter.js';
 
 export interface TreeFeedFilter extends FeedFilter {
   /** Any task or run of the tree. */

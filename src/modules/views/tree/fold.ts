@@ -1,5 +1,5 @@
 // Selects the tasks of a large tree that are worth listing: failures first, then unfinished work. Pure functions.
-import { isFinal } from '../../../core/queue/tasks/contract.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import type { Branch, Selection } from './assemble.js';
 import type { TreeNode } from './contract.js';
 

@@ -1,6 +1,6 @@
 // Readable names of tasks, such as 'research / summarize 3'. Pure functions.
 import { splitTaskId } from '../../../base/names.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { Task } from '../../../core/tasks/contract.js';
 
 /** Stands for ancestors that are omitted or no longer stored. */
 export const OMITTED = '…';

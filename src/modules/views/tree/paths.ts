@@ -1,6 +1,7 @@
 // Looks up the paths of tasks, such as 'research / summarize 3', for output that would otherwise show only an id.
-import type { Task } from '../../../core/queue/tasks/contract.js';
+
 import type { TaskStore } from '../../../core/stores.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import { joinPath, OMITTED, ownName } from './names.js';
 
 type Store = Pick<TaskStore, 'findTreeTasks'>;

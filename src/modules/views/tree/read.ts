@@ -1,11 +1,11 @@
 // Reads the tree of a task, for `client.tree()`, `muster task tree` and the HTTP API.
 
-import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { addAmounts } from '../../../core/queue/costs/rules.js';
+import type { Amounts } from '../../../core/policies/budgets/contract.js';
+import { addAmounts } from '../../../core/policies/costs/rules.js';
 import type { TaskLookup, TreeCursor, TreeTask } from '../../../core/queue/task/lookup.js';
-import { findRoot } from '../../../core/queue/tasks/views/list.js';
 import type { CoreReader } from '../../../core/stores.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
+import { findRoot } from '../../../core/tasks/views/list.js';
 import { assemble } from './assemble.js';
 import type { TaskTree, TreeNode } from './contract.js';
 import { folding, isFailure } from './fold.js';

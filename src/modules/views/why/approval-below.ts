@@ -1,10 +1,10 @@
 // Finds the open approvals of a task's descendants, for which the task itself appears only to be waiting.
 
+import { rootOfTask } from '../../../core/queue/task/lineage.js';
 import type { TaskLookup } from '../../../core/queue/task/lookup.js';
-import { handlerQuestions } from '../../../core/queue/tasks/approvals/questions.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
-import { rootOfTask } from '../../../core/queue/tasks/lineage.js';
-import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
+import { handlerQuestions } from '../../../core/tasks/approvals/questions.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { EffectStore } from '../../../core/tasks/effects/store.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import { readPaths } from '../tree/paths.js';

@@ -1,15 +1,15 @@
 // Reads what rules/position.ts needs for a queued task: the counts of the backlog index, and a sample of durations.
 
 import { toClass } from '../../../base/priority.js';
+import type { QueuedTasks } from '../../../core/policies/backlog/groups.js';
+import type { Ranked } from '../../../core/policies/releases/rules.js';
+import { fittingAgents, requirementsOf } from '../../../core/policies/routing/fitting.js';
+import { readTags } from '../../../core/policies/routing/names.js';
 import type { AttemptStore } from '../../../core/queue/attempt/store.js';
-import type { QueuedTasks } from '../../../core/queue/backlog/groups.js';
-import type { AgentRecord } from '../../../core/queue/registry/contract.js';
-import type { Ranked } from '../../../core/queue/releases/rules.js';
-import { fittingAgents, requirementsOf } from '../../../core/queue/routes/fitting.js';
-import { readTags } from '../../../core/queue/routes/names.js';
 import type { TaskCursor, TaskLookup } from '../../../core/queue/task/lookup.js';
-import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { CoreReader } from '../../../core/stores.js';
+import type { Task } from '../../../core/tasks/contract.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import type { QueuePosition } from '../tasks/contract.js';
 import {

@@ -1,7 +1,7 @@
 // The broker feeds the dead letter index, so every message in a dead-letter queue can be found, whatever its origin.
 
 import { deadLetterQueue, exchangeName, malformedQueue, taskKey } from '../../../../src/base/bus/topology.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 

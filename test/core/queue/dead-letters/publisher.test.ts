@@ -10,9 +10,9 @@ import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
 import { readLetter } from '../../../../src/core/queue/dead-letters/letter.js';
+import { deadLetterMalformed, deadLetterMessage } from '../../../../src/core/queue/dead-letters/message.js';
 import { DeadLetterPublisher } from '../../../../src/core/queue/dead-letters/publisher.js';
-import { deadLetterMalformed, deadLetterMessage } from '../../../../src/core/queue/tasks/attempts/dead-letter.js';
-import type { Task } from '../../../../src/core/queue/tasks/contract.js';
+import type { Task } from '../../../../src/core/tasks/contract.js';
 import { newStores } from '../../../support/embedded.js';
 import { aContext, aTask } from '../../../support/task-stage.js';
 

@@ -1,9 +1,10 @@
 // Runs the DeadLetterStore and Journal contract tests on Redis.
+
+import { RedisJournal } from '../../../../src/core/journal/redis-store.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
-import { RedisJournal } from '../../../../src/core/queue/journal/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { RETENTION } from '../../../support/task-stage.js';
-import { testJournal } from '../journal/store.suite.js';
+import { testJournal } from '../../journal/store.suite.js';
 import { testDeadLetterStore } from './store.suite.js';
 
 testDeadLetterStore(async () => {

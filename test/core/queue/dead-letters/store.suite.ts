@@ -1,7 +1,7 @@
 // Contract tests for every DeadLetterStore: a dead letter is listed only while it is current, and is settled once.
 import type { DeadLetter } from '../../../../src/core/queue/dead-letters/contract.js';
 import { type DeadLetterStore, keyOf, type LetterRange } from '../../../../src/core/queue/dead-letters/store.js';
-import { adoptersAmong, findWait, recordWait } from '../../../../src/core/queue/tasks/replay/client-waits.js';
+import { adoptersAmong, findWait, recordWait } from '../../../../src/core/tasks/replay/client-waits.js';
 import { aLetter } from '../../../support/letter-of.js';
 import { aTask, DIE, RETENTION, Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
 

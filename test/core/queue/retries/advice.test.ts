@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { errorRecord } from '../../../../src/base/errors/record.js';
 import { adviceOf } from '../../../../src/base/errors/retry-advice.js';
 import { NonRetryableError, RateLimitedError, RetryAfterError } from '../../../../src/base/errors/retry-errors.js';
-import { failureOf } from '../../../../src/core/queue/tasks/attempts/settle.js';
-import { verdictOf } from '../../../../src/core/queue/tasks/rules/verdict.js';
+import { verdictOf } from '../../../../src/core/queue/attempt/rules/verdict.js';
+import { failureOf } from '../../../../src/core/queue/attempt/settle.js';
 
 const NOW = Date.parse('2030-01-01T00:00:00Z');
 const error = (fields: object) => Object.assign(new Error('failed'), fields);

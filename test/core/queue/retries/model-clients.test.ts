@@ -7,7 +7,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import { generateText, streamText } from 'ai';
 import OpenAI from 'openai';
 import { adviceOf } from '../../../../src/base/errors/retry-advice.js';
-import { decodeValue, ErrorClasses, encodeError } from '../../../../src/core/runtime/agent/durable/values.js';
+import { decodeValue, ErrorClasses, encodeError } from '../../../../src/core/workflows/engine/values.js';
 
 let reply: { status: number; headers?: Record<string, string>; body: string };
 let baseURL: string;

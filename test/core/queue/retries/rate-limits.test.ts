@@ -10,7 +10,7 @@ import {
   useManualWorld,
   why,
   world,
-} from '../../runtime/agent/manual-workflows.js';
+} from '../../worker/manual-workflows.js';
 
 useManualWorld();
 

@@ -1,6 +1,6 @@
 // Conversations through the SDK, HTTP and the CLI.
-import { ApiKeys, type KeyRequest } from '../../../../src/core/queue/access/api-keys.js';
-import { openAccess } from '../../../../src/core/queue/access/open.js';
+import { ApiKeys, type KeyRequest } from '../../../../src/core/access/api-keys.js';
+import { openAccess } from '../../../../src/core/access/open.js';
 import { capability } from '../../../../src/index.js';
 import type { ConversationStore } from '../../../../src/integrations/chat/conversations/store.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';

@@ -1,5 +1,5 @@
 // Graph state is deleted with its task, or after the retention period.
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { eventually } from '../../../support/eventually.js';
 import { world } from '../../../support/world.js';
 

@@ -1,5 +1,5 @@
 // The share of work done without human intervention, on real servers, as reported by the SDK, HTTP API and CLI.
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { environmentOf, muster } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';

@@ -1,7 +1,7 @@
 // Notifications from occurrence to receiver, in memory.
 import { Webhook } from 'standardwebhooks';
 import { storeReader } from '../../../../src/app/stores.js';
-import { openBreaker } from '../../../../src/core/queue/breakers/manage.js';
+import { openBreaker } from '../../../../src/core/policies/breakers/manage.js';
 import { agent, type Client, capability, connect, type RunningAgent } from '../../../../src/index.js';
 import { Watcher } from '../../../../src/modules/automation/notifications/watcher.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';

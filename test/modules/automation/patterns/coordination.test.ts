@@ -3,7 +3,7 @@
 import { agent } from '../../../../src/app/agent/define.js';
 import type { Client } from '../../../../src/app/client/client.js';
 import { connect } from '../../../../src/app/client/connect.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 
 let client: Client;
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 // Canaries, rollbacks and the end of a release, on virtual time.
 import { agent, type Context, capability, NonRetryableError, workflow } from 'muster';
 import { replacementsOf } from '../../../../src/modules/automation/releases/text.js';
-import { DAY, delay, HOUR, start, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
+import { DAY, delay, HOUR, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

@@ -2,7 +2,7 @@
 import { agent, capability, NonRetryableError } from 'muster';
 import { HttpAgents } from '../../../../src/interfaces/http-agents/agents.js';
 import { breachOf, median } from '../../../../src/modules/automation/releases/judge.js';
-import { delay, HOUR, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
+import { delay, HOUR, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 import { IS_FULL_RUN, sampleOf } from '../../../support/seeds.js';
 
 const print = (line: string) => IS_FULL_RUN && process.stdout.write(`${line}\n`);

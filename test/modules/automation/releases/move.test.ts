@@ -3,15 +3,7 @@ import { type AgentOptions, agent, capability, type Flow, type Offer, workflow }
 import { z } from 'zod';
 import { moveRelease } from '../../../../src/modules/automation/releases/move.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
-import {
-  DAY,
-  final,
-  outcome,
-  result,
-  start,
-  useManualWorld,
-  world,
-} from '../../../core/runtime/agent/manual-workflows.js';
+import { DAY, final, outcome, result, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 import { eventually } from '../../../support/eventually.js';
 
 useManualWorld();

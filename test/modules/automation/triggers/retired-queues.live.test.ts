@@ -1,6 +1,6 @@
 // Backlogs whose readers are gone become dead letters, on real servers and with the logins of a deployment.
-import { abandonedSubscriptions } from '../../../../src/core/queue/subscriptions/abandoned.js';
-import { SubscriptionQueue } from '../../../../src/core/queue/subscriptions/subscription-queue.js';
+import { abandonedSubscriptions } from '../../../../src/core/messaging/subscriptions/abandoned.js';
+import { SubscriptionQueue } from '../../../../src/core/messaging/subscriptions/subscription-queue.js';
 import type { Client } from '../../../../src/index.js';
 import { DeployedWorld } from '../../../support/deployed-world.js';
 import { eventually } from '../../../support/eventually.js';

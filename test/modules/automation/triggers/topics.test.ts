@@ -1,6 +1,6 @@
 // Topic triggers, in memory.
 import { subscriptionQueue } from '../../../../src/base/bus/topology.js';
-import { untrustedFrom } from '../../../../src/core/queue/tasks/untrusted/contract.js';
+import { untrustedFrom } from '../../../../src/core/queue/task/untrusted/contract.js';
 import { agent, type Client, capability, connect } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { eventually } from '../../../support/eventually.js';

@@ -1,7 +1,7 @@
 // Triggers on real servers: what they detect, the task that they submit, and their firing limit.
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';
 import { serving } from '../../../support/http.js';

@@ -1,7 +1,7 @@
 // Handoffs on real servers: immediate or on acceptance, with everything that the handler recorded.
 
-import type { Context } from '../../../../src/core/runtime/agent/attempt/context.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import type { Context } from '../../../../src/core/worker/attempt/context.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import type { Message } from '../../../../src/modules/collaboration/threads/client.js';
 import { type World, world } from '../../../support/world.js';
 

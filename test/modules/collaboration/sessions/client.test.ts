@@ -4,7 +4,7 @@ import { agent } from '../../../../src/app/agent/define.js';
 import type { EventRecord } from '../../../../src/app/catalog.js';
 import type { Client } from '../../../../src/app/client/client.js';
 import { connect } from '../../../../src/app/client/connect.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import type { Session } from '../../../../src/modules/collaboration/sessions/client.js';
 
 let client: Client;

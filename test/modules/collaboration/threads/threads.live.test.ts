@@ -1,10 +1,10 @@
 // Threads on real servers: messages are pushed to agents, and every participant posts under its own identity.
 
 import { keysFor } from '../../../../src/app/catalog.js';
-import { ApiKeys } from '../../../../src/core/queue/access/api-keys.js';
-import { Access } from '../../../../src/core/queue/access/authenticator.js';
-import { RedisKeyStore } from '../../../../src/core/queue/access/redis-store.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { ApiKeys } from '../../../../src/core/access/api-keys.js';
+import { Access } from '../../../../src/core/access/authenticator.js';
+import { RedisKeyStore } from '../../../../src/core/access/redis-store.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import type { Message } from '../../../../src/modules/collaboration/threads/client.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';

@@ -1,10 +1,10 @@
 // Votes on real servers: agents vote in handlers, and people through the CLI and HTTP, each under their own identity.
 
 import { keysFor } from '../../../../src/app/catalog.js';
-import { ApiKeys } from '../../../../src/core/queue/access/api-keys.js';
-import { Access } from '../../../../src/core/queue/access/authenticator.js';
-import { RedisKeyStore } from '../../../../src/core/queue/access/redis-store.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { ApiKeys } from '../../../../src/core/access/api-keys.js';
+import { Access } from '../../../../src/core/access/authenticator.js';
+import { RedisKeyStore } from '../../../../src/core/access/redis-store.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { serving } from '../../../support/http.js';
 import { type World, world } from '../../../support/world.js';

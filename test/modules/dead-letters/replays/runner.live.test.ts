@@ -1,6 +1,6 @@
 // Background replays on real servers: they survive the loss of the caller and of the manager that runs them.
 
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { beginReplay } from '../../../../src/modules/dead-letters/replays/begin.js';
 import type { StoredReplay } from '../../../../src/modules/dead-letters/replays/store.js';
 import { eventually } from '../../../support/eventually.js';

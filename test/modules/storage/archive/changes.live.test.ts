@@ -1,6 +1,6 @@
 // What changes an archived tree, or depends on one, works as it does in Redis.
 
-import { eachTask } from '../../../../src/core/queue/tasks/views/list.js';
+import { eachTask } from '../../../../src/core/tasks/views/list.js';
 import { capability } from '../../../../src/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { purge } from '../../../../src/modules/storage/retention/purge.js';

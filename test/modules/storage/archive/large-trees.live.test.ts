@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { capability } from 'muster';
-import { mergeSome } from '../../../../src/core/queue/output/merger.js';
+import { mergeSome } from '../../../../src/core/data/output/merger.js';
 import { environmentOf } from '../../../interfaces/cli/terminal.js';
 import { describeWithPostgres } from '../../../support/postgres.js';
 import type { World } from '../../../support/world.js';

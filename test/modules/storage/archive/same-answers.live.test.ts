@@ -4,7 +4,7 @@ import { keysFor } from '../../../../src/app/catalog.js';
 import { redisStores } from '../../../../src/app/stores.js';
 import { Postgres } from '../../../../src/base/postgres/client.js';
 import { openRedis } from '../../../../src/base/redis/client.js';
-import { mergeSome } from '../../../../src/core/queue/output/merger.js';
+import { mergeSome } from '../../../../src/core/data/output/merger.js';
 import { Chance } from '../../../../src/interfaces/testing/index.js';
 import { archiveProblems } from '../../../../src/modules/views/overview/archive.js';
 import { describeWithPostgres } from '../../../support/postgres.js';

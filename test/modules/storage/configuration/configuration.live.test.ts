@@ -2,8 +2,8 @@
 
 import { keysFor } from '../../../../src/app/catalog.js';
 import { openRedis } from '../../../../src/base/redis/client.js';
-import { RedisKeyStore } from '../../../../src/core/queue/access/redis-store.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { RedisKeyStore } from '../../../../src/core/access/redis-store.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { ALL_KINDS } from '../../../../src/modules/storage/configuration/kinds.js';
 import type { Kind } from '../../../../src/modules/storage/configuration/store.js';

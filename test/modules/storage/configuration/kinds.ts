@@ -2,7 +2,7 @@
 
 import type { Client } from '../../../../src/app/client/client.js';
 import { breakerRules } from '../../../../src/base/process/config.js';
-import type { KeyRecord, KeyStore } from '../../../../src/core/queue/access/store.js';
+import type { KeyRecord, KeyStore } from '../../../../src/core/access/store.js';
 import type { Kind } from '../../../../src/modules/storage/configuration/store.js';
 import { removeTenant } from '../../../../src/modules/tenancy/tenants/remove.js';
 import { eventually } from '../../../support/eventually.js';

@@ -1,5 +1,5 @@
 // An installation with three partitions, on one node of a real cluster. test/faults/redis-cluster.test.ts has them on several nodes.
-// `MUSTER_TEST_PARTITIONS=3 npx jest test/core/runtime/agent` gives partitions to other tests.
+// `MUSTER_TEST_PARTITIONS=3 npx jest test/core/worker` gives partitions to other tests.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,18 +10,18 @@ import { connect } from '../../../../src/app/client/connect.js';
 import { isSpread, partitionOf } from '../../../../src/base/partitions.js';
 import { isStoreFull } from '../../../../src/base/redis/memory.js';
 import { partitionPrefix, taggedPrefix } from '../../../../src/base/redis/slot.js';
-import { Blobs } from '../../../../src/core/queue/blobs/blobs.js';
-import { RedisBlobIndex } from '../../../../src/core/queue/blobs/redis-store.js';
-import { CHECK_INTERVAL_MS } from '../../../../src/core/queue/blobs/store.js';
-import { sweepBlobs } from '../../../../src/core/queue/blobs/sweeper.js';
-import { closeBreaker, openBreaker } from '../../../../src/core/queue/breakers/manage.js';
-import { EPOCH } from '../../../../src/core/queue/tasks/keys.js';
-import { setPaused } from '../../../../src/core/queue/tasks/views/queues.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { Blobs } from '../../../../src/core/data/blobs/blobs.js';
+import { RedisBlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
+import { CHECK_INTERVAL_MS } from '../../../../src/core/data/blobs/store.js';
+import { sweepBlobs } from '../../../../src/core/data/blobs/sweeper.js';
+import { closeBreaker, openBreaker } from '../../../../src/core/policies/breakers/manage.js';
+import { EPOCH } from '../../../../src/core/queue/task/keys.js';
+import { setPaused } from '../../../../src/core/tasks/views/queues.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { audit } from '../../../../src/modules/views/audit/run.js';
-import { theApproval } from '../../../core/queue/budgets/fleet.js';
-import { entriesWithCuts, outline } from '../../../core/queue/output/reading.js';
+import { entriesWithCuts, outline } from '../../../core/data/output/reading.js';
+import { theApproval } from '../../../core/policies/budgets/fleet.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';
 import { RedisCluster } from '../../../support/redis-cluster.js';

@@ -2,7 +2,7 @@
 import { capability, workflow } from 'muster';
 import { partitionOf } from '../../../../src/base/partitions.js';
 import { partitionPrefix, taggedPrefix } from '../../../../src/base/redis/slot.js';
-import { setPaused } from '../../../../src/core/queue/tasks/views/queues.js';
+import { setPaused } from '../../../../src/core/tasks/views/queues.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { RedisCluster } from '../../../support/redis-cluster.js';

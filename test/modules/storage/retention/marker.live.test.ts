@@ -1,5 +1,5 @@
 // Retention and a purge delete every copy. Seeded work carries a marker, and every Redis key is searched for it.
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { workflow } from '../../../../src/index.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { purge } from '../../../../src/modules/storage/retention/purge.js';

@@ -1,6 +1,6 @@
 // Retention spares what unfinished work refers to, and deletes it afterwards. In memory, on a manual clock.
 import { type Artifact, capability, NonRetryableError, workflow } from 'muster';
-import type { MemoryBlobStore } from '../../../../src/core/queue/blobs/memory-store.js';
+import type { MemoryBlobStore } from '../../../../src/core/data/blobs/memory-store.js';
 import { purge } from '../../../../src/modules/storage/retention/purge.js';
 import {
   DAY,
@@ -11,7 +11,7 @@ import {
   start,
   useManualWorld,
   world,
-} from '../../../core/runtime/agent/manual-workflows.js';
+} from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
 jest.setTimeout(60_000);

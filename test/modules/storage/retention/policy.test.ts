@@ -6,7 +6,7 @@ import { Instance } from '../../../../src/app/instance.js';
 import { startManager } from '../../../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../../src/base/process/config.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { retentionFindings } from '../../../../src/interfaces/cli/commands/doctor/retention.js';
 import { ManualClock } from '../../../../src/interfaces/testing/index.js';
 

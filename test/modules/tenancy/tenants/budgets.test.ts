@@ -5,7 +5,7 @@ import type { Client } from '../../../../src/index.js';
 import { removeTenant } from '../../../../src/modules/tenancy/tenants/remove.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
-import { theApproval, whyOf } from '../../../core/queue/budgets/fleet.js';
+import { theApproval, whyOf } from '../../../core/policies/budgets/fleet.js';
 import { eventually } from '../../../support/eventually.js';
 import { type Scripted, startScripted, TRANSPORTS } from '../../../support/scripted-agents.js';
 

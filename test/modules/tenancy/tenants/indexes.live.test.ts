@@ -4,7 +4,7 @@ import { newRunId } from '../../../../src/base/time/clock.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import { keyOf } from '../../../../src/core/queue/dead-letters/store.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
-import { findTasks } from '../../../../src/core/queue/tasks/views/list.js';
+import { findTasks } from '../../../../src/core/tasks/views/list.js';
 import { joinTaskStores } from '../../../../src/modules/storage/partitions/tasks.js';
 import { aLetter } from '../../../support/letter-of.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';

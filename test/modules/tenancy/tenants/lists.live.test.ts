@@ -2,7 +2,7 @@
 
 import type { Client } from '../../../../src/app/client/client.js';
 import { connect } from '../../../../src/app/client/connect.js';
-import { EPOCH } from '../../../../src/core/queue/tasks/keys.js';
+import { EPOCH } from '../../../../src/core/queue/task/keys.js';
 import { agent, capability, workflow } from '../../../../src/index.js';
 import { Chance } from '../../../../src/interfaces/testing/index.js';
 import { environmentOf, json } from '../../../interfaces/cli/terminal.js';

@@ -2,9 +2,9 @@
 
 import type { Stores } from '../../../../src/app/stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { exact } from '../../../../src/core/queue/budgets/contract.js';
-import { RedisBudgetStore } from '../../../../src/core/queue/budgets/redis-store.js';
-import { periodOf, tenantBudget } from '../../../../src/core/queue/budgets/tenant.js';
+import { exact } from '../../../../src/core/policies/budgets/contract.js';
+import { RedisBudgetStore } from '../../../../src/core/policies/budgets/redis-store.js';
+import { periodOf, tenantBudget } from '../../../../src/core/policies/budgets/tenant.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { RedisTenantStore } from '../../../../src/modules/tenancy/tenants/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';

@@ -2,7 +2,7 @@
 import { keysFor } from '../../../../src/app/catalog.js';
 import { agent, capability, workflow } from '../../../../src/index.js';
 import { removeTenant } from '../../../../src/modules/tenancy/tenants/remove.js';
-import { KINDS, openFleet } from '../../../core/queue/budgets/fleet.js';
+import { KINDS, openFleet } from '../../../core/policies/budgets/fleet.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { deleteKeys } from '../../../support/delete-keys.js';
 import { eventually } from '../../../support/eventually.js';

@@ -8,7 +8,7 @@ import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { deadLetterQueue, lettersQueue } from '../../../../src/base/bus/topology.js';
 import type { Clock } from '../../../../src/base/time/clock.js';
 import { TASK } from '../../../../src/core/policies/keys.js';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../src/core/worker/capability.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import type { AuditOptions, AuditReport } from '../../../../src/modules/views/audit/audit.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';

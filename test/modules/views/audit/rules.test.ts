@@ -2,7 +2,7 @@
 // where safe, repaired. test/modules/views/audit/audit.live.test.ts injects the same drift into Redis.
 
 import fc from 'fast-check';
-import { TRANSITIONS } from '../../../../src/core/queue/tasks/rules/states.js';
+import { TRANSITIONS } from '../../../../src/core/queue/task/rules/states.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { type Finding, INVARIANTS, RULES } from '../../../../src/modules/views/audit/rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter } from '../../../../src/modules/views/audit/rules/letter.js';

@@ -1,5 +1,5 @@
 // The audit finds workflows that are stranded because Redis lost writes.
-import { workflow } from '../../../../src/core/runtime/agent/workflow/workflow.js';
+import { workflow } from '../../../../src/core/workflows/flow/workflow.js';
 import { audit } from '../../../../src/modules/views/audit/run.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';

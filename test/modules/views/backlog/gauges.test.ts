@@ -2,7 +2,7 @@
 import { agent, capability } from 'muster';
 import { z } from 'zod';
 import { backlogSources } from '../../../../src/modules/views/backlog/gauges.js';
-import { delay, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
+import { delay, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

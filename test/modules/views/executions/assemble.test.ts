@@ -1,10 +1,10 @@
 // The invariants of an execution, for generated tasks, histories and costs, whose times may contradict each other.
 import fc from 'fast-check';
-import { IN_STEPS } from '../../../../src/core/queue/costs/rules.js';
+import { IN_STEPS } from '../../../../src/core/policies/costs/rules.js';
 import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
-import { taskState } from '../../../../src/core/queue/tasks/contract.js';
-import { STEP_KINDS } from '../../../../src/core/runtime/workflows/contract.js';
-import type { Entry } from '../../../../src/core/runtime/workflows/history.js';
+import { taskState } from '../../../../src/core/tasks/contract.js';
+import { STEP_KINDS } from '../../../../src/core/workflows/histories/contract.js';
+import type { Entry } from '../../../../src/core/workflows/histories/history.js';
 import { assemble, type Snapshot } from '../../../../src/modules/views/executions/assemble.js';
 import { type ExecutionNode, execution } from '../../../../src/modules/views/executions/contract.js';
 import { StepLog } from '../../../../src/modules/views/executions/steps.js';

@@ -1,6 +1,7 @@
 // Runs the OverviewStore contract tests on Redis.
+
+import { RedisLimitStore } from '../../../../src/core/policies/limits/redis-store.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
-import { RedisLimitStore } from '../../../../src/core/queue/limits/redis-store.js';
 import { MAX_SCANNED } from '../../../../src/modules/views/overview/deferred.js';
 import { RedisOverviewStore } from '../../../../src/modules/views/overview/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';

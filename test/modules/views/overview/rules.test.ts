@@ -1,8 +1,8 @@
 // The fleet overview: wording, order, size limits and suggested commands.
 
-import { joinGroups, type StoredGroup } from '../../../../src/core/queue/backlog/groups.js';
-import { opened, probed, probing } from '../../../../src/core/queue/breakers/rules.js';
-import type { AgentRecord } from '../../../../src/core/queue/registry/contract.js';
+import { joinGroups, type StoredGroup } from '../../../../src/core/policies/backlog/groups.js';
+import { opened, probed, probing } from '../../../../src/core/policies/breakers/rules.js';
+import type { AgentRecord } from '../../../../src/core/registry/contract.js';
 import { waitsOf } from '../../../../src/modules/views/backlog/waits.js';
 import { overviewOf as overviewOfSeen, type Fleet as Seen } from '../../../../src/modules/views/overview/rules.js';
 import { aTrigger } from '../../automation/triggers/store.suite.js';

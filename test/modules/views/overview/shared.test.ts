@@ -4,7 +4,7 @@ import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../../src/base/process/config.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { sharedOverview } from '../../../../src/interfaces/operations/overview.js';
-import { aCard } from '../../../core/queue/registry/store-world.js';
+import { aCard } from '../../../core/registry/store-world.js';
 import { storesOf, takeStoreDown } from '../../../support/embedded.js';
 
 const stage = () => {

@@ -1,6 +1,6 @@
 // Contract tests for every OverviewStore, in memory and on Redis, and the failure and ready-task summaries built on it.
 import type { DeadLetterStore } from '../../../../src/core/queue/dead-letters/store.js';
-import { VersionUnavailable } from '../../../../src/core/runtime/workflows/errors.js';
+import { VersionUnavailable } from '../../../../src/core/workflows/histories/errors.js';
 import { Failures } from '../../../../src/modules/views/overview/failures.js';
 import type { OverviewStore } from '../../../../src/modules/views/overview/store.js';
 import { inTurns } from '../../../support/in-turns.js';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import fc from 'fast-check';
 import { formatDuration } from '../../../../src/base/time/duration.js';
-import { TASK_STATES, type Task } from '../../../../src/core/queue/tasks/contract.js';
+import { TASK_STATES, type Task } from '../../../../src/core/tasks/contract.js';
 import { readTooEarly, renderWaterfall, waterfall } from '../../../../src/modules/views/tasks/rules/waterfall.js';
 
 const start = Date.UTC(2026, 0, 1, 12);

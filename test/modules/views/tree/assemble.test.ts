@@ -1,8 +1,8 @@
 // Assembling, folding and drawing a tree, compared with a naive model on generated forests.
 import fc from 'fast-check';
-import type { Amounts } from '../../../../src/core/queue/budgets/contract.js';
+import type { Amounts } from '../../../../src/core/policies/budgets/contract.js';
 import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
-import { TASK_STATES, type TaskState } from '../../../../src/core/queue/tasks/contract.js';
+import { TASK_STATES, type TaskState } from '../../../../src/core/tasks/contract.js';
 import { treeText } from '../../../../src/interfaces/cli/commands/task/tree-text.js';
 import { assemble, type TreeSnapshot } from '../../../../src/modules/views/tree/assemble.js';
 import type { TreeTotals } from '../../../../src/modules/views/tree/contract.js';

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { shorten } from '../../../../src/base/wording.js';
 import { normalizeMessage } from '../../../../src/core/queue/dead-letters/rules/fingerprint.js';
-import { failureOfOutcome } from '../../../../src/core/queue/tasks/results/read.js';
+import { failureOfOutcome } from '../../../../src/core/tasks/read-result.js';
 import { joinPath, OMITTED, ownName } from '../../../../src/modules/views/tree/names.js';
 import { anyText } from '../../../support/any-text.js';
 

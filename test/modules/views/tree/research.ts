@@ -1,7 +1,7 @@
 // A workflow whose tree has three levels, a run, a fan-out, costs, a topic, and optionally a failure or an approval.
 import { z } from 'zod';
-import { capability } from '../../../../src/core/runtime/agent/capability.js';
-import { workflow } from '../../../../src/core/runtime/agent/workflow/workflow.js';
+import { capability } from '../../../../src/core/worker/capability.js';
+import { workflow } from '../../../../src/core/workflows/flow/workflow.js';
 
 const fetchPage = capability('fetch').handle((_, context) => context.spend({ usd: 0.1 }));
 

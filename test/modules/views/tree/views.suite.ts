@@ -1,7 +1,7 @@
 // Trees and their events through the SDK and the HTTP API, on either store.
 import type { Client } from '../../../../src/app/client/client.js';
-import type { TopicEvent } from '../../../../src/core/queue/events/topics.js';
-import { TreeFilter } from '../../../../src/core/queue/tasks/tree-filter.js';
+import type { TopicEvent } from '../../../../src/core/messaging/events/topics.js';
+import { TreeFilter } from '../../../../src/core/tasks/tree-filter.js';
 import { readPaths } from '../../../../src/modules/views/tree/paths.js';
 import { dial } from '../../../support/event-socket.js';
 import { EventReader } from '../../../support/event-source.js';

@@ -1,7 +1,7 @@
 // Fixtures for `task why`: tasks, agents and snapshots that are healthy except for what a case overrides. The shared
 // check compares the whole sentence, and the reason that programs branch on.
-import type { AgentRecord } from '../../../../src/core/queue/registry/contract.js';
-import type { Task } from '../../../../src/core/queue/tasks/contract.js';
+import type { AgentRecord } from '../../../../src/core/registry/contract.js';
+import type { Task } from '../../../../src/core/tasks/contract.js';
 import type { Relative, WhySnapshot } from '../../../../src/modules/views/why/rules/snapshot.js';
 import { why } from '../../../../src/modules/views/why/rules/why.js';
 

@@ -1,6 +1,6 @@
 // Every explanation that `task why` can give. why-cases.ts has the cases for unfinished tasks, and this file those for
 // finished tasks. Together they must cover every reason.
-import { TASK_REASONS } from '../../../../src/core/queue/tasks/contract.js';
+import { TASK_REASONS } from '../../../../src/core/tasks/contract.js';
 import { WHY_REASONS } from '../../../../src/modules/views/tasks/contract.js';
 import { why } from '../../../../src/modules/views/why/rules/why.js';
 import { unfinished } from './why-cases.js';

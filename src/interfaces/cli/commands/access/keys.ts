@@ -4,10 +4,10 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { systemClock, systemNames } from '../../../../base/time/clock.js';
-import { ApiKeys, type KeyView } from '../../../../core/queue/access/api-keys.js';
-import { ROLES, type Role } from '../../../../core/queue/access/contract.js';
-import { RedisKeyStore } from '../../../../core/queue/access/redis-store.js';
-import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { ApiKeys, type KeyView } from '../../../../core/access/api-keys.js';
+import { ROLES, type Role } from '../../../../core/access/contract.js';
+import { RedisKeyStore } from '../../../../core/access/redis-store.js';
+import { currentActor } from '../../../../core/journal/actor.js';
 import { Configuration } from '../../../../modules/storage/configuration/configuration.js';
 import { savingKeys } from '../../../../modules/storage/configuration/stores.js';
 import { quote, readDuration } from '../../input/option-values.js';

@@ -7,7 +7,7 @@ import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { type Config, loadConfig, refusePlaintext } from '../../../../base/process/config.js';
 import { isCluster } from '../../../../base/redis/address.js';
 import { list } from '../../../../base/wording.js';
-import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { currentActor } from '../../../../core/journal/actor.js';
 import { ADDRESS_POLICY_MODES, planAddressPolicy } from '../../../../modules/tenancy/server-users/address-policy.js';
 import { makeChanges, planAccess } from '../../../../modules/tenancy/server-users/apply.js';
 import type { RedisChange } from '../../../../modules/tenancy/server-users/apply-redis.js';

@@ -3,7 +3,7 @@ import { basename, dirname, extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type AgentDefinition, agent } from '../../../../app/agent/define.js';
 import { errorMessage } from '../../../../base/errors/record.js';
-import type { Offer } from '../../../../core/runtime/agent/capability.js';
+import type { Offer } from '../../../../core/worker/capability.js';
 import { fileNotRun } from './file-not-run.js';
 import { manifestOf } from './report-imports.js';
 

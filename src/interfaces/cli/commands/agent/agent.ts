@@ -2,11 +2,11 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { PROTOCOLS } from '../../../../core/ports/exposure/contract.js';
-import { type AgentRecord, busySlots } from '../../../../core/queue/registry/contract.js';
-import { AgentNotFound } from '../../../../core/queue/registry/errors.js';
-import { matchAgents } from '../../../../core/queue/registry/search.js';
-import { shownStatus } from '../../../../core/queue/registry/stalls.js';
-import { stuckText } from '../../../../core/queue/registry/stuck-slots.js';
+import { type AgentRecord, busySlots } from '../../../../core/registry/contract.js';
+import { AgentNotFound } from '../../../../core/registry/errors.js';
+import { matchAgents } from '../../../../core/registry/search.js';
+import { shownStatus } from '../../../../core/registry/stalls.js';
+import { stuckText } from '../../../../core/registry/stuck-slots.js';
 import { exposedAs } from '../../../../modules/tenancy/exposure/rules.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { perform } from '../../../operations/operation.js';

@@ -4,7 +4,7 @@ import { agent } from '../../../../app/agent/define.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { randomName } from '../../../../base/time/clock.js';
-import { AgentReplaced } from '../../../../core/queue/registry/errors.js';
+import { AgentReplaced } from '../../../../core/registry/errors.js';
 import { codeOf, REFUSED } from '../../../../integrations/a2a/errors.js';
 import { remote } from '../../../../integrations/a2a/remote.js';
 import { readAmounts } from '../../input/budget-options.js';

@@ -2,7 +2,7 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { shorten } from '../../../../base/wording.js';
-import { labelsText } from '../../../../core/queue/tasks/labels.js';
+import { labelsText } from '../../../../core/queue/task/labels.js';
 import { type PendingAction, pendingActions } from '../../../../modules/collaboration/sessions/pending.js';
 import { actionText } from '../../../../modules/collaboration/sessions/rules.js';
 import type { WaitingApproval } from '../../../../modules/views/tasks/contract.js';

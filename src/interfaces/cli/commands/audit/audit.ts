@@ -2,10 +2,10 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
-import { currentActor } from '../../../../core/queue/journal/actor.js';
-import { TASK_STATES } from '../../../../core/queue/tasks/contract.js';
-import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
-import { countsByName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { currentActor } from '../../../../core/journal/actor.js';
+import { TaskNotFound } from '../../../../core/queue/task/errors.js';
+import { TASK_STATES } from '../../../../core/tasks/contract.js';
+import { countsByName } from '../../../../core/tasks/rules/state-names.js';
 import { RULES } from '../../../../modules/views/audit/rules/invariants.js';
 import {
   type AuditFinding,

@@ -4,7 +4,7 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { linesOf, withoutLineNumber } from '../../../../base/files/lines.js';
 import { readJson } from '../../../../base/json/parse.js';
-import { type Head, readPlace } from '../../../../core/queue/journal/chain.js';
+import { type Head, readPlace } from '../../../../core/journal/chain.js';
 import { chunksOf } from '../../input/option-values.js';
 import { type Output, paint, progressBar } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

@@ -3,11 +3,11 @@
 import { describeError } from '../../../../base/errors/describe.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { breakerName } from '../../../../core/queue/breakers/contract.js';
-import { BreakerNotFound } from '../../../../core/queue/breakers/errors.js';
-import { closeBreaker as close, scopeOf, toBreaker } from '../../../../core/queue/breakers/manage.js';
-import { triedIn } from '../../../../core/queue/breakers/rules.js';
-import type { BreakerChange, BreakerState } from '../../../../core/queue/breakers/store.js';
+import { breakerName } from '../../../../core/policies/breakers/contract.js';
+import { BreakerNotFound } from '../../../../core/policies/breakers/errors.js';
+import { closeBreaker as close, scopeOf, toBreaker } from '../../../../core/policies/breakers/manage.js';
+import { triedIn } from '../../../../core/policies/breakers/rules.js';
+import type { BreakerChange, BreakerState } from '../../../../core/policies/breakers/store.js';
 import { closeBreaker, openBreaker } from '../../../operations/breakers.js';
 import { perform } from '../../../operations/operation.js';
 import { readAs, readDuration } from '../../input/option-values.js';

@@ -1,10 +1,10 @@
 // `muster cost`: reported usage by task, step, capability, model, label or day.
 
 import { systemClock } from '../../../../base/time/clock.js';
-import type { Amounts } from '../../../../core/queue/budgets/contract.js';
-import type { CostReport } from '../../../../core/queue/costs/contract.js';
-import { costText, reportedOf, unitsOf } from '../../../../core/queue/costs/report.js';
-import { dayOf } from '../../../../core/queue/costs/rules.js';
+import type { Amounts } from '../../../../core/policies/budgets/contract.js';
+import type { CostReport } from '../../../../core/policies/costs/contract.js';
+import { costText, reportedOf, unitsOf } from '../../../../core/policies/costs/report.js';
+import { dayOf } from '../../../../core/policies/costs/rules.js';
 import { showCosts } from '../../../operations/costs.js';
 import { checked } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';

@@ -12,7 +12,7 @@ import type { Client } from '../../../../app/client/client.js';
 import { connect } from '../../../../app/client/connect.js';
 import { loadConfig } from '../../../../base/process/config.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
+import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { ReferenceFailure } from '../../../../integrations/repositories/errors.js';
 import { renderWaterfall, waterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
 import { type Fleet, startFleet } from '../../fleet/fleet.js';

@@ -1,8 +1,8 @@
 /** Summarizes the results of a demo for people: the review, the tests and the site. */
 
 import { formatDuration } from '../../../../base/time/duration.js';
-import type { Task } from '../../../../core/queue/tasks/contract.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import type { Task } from '../../../../core/tasks/contract.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { oneLine } from '../../output/error-lines.js';
 import { paint } from '../../output/output.js';
 import { samples } from '../../samples/load.js';

@@ -5,8 +5,8 @@ import { storeReader } from '../../../../app/stores.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
-import { currentActor } from '../../../../core/queue/journal/actor.js';
-import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
+import { currentActor } from '../../../../core/journal/actor.js';
+import { approveCommand } from '../../../../core/tasks/approvals/command.js';
 import {
   DeadLetters,
   type Imported,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { parseJson } from '../../../../base/json/parse.js';
 import { loadConfig } from '../../../../base/process/config.js';
-import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
+import { approveCommand } from '../../../../core/tasks/approvals/command.js';
 import {
   applyAssignment,
   applyPatch,

@@ -3,8 +3,8 @@
 import type { Stores } from '../../../../app/stores.js';
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import type { Config } from '../../../../base/process/config.js';
-import { Blobs } from '../../../../core/queue/blobs/blobs.js';
-import { BlobStoreMismatch } from '../../../../core/queue/blobs/errors.js';
+import { Blobs } from '../../../../core/data/blobs/blobs.js';
+import { BlobStoreMismatch } from '../../../../core/data/blobs/errors.js';
 import type { Finding } from './findings.js';
 import { notChecked } from './report.js';
 

@@ -1,7 +1,7 @@
 // `muster doctor` findings from RabbitMQ's management API: settings that can lose, duplicate or expose tasks. Pure
 // functions; management.ts collects the data.
 import { list } from '../../../../base/wording.js';
-import { isAgentUser } from '../../../../core/queue/access/identity.js';
+import { isAgentUser } from '../../../../core/access/identity.js';
 import { patternOf } from '../../../../modules/tenancy/server-users/policies.js';
 import { type PolicySettings, policyProblems, withPolicies } from '../../../../modules/views/overview/policy-rules.js';
 import type { Finding } from './findings.js';

@@ -3,8 +3,8 @@
 import type { Stores } from '../../../../app/stores.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { list } from '../../../../base/wording.js';
-import { MAX_GROUPS } from '../../../../core/queue/costs/contract.js';
-import { readCosts } from '../../../../core/queue/costs/read.js';
+import { MAX_GROUPS } from '../../../../core/policies/costs/contract.js';
+import { readCosts } from '../../../../core/policies/costs/read.js';
 import type { Finding } from './findings.js';
 import { notChecked, USE_OPERATOR } from './report.js';
 

@@ -4,7 +4,7 @@ import type { Client } from '../../../../app/client/client.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { eventId, isTopicPattern } from '../../../../base/names.js';
 import { withoutEventAliases } from '../../../../base/wire/events.js';
-import { FeedReader } from '../../../../core/queue/events/reader.js';
+import { FeedReader } from '../../../../core/messaging/events/reader.js';
 import { feedSelector } from '../../../../modules/views/tree/feed-selector.js';
 import { readAs, readCount, readTaskId } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';

@@ -1,10 +1,10 @@
 // `muster journal`: shows manual changes with their actor, time and reason.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
-import { isDecision, ownerOf } from '../../../../core/queue/journal/decisions.js';
-import { entriesAfter, lastEntries } from '../../../../core/queue/journal/search.js';
-import { ENTRY_SOURCES, type JournalEntry, type JournalFilter } from '../../../../core/queue/journal/store.js';
-import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
+import { isDecision, ownerOf } from '../../../../core/journal/decisions.js';
+import { entriesAfter, lastEntries } from '../../../../core/journal/search.js';
+import { ENTRY_SOURCES, type JournalEntry, type JournalFilter } from '../../../../core/journal/store.js';
+import { labelsText, readLabels } from '../../../../core/queue/task/labels.js';
 import { readCount, readPastTime } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

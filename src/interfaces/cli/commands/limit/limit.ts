@@ -1,7 +1,7 @@
 // `muster limit set|list|show|clear|pause|resume`: manages concurrency and rate limits.
 
 import { formatDuration } from '../../../../base/time/duration.js';
-import type { Limit } from '../../../../core/queue/limits/contract.js';
+import type { Limit } from '../../../../core/policies/limits/contract.js';
 import { clearLimit, listLimits, pauseLimit, resumeLimit, setLimit, showLimit } from '../../../operations/limits.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';

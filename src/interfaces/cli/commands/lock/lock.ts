@@ -1,7 +1,7 @@
 // `muster lock list|show|free`: shows lock holders and waiters, and force-releases locks.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
-import type { Lock } from '../../../../core/queue/locks/contract.js';
+import type { Lock } from '../../../../core/policies/locks/contract.js';
 import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';

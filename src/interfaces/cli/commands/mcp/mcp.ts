@@ -8,7 +8,7 @@ import { loadConfig } from '../../../../base/process/config.js';
 import { rosterLoginOf } from '../../../../base/process/roster-login.js';
 import { systemNames } from '../../../../base/time/clock.js';
 import { validate } from '../../../../base/validation/validate.js';
-import { idWithin } from '../../../../core/queue/access/identity.js';
+import { idWithin } from '../../../../core/access/identity.js';
 import { serveMcp } from '../../../mcp/serve.js';
 import { quote } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';

@@ -1,7 +1,7 @@
 // `muster queue cap|uncap|caps`: caps the backlog of a capability or a tenant.
 
 import { count } from '../../../../base/wording.js';
-import { describeTotals } from '../../../../core/queue/backlog/waitlist/store.js';
+import { describeTotals } from '../../../../core/policies/backlog/waitlist/store.js';
 import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';

@@ -1,9 +1,9 @@
 // `muster queue list|pause|resume`: shows the waiting tasks of each capability, and pauses capabilities.
 
 import { formatDuration } from '../../../../base/time/duration.js';
-import { MAX_GROUPS } from '../../../../core/queue/backlog/groups.js';
-import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
-import type { QueueRow } from '../../../../core/queue/tasks/views/queues.js';
+import { MAX_GROUPS } from '../../../../core/policies/backlog/groups.js';
+import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
+import type { QueueRow } from '../../../../core/tasks/views/queues.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { listQueues, pauseQueue, resumeQueue } from '../../../operations/queues.js';

@@ -1,6 +1,6 @@
 // `muster request`: sends a request to an agent and prints its reply. The request is not stored.
 import { z } from 'zod';
-import { STRATEGIES } from '../../../../core/queue/requests/rules.js';
+import { STRATEGIES } from '../../../../core/messaging/requests/rules.js';
 import { readAs, readDuration, readInputOnce, readName } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

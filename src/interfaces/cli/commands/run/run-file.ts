@@ -1,8 +1,8 @@
 // Reads the run file of `muster run`.
 
 import { isSwarmFile, patternOfSwarm } from '../../../../base/wire/swarm.js';
-import type { RunSpec } from '../../../../core/queue/tasks/contract.js';
-import { validateRunSpec } from '../../../../core/queue/tasks/prepare.js';
+import { validateRunSpec } from '../../../../core/queue/submit/prepare.js';
+import type { RunSpec } from '../../../../core/tasks/contract.js';
 import { checkPattern } from '../../../../modules/automation/patterns/check.js';
 import type { Pattern } from '../../../../modules/automation/patterns/contract.js';
 import { type ReadDocument, readDocument } from '../../input/read-document.js';

@@ -2,9 +2,9 @@
 
 import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
-import type { Run, Task } from '../../../../core/queue/tasks/contract.js';
-import { attemptsBegun } from '../../../../core/queue/tasks/rules/attempt-count.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import type { Run, Task } from '../../../../core/tasks/contract.js';
+import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';

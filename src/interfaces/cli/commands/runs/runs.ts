@@ -1,8 +1,8 @@
 // `muster runs`: lists runs, newest first.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { type Run, run } from '../../../../core/queue/tasks/contract.js';
-import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
+import { labelsText, readLabels } from '../../../../core/queue/task/labels.js';
+import { type Run, run } from '../../../../core/tasks/contract.js';
 import type { ListedRun } from '../../../../modules/views/tasks/contract.js';
 import { readPaths } from '../../../../modules/views/tree/paths.js';
 import { listStoredRuns } from '../../../operations/runs.js';

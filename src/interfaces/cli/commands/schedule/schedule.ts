@@ -2,10 +2,10 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { costText } from '../../../../core/queue/costs/report.js';
-import { MAX_CATCH_UP, type Schedule, type ScheduleSpec } from '../../../../core/queue/schedules/contract.js';
-import { labelsText } from '../../../../core/queue/tasks/labels.js';
-import { ownedBy } from '../../../../core/queue/tasks/tenant-names.js';
+import { costText } from '../../../../core/policies/costs/report.js';
+import { ownedBy } from '../../../../core/queue/submit/tenant-names.js';
+import { labelsText } from '../../../../core/queue/task/labels.js';
+import { MAX_CATCH_UP, type Schedule, type ScheduleSpec } from '../../../../core/schedules/contract.js';
 import { perform } from '../../../operations/operation.js';
 import {
   addSchedule,

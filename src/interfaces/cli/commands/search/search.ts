@@ -2,7 +2,7 @@
 
 import { amountsText } from '../../../../app/planner/text.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { labelsText } from '../../../../core/queue/tasks/labels.js';
+import { labelsText } from '../../../../core/queue/task/labels.js';
 import type { ListedExecution } from '../../../../modules/views/search/contract.js';
 import { parseSearch } from '../../../../modules/views/search/rules.js';
 import { checked } from '../../../operations/operation.js';

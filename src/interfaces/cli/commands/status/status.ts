@@ -2,7 +2,7 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
-import { APPROXIMATE_COUNTS } from '../../../../core/queue/backlog/store.js';
+import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';

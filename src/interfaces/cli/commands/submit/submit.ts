@@ -5,10 +5,10 @@ import { type RetryPolicy, retryPolicy } from '../../../../base/async/retry.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { limitKeyWithWeight } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
-import { lockName } from '../../../../core/queue/locks/contract.js';
-import { rootOptions, type SubmitOptions } from '../../../../core/queue/tasks/client.js';
-import { isFinal, orderKey, risk as riskSchema, type TaskOutcome } from '../../../../core/queue/tasks/contract.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { lockName } from '../../../../core/policies/locks/contract.js';
+import { rootOptions, type SubmitOptions } from '../../../../core/tasks/client.js';
+import { isFinal, orderKey, risk as riskSchema, type TaskOutcome } from '../../../../core/tasks/contract.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { explain } from '../../../../modules/views/why/read.js';
 import {
   readCount,

@@ -1,6 +1,6 @@
 // The table of durable subscriptions, in `muster subscription list` and `muster status`.
-import type { SubscriptionState } from '../../../../core/queue/subscriptions/contract.js';
-import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
+import type { SubscriptionState } from '../../../../core/messaging/subscriptions/contract.js';
+import { errorLine } from '../../../../core/tasks/rules/error-line.js';
 import { table } from '../../output/output.js';
 
 export function subscriptionTable(subscriptions: readonly SubscriptionState[]): string[] {

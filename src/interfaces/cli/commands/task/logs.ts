@@ -1,8 +1,8 @@
 // `muster task logs`: prints the log lines of a task or tree.
 import { systemClock } from '../../../../base/time/clock.js';
-import { logLevel } from '../../../../core/queue/output/logs/contract.js';
-import { readLogs } from '../../../../core/queue/output/logs/read.js';
-import { polledSource } from '../../../../core/queue/output/polled.js';
+import { logLevel } from '../../../../core/data/output/logs/contract.js';
+import { readLogs } from '../../../../core/data/output/logs/read.js';
+import { polledSource } from '../../../../core/data/output/polled.js';
 import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';

@@ -2,7 +2,7 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { systemClock } from '../../../../base/time/clock.js';
-import { STATE_NAMES, statesNamed } from '../../../../core/queue/tasks/rules/state-names.js';
+import { STATE_NAMES, statesNamed } from '../../../../core/tasks/rules/state-names.js';
 import type { TaskSelection } from '../../../operations/backlog.js';
 import { quote, readName, readPastTime, readTaskId, readTenant } from '../../input/option-values.js';
 import { type Options, text } from '../../program/command.js';

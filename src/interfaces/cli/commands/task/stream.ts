@@ -1,8 +1,8 @@
 // `muster task stream`: prints the stream of a task or tree until it ends.
 
 import type { Client } from '../../../../app/client/client.js';
-import { readStream } from '../../../../core/queue/output/stream.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { readStream } from '../../../../core/data/output/stream.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { readTaskId } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';

@@ -2,9 +2,9 @@
 import { describeError } from '../../../../base/errors/describe.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
-import { TASK_STATES } from '../../../../core/queue/tasks/contract.js';
-import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
-import { countsByName, stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { TASK_STATES } from '../../../../core/tasks/contract.js';
+import { errorLine } from '../../../../core/tasks/rules/error-line.js';
+import { countsByName, stateName } from '../../../../core/tasks/rules/state-names.js';
 import { readableName } from '../../../../integrations/ai/history/model-steps.js';
 import type { TaskTree, TreeNode, TreeTotals } from '../../../../modules/views/tree/contract.js';
 import { joinPath } from '../../../../modules/views/tree/names.js';

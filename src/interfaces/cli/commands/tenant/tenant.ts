@@ -2,8 +2,8 @@
 // capture it.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import type { Amounts } from '../../../../core/policies/budgets/contract.js';
 import type { Tenant } from '../../../../core/ports/tenants/contract.js';
-import type { Amounts } from '../../../../core/queue/budgets/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { createTenant, listTenants, setTenant, showTenant } from '../../../operations/tenants.js';
 import { readAmounts } from '../../input/budget-options.js';

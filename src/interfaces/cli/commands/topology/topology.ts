@@ -20,7 +20,7 @@ import { propertyOf } from '../../../../base/errors/record.js';
 import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { count } from '../../../../base/wording.js';
-import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { currentActor } from '../../../../core/journal/actor.js';
 import { namedCapabilities } from '../../../../modules/tenancy/server-users/roster.js';
 import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';

@@ -3,7 +3,7 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { parseJson } from '../../../../base/json/parse.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { uniquenessOf } from '../../../../core/queue/tasks/client.js';
+import { uniquenessOf } from '../../../../core/tasks/client.js';
 import { isJsonType } from '../../../../modules/automation/triggers/body.js';
 import type { Trigger } from '../../../../modules/automation/triggers/contract.js';
 import { checked, perform } from '../../../operations/operation.js';

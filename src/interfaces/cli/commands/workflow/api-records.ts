@@ -5,8 +5,8 @@ import { errorMessage } from '../../../../base/errors/record.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { whyUnreachable } from '../../../../base/net/unreachable.js';
 import { type Config, refusePlaintext } from '../../../../base/process/config.js';
-import { exportedRecords } from '../../../../core/runtime/workflows/file-records.js';
-import type { RecordQuery, RecordSource } from '../../../../core/runtime/workflows/record.js';
+import { exportedRecords } from '../../../../core/workflows/histories/file-records.js';
+import type { RecordQuery, RecordSource } from '../../../../core/workflows/histories/record.js';
 
 /** The API accepts a parameter at most this often. */
 const MAX_VALUES = 100;

@@ -1,6 +1,6 @@
 // What `muster workflow check` and `rehearse` send to their child process, and what they receive.
 import type { ErrorTraits } from '../../../../base/errors/muster-error.js';
-import type { Amounts } from '../../../../core/queue/budgets/contract.js';
+import type { Amounts } from '../../../../core/policies/budgets/contract.js';
 import type {
   CheckedWorkflow,
   CheckReport,

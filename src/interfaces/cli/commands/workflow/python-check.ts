@@ -10,7 +10,7 @@ import { errorMessage } from '../../../../base/errors/record.js';
 import { wholeEnvironment } from '../../../../base/process/config.js';
 import { missingPackage } from '../../../../base/process/packages.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
-import type { RecordSource } from '../../../../core/runtime/workflows/record.js';
+import type { RecordSource } from '../../../../core/workflows/histories/record.js';
 import type { CheckRecordsOptions } from '../../../../integrations/changes/check.js';
 import type { CheckedWorkflow, CheckReport } from '../../../../integrations/changes/contract.js';
 import { checkRemote, offeredVersions } from '../../../testing/server/served-check.js';

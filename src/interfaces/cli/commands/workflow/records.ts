@@ -3,8 +3,8 @@ import { InvalidInput, StoreUnreachable } from '../../../../base/errors/errors.j
 import { TemporaryFile } from '../../../../base/files/temporary-file.js';
 import { fromEnvironment, loadConfig } from '../../../../base/process/config.js';
 import { redactUrl } from '../../../../base/redis/address.js';
-import { exportedRecords, fileRecords } from '../../../../core/runtime/workflows/file-records.js';
-import type { RecordQuery, RecordSource } from '../../../../core/runtime/workflows/record.js';
+import { exportedRecords, fileRecords } from '../../../../core/workflows/histories/file-records.js';
+import type { RecordQuery, RecordSource } from '../../../../core/workflows/histories/record.js';
 import { readName, readTaskId, readTenant } from '../../input/option-values.js';
 import { type Options, text } from '../../program/command.js';
 
@@ -49,7 +49,7 @@ export async function openRecords(options: Options): Promise<OpenRecords> {
       "set one of them, run 'muster up' in this folder, or read an export with --from FILE",
     );
   const { openReadOnlyStores } = await import('../../runtime/connections.js');
-  const { storedRecords } = await import('../../../../core/runtime/workflows/stored-records.js');
+  const { storedRecords } = await import('../../../../core/workflows/histories/stored-records.js');
   const stores = await openReadOnlyStores(config, REDIS_URL);
   const description = `${redactUrl(REDIS_URL)}${config.MUSTER_POSTGRES_URL === undefined ? '' : ' and PostgreSQL'}`;
   return { source: storedRecords(stores, { config }), description, close: stores.close };

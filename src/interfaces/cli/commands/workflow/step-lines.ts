@@ -1,10 +1,10 @@
 // The table of steps in `muster workflow show` and `muster workflow steps`.
 
 import { count } from '../../../../base/wording.js';
-import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
-import { blobText } from '../../../../core/queue/values/rules.js';
-import type { WorkflowState, WorkflowStep } from '../../../../core/runtime/workflows/contract.js';
-import { decisionText } from '../../../../core/runtime/workflows/decision-text.js';
+import { blobText } from '../../../../core/data/values/rules.js';
+import { errorLine } from '../../../../core/tasks/rules/error-line.js';
+import type { WorkflowState, WorkflowStep } from '../../../../core/workflows/histories/contract.js';
+import { decisionText } from '../../../../core/workflows/histories/decision-text.js';
 import {
   aiStepText,
   belongsToToolCall,

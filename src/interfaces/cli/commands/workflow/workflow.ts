@@ -2,11 +2,11 @@
 
 import type { Client } from '../../../../app/client/client.js';
 import { redactPayload } from '../../../../base/telemetry/redact.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
-import { blobText } from '../../../../core/queue/values/rules.js';
-import type { WorkflowState, WorkflowStep } from '../../../../core/runtime/workflows/contract.js';
-import { FORK_LABEL } from '../../../../core/runtime/workflows/fork-label.js';
-import { FIRST_VERSION, startable } from '../../../../core/runtime/workflows/rules.js';
+import { blobText } from '../../../../core/data/values/rules.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
+import type { WorkflowState, WorkflowStep } from '../../../../core/workflows/histories/contract.js';
+import { FORK_LABEL } from '../../../../core/workflows/histories/fork-label.js';
+import { FIRST_VERSION, startable } from '../../../../core/workflows/histories/rules.js';
 import { currentStep, readableName } from '../../../../integrations/ai/history/model-steps.js';
 import { readPaths } from '../../../../modules/views/tree/paths.js';
 import { durationSince } from '../../../../modules/views/why/rules/snapshot.js';

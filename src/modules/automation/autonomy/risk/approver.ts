@@ -3,11 +3,11 @@
 
 import { repeat, type Service } from '../../../../base/async/service.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { whenPending } from '../../../../core/pending-work.js';
 import { RULE } from '../../../../core/ports/reserved-names.js';
-import { whenPending } from '../../../../core/queue/pending-work/indexes.js';
-import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
-import type { Task } from '../../../../core/queue/tasks/contract.js';
-import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../../../../core/queue/task/rules/reserved-keys.js';
+import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
+import type { Task } from '../../../../core/tasks/contract.js';
 import type { WaitingForApproval } from '../../../../core/tasks/queries/store.js';
 import type { AutonomyHost } from '../ports.js';
 import type { RiskRule } from './contract.js';

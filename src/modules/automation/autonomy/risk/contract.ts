@@ -1,7 +1,7 @@
 // Schemas of risk rules, which approve tasks automatically, and of the approvals that they grant.
 import { z } from 'zod';
 import { identity, name } from '../../../../base/names.js';
-import { risk } from '../../../../core/queue/tasks/contract.js';
+import { risk } from '../../../../core/tasks/contract.js';
 
 const threshold = 'Tasks with a risk below this threshold are approved automatically; 0 to 1.';
 const submitters =

@@ -2,7 +2,7 @@
 
 import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
-import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
+import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { AutonomyHost } from '../ports.js';
 import { type RiskRule, type RiskTerms, riskTerms } from './contract.js';
 import { NotApprovedByRule, RiskRuleNotFound } from './errors.js';

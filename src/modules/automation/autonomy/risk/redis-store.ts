@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { writeAll } from '../../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
-import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
+import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { RiskRule } from './contract.js';
 import type { RiskKeys } from './keys.js';
 import { GIVEN_KEPT_MS, type RiskStore, type Step } from './store.js';

@@ -1,6 +1,6 @@
 // Decides which risk a rule allows, and adapts its threshold to outcomes. Pure functions.
 
-import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
+import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { RiskRule } from './contract.js';
 
 /** A failure halves the threshold, or lowers it to the failed task's risk if that is lower still. */

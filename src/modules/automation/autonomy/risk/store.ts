@@ -1,6 +1,6 @@
 // The store interface for risk rules and the approvals that they granted.
 
-import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
+import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { RiskRule } from './contract.js';
 
 export const GIVEN_KEPT_MS = 30 * 86_400_000;

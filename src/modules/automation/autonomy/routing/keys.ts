@@ -1,4 +1,4 @@
-// Redis keys of learned routing. The keys that the registry's scripts use are in core/queue/registry/keys.ts.
+// Redis keys of learned routing. The keys that the registry's scripts use are in core/registry/keys.ts.
 import { type KeysOf, key } from '../../../../base/redis/keys.js';
 
 export const routingKeys = {

@@ -5,7 +5,7 @@ import { writeAll } from '../../../../base/redis/commands.js';
 import { jsonForLua } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../../core/catalog.js';
-import { replies } from '../../../../core/queue/tasks/redis/reading.js';
+import { replies } from '../../../../core/tasks/queries/reading.js';
 import type { RoutingKeys } from './keys.js';
 import type { RoutingStats } from './rules.js';
 import type { Choice, Learned, RoutingStore, SetMode } from './store.js';

@@ -3,8 +3,8 @@
 
 import { repeat, type Service } from '../../../../base/async/service.js';
 import { agentOf } from '../../../../base/instances.js';
-import type { AgentRecord } from '../../../../core/queue/registry/contract.js';
-import { undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
+import { undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
+import type { AgentRecord } from '../../../../core/registry/contract.js';
 import type { AutonomyHost } from '../ports.js';
 import {
   comparisonsOf,

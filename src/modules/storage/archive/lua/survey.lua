@@ -2,7 +2,7 @@
 
 -- @include core/ports/archive/marks
 -- @include common
--- @include core/queue/tasks/redis/lua/ids
+-- @include core/queue/task/ids
 
 -- -> nil: the run is not stored | its record, in which `finished_at` is false if it is unfinished
 local function read_run(id)

@@ -1,6 +1,6 @@
 -- A breaker that an operator holds open. The value is the JSON of its state.
 
--- @include core/queue/breakers/common
+-- @include core/policies/breakers/common
 
 local kind = {}
 

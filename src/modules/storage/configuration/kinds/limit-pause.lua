@@ -1,6 +1,6 @@
 -- The pause of a limit. The value is the time in ms at which it ends.
 
--- @include core/queue/tasks/redis/lua/prelude
+-- @include core/queue/task/prelude
 
 local kind = {}
 

@@ -1,6 +1,6 @@
 -- The definition of a limit or pattern. The value is the JSON list of FIELDS, with false for those that are not set.
 
--- @include core/queue/tasks/redis/lua/prelude
+-- @include core/queue/task/prelude
 
 local kind, FIELDS = {}, { LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst }
 

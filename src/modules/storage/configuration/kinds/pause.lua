@@ -1,6 +1,6 @@
 -- The pause of a capability. The value is the JSON of its reason, actor and start.
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local kind, PAUSED, PAUSES = {}, KEY.paused, KEY.pauses
 

@@ -1,6 +1,6 @@
 -- A release. The value is the members of its set of capabilities, separated by commas, then a space and its record.
 
--- @include core/queue/tasks/redis/lua/common
+-- @include core/queue/task/common
 
 local kind, RELEASES = {}, KEY.releases
 

@@ -1,6 +1,6 @@
 -- A schedule, with its next occurrence and counters. The value is the JSON list of the fields and values of its hash.
 
--- @include core/queue/schedules/schedule-common
+-- @include core/schedules/schedule-common
 
 local kind = {}
 

@@ -3,7 +3,7 @@
 import { StoreUnreachable } from '../../../../base/errors/errors.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import type { Tables } from '../../../../base/postgres/tables.js';
-import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
+import { hasUndoKey } from '../../../../core/queue/task/rules/of-workflow.js';
 import { describeFailure, openDatabase } from '../../../database/tables.js';
 import { outboxRowsOf, type TenantRows, transactionsOfTenant } from '../../../database/tenant-rows.js';
 import type { Visit } from './visit.js';

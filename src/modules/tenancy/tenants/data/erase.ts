@@ -2,7 +2,7 @@
 
 import { inBackground, repeat } from '../../../../base/async/service.js';
 import { errorMessage } from '../../../../base/errors/record.js';
-import { ERASE_ACTION } from '../../../../core/queue/journal/chain.js';
+import { ERASE_ACTION } from '../../../../core/journal/chain.js';
 import type { TenantHost } from '../ports.js';
 import { type Erasure, noCounts, type Problem } from './contract.js';
 import type { TenantData } from './store.js';

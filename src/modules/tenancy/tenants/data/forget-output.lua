@@ -4,7 +4,7 @@
 -- ARGV[2..]: task ids
 -- Reply: how many of the tasks are dealt with
 
--- @include core/queue/output/common
+-- @include core/data/output/common
 
 local STEP = 100
 local records_left = 2000

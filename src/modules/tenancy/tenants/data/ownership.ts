@@ -1,9 +1,9 @@
 // Decides what belongs to a tenant. Most records name their tenant. Some events, and some records of release 0.2, name
 // only a task, a session, a thread or a vote, and are attributed through that.
 import { TASK_ID_PATTERN } from '../../../../base/names.js';
+import type { JournalEntry } from '../../../../core/journal/store.js';
+import { tenantOf } from '../../../../core/policies/breakers/contract.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
-import { tenantOf } from '../../../../core/queue/breakers/contract.js';
-import type { JournalEntry } from '../../../../core/queue/journal/store.js';
 import type { TaskLookup } from '../../../../core/queue/task/lookup.js';
 import type { TaskListing } from '../../../../core/tasks/queries/store.js';
 import { type NotifiedItem, sealedNotification } from '../../../automation/notifications/contract.js';

@@ -19,8 +19,8 @@ import { BrokerRefused, BrokerUnavailable } from '../../../../base/errors/errors
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { fieldsOfBody } from '../../../../base/json/body.js';
 import { count } from '../../../../base/wording.js';
-import { unpack } from '../../../../core/queue/tasks/dispatch/release-0.6/unpack.js';
-import { copyOf } from '../../../../core/queue/tasks/recovery/left-inboxes.js';
+import { copyOf } from '../../../../core/queue/attempt/left-inboxes.js';
+import { unpack } from '../../../../core/queue/deliver/release-0.6/unpack.js';
 import type { Survey } from './stop.js';
 import type { Fields } from './store.js';
 import { selected, type Visit } from './visit.js';

@@ -1,8 +1,8 @@
 // Finds a tenant's share of the sums that costs/record-cost.lua keeps. Each row names its tenant.
 import type { Command } from '../../../../base/redis/commands.js';
-import { ROW_ID_LENGTH, rowsOfTask, toRow } from '../../../../core/queue/costs/redis-store.js';
-import { type Dimension, SPLIT_BUCKETS } from '../../../../core/queue/costs/rules.js';
-import { bucketOf, sha1 } from '../../../../core/queue/costs/splits.js';
+import { ROW_ID_LENGTH, rowsOfTask, toRow } from '../../../../core/policies/costs/redis-store.js';
+import { type Dimension, SPLIT_BUCKETS } from '../../../../core/policies/costs/rules.js';
+import { bucketOf, sha1 } from '../../../../core/policies/costs/splits.js';
 import type { Keyspace } from './redis-keyspace.js';
 import type { Found } from './store.js';
 

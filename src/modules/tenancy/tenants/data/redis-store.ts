@@ -6,11 +6,10 @@ import type { Command } from '../../../../base/redis/commands.js';
 import { scanMembers } from '../../../../base/redis/scan-members.js';
 import { type Argument, loadScript, type Script } from '../../../../base/redis/script.js';
 import { systemClock } from '../../../../base/time/clock.js';
+import { type Chain, erasedContent, isErasable, toEntry } from '../../../../core/journal/chain.js';
+import type { JournalEntry } from '../../../../core/journal/store.js';
 import { RUN } from '../../../../core/policies/keys.js';
 import type { RetentionStore } from '../../../../core/ports/retention/store.js';
-import { type Chain, erasedContent, isErasable, toEntry } from '../../../../core/queue/journal/chain.js';
-import type { JournalEntry } from '../../../../core/queue/journal/store.js';
-import { taskScript } from '../../../../core/queue/tasks/redis/scripts.js';
 import { CATEGORIES } from '../../../collaboration/sessions/contract.js';
 import { SESSION } from '../../../collaboration/sessions/keys.js';
 import { THREAD } from '../../../collaboration/threads/keys.js';
@@ -25,7 +24,7 @@ import { rewriteStream } from './rewrite-stream.js';
 import type { Conversation, Fields, Found, TenantData } from './store.js';
 import { selected } from './visit.js';
 
-const ERASE = taskScript('erase');
+const ERASE = loadScript('core/tasks/recovery', 'erase');
 const FORGET_OUTPUT = loadScript('modules/tenancy/tenants/data', 'forget-output');
 const DRY_RUN_MS = 7 * 86_400_000;
 

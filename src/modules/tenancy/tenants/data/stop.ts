@@ -2,11 +2,11 @@
 
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { ApiKeys } from '../../../../core/access/api-keys.js';
+import { HeldWaitlists, type Waitlisted } from '../../../../core/policies/backlog/waitlist/held.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
-import { ApiKeys } from '../../../../core/queue/access/api-keys.js';
-import { HeldWaitlists, type Waitlisted } from '../../../../core/queue/backlog/waitlist/held.js';
-import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
-import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
+import { hasUndoKey } from '../../../../core/queue/task/rules/of-workflow.js';
+import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
 import { submitNotification } from '../../../automation/notifications/submit.js';
 import { Triggers } from '../../../automation/triggers/client.js';

@@ -1,5 +1,5 @@
 // The interface through which a tenant's data is found and deleted where the other stores offer no way to.
-import type { JournalEntry } from '../../../../core/queue/journal/store.js';
+import type { JournalEntry } from '../../../../core/journal/store.js';
 import type { Erasure } from './contract.js';
 
 /** Some records of one kind. */

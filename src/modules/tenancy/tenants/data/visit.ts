@@ -2,7 +2,7 @@
 
 import { NotSupported } from '../../../../base/errors/errors.js';
 import type { TaskCursor } from '../../../../core/queue/task/lookup.js';
-import type { Task } from '../../../../core/queue/tasks/contract.js';
+import type { Task } from '../../../../core/tasks/contract.js';
 import type { PageFilter } from '../../../../core/tasks/queries/store.js';
 import type { TenantHost } from '../ports.js';
 import type { Kind, Problem } from './contract.js';

@@ -4,7 +4,7 @@
 // walk. An erasure can therefore be interrupted at any point, and the next one finds everything that is left.
 
 import { sleep } from '../../../../base/time/clock.js';
-import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
+import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import type { TenantHost } from '../ports.js';
 import { removeTenant } from '../remove.js';
 import { hasRelayedCompensations, visitTransactions, visitUndelivered } from './application.js';

@@ -1,6 +1,6 @@
 // The invariants that the audit checks: every accepted task is in exactly one state at any time, and in exactly the
 // indexes of that state. docs/operations/guarantees.md shows INVARIANTS and RULES as tables.
-import type { StoredState } from '../../../../core/queue/tasks/rules/states.js';
+import type { StoredState } from '../../../../core/queue/task/rules/states.js';
 
 /** The primary location of each state. A task may also be in secondary indexes, such as deadlines or retention. */
 export type MainPlace = 'open' | 'timers' | 'suspended' | 'line' | 'ready' | 'held' | 'outcome';

@@ -1,13 +1,13 @@
 // Checks one task against the rules in invariants.ts. Every state that the model can reach passes.
 
 import { BUS_ONLY } from '../../../../base/instances.js';
-import { MAIN_LINE } from '../../../../core/queue/limits/rules.js';
-import { LOCKS_PLACE, readUses } from '../../../../core/queue/limits/uses.js';
-import { waitQueueName } from '../../../../core/queue/limits/wait-queue-name.js';
-import { ORDER_FAULTS } from '../../../../core/queue/tasks/rules/order.js';
-import { DISPATCH_MS, isConfirmed } from '../../../../core/queue/tasks/rules/outbox.js';
-import { APPROVAL, ORDER } from '../../../../core/queue/tasks/rules/reserved-keys.js';
-import { isFinalState } from '../../../../core/queue/tasks/rules/states.js';
+import { MAIN_LINE } from '../../../../core/policies/limits/rules.js';
+import { LOCKS_PLACE, readUses } from '../../../../core/policies/limits/uses.js';
+import { waitQueueName } from '../../../../core/policies/limits/wait-queue-name.js';
+import { DISPATCH_MS, isConfirmed } from '../../../../core/queue/deliver/rules/outbox.js';
+import { ORDER_FAULTS } from '../../../../core/queue/submit/rules/order.js';
+import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { isFinalState } from '../../../../core/queue/task/rules/states.js';
 import type { DependencySnapshot, RecordSnapshot, TaskSnapshot } from '../store.js';
 import { type Finding, INVARIANTS, type MainPlace, type Repair, RULES, type RuleName } from './invariants.js';
 

@@ -2,9 +2,9 @@
 // collector. `waterfall` computes the times, and `renderWaterfall` draws them.
 
 import { formatDuration } from '../../../../base/time/duration.js';
-import { isFinal, type Task, type TaskState } from '../../../../core/queue/tasks/contract.js';
-import { attemptsBegun, endedByWaiting } from '../../../../core/queue/tasks/rules/attempt-count.js';
-import { countsByName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { isFinal, type Task, type TaskState } from '../../../../core/tasks/contract.js';
+import { attemptsBegun, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
+import { countsByName } from '../../../../core/tasks/rules/state-names.js';
 import { ownName } from '../../tree/names.js';
 import type { Segment, SegmentKind, Waterfall, WaterfallRow } from '../contract.js';
 

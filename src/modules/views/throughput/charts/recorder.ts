@@ -2,8 +2,8 @@
 // path. Each process overwrites only its own sums, so a repeated write never counts twice.
 import { type Loop, repeat, reportFailure } from '../../../../base/async/service.js';
 import { NAME_PATTERN } from '../../../../base/names.js';
-import { type CountedEvent, EventCounter } from '../../../../core/queue/events/counter.js';
-import { type EventData, parseEvent } from '../../../../core/queue/events/parse-event.js';
+import { type CountedEvent, EventCounter } from '../../../../core/messaging/events/counter.js';
+import { type EventData, parseEvent } from '../../../../core/messaging/events/parse-event.js';
 import type { CounterDeps } from '../counter.js';
 import { bucketOf } from '../rules.js';
 import { KEPT_MS, MINUTE_MS } from '../store.js';

@@ -1,8 +1,8 @@
 // Words the open approval of a task or of its descendant. Part of why.ts.
 
-import { type Answerable, answerCommand, approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
-import type { ApprovalQuestion, DataTerms } from '../../../../core/queue/tasks/approvals/contract.js';
-import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { type Answerable, answerCommand, approveCommand } from '../../../../core/tasks/approvals/command.js';
+import type { ApprovalQuestion, DataTerms } from '../../../../core/tasks/approvals/contract.js';
 import { commandText, inFull, type StoredTaskSnapshot, type WhySnapshot } from './snapshot.js';
 
 export interface OpenApproval extends Pick<ApprovalQuestion, 'key' | 'question'>, DataTerms {

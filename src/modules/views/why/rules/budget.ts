@@ -1,8 +1,8 @@
 // Explains a task that waits for its budget, or died of it. Part of why.ts.
 import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { amountOf, raiseCommand, readBudgetTarget, spentTenantOf } from '../../../../core/queue/budgets/rules.js';
-import type { StoredBudget } from '../../../../core/queue/budgets/store.js';
-import type { Task } from '../../../../core/queue/tasks/contract.js';
+import { amountOf, raiseCommand, readBudgetTarget, spentTenantOf } from '../../../../core/policies/budgets/rules.js';
+import type { StoredBudget } from '../../../../core/policies/budgets/store.js';
+import type { Task } from '../../../../core/tasks/contract.js';
 import { approveText } from './approval.js';
 import { commandText, type Explained, type StoredTaskSnapshot } from './snapshot.js';
 

@@ -3,15 +3,15 @@
 import { describeError } from '../../../../base/errors/describe.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, endSentence, list } from '../../../../base/wording.js';
-import { cancelledText } from '../../../../core/queue/tasks/cancellation/rules.js';
-import { TASK_REASONS, type TaskReason } from '../../../../core/queue/tasks/contract.js';
-import { isFaultOfCode, supersededAdvice } from '../../../../core/queue/tasks/replay/advice.js';
-import { queueOfRequest } from '../../../../core/queue/tasks/replies/request.js';
-import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/queue/tasks/rules/attempt-count.js';
-import { quotedFailure, withoutStepIds } from '../../../../core/queue/tasks/rules/error-line.js';
-import { retiredText } from '../../../../core/queue/tasks/rules/of-workflow.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
-import { MESSAGE_EXPIRED } from '../../../../core/queue/tasks/rules/states.js';
+import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
+import { queueOfRequest } from '../../../../core/queue/replies/request.js';
+import { retiredText } from '../../../../core/queue/task/rules/of-workflow.js';
+import { MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
+import { TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
+import { isFaultOfCode, supersededAdvice } from '../../../../core/tasks/replay/advice.js';
+import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
+import { quotedFailure, withoutStepIds } from '../../../../core/tasks/rules/error-line.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { budgetDeath } from './budget.js';
 import {
   durationSince,

@@ -3,11 +3,11 @@
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
 import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
-import { fleetBreaker } from '../../../../core/queue/breakers/rules.js';
-import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
-import { forcingCommand, remedyCommand } from '../../../../core/queue/tasks/replay/advice.js';
-import { RESUMED } from '../../../../core/queue/tasks/rules/of-workflow.js';
-import { APPROVAL, EVENT, INBOX } from '../../../../core/queue/tasks/rules/reserved-keys.js';
+import { fleetBreaker } from '../../../../core/policies/breakers/rules.js';
+import { RESUMED } from '../../../../core/queue/task/rules/of-workflow.js';
+import { APPROVAL, EVENT, INBOX } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { approveCommand } from '../../../../core/tasks/approvals/command.js';
+import { forcingCommand, remedyCommand } from '../../../../core/tasks/replay/advice.js';
 import type { WhyAction, WhyReason } from '../../tasks/contract.js';
 import { type OpenApproval, shownApproval } from './approval.js';
 import { needsManager } from './limited.js';

@@ -3,9 +3,9 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list } from '../../../../base/wording.js';
-import { isFull } from '../../../../core/queue/limits/rules.js';
-import type { LimitState } from '../../../../core/queue/limits/store.js';
-import { partyText } from '../../../../core/queue/locks/rules.js';
+import { isFull } from '../../../../core/policies/limits/rules.js';
+import type { LimitState } from '../../../../core/policies/limits/store.js';
+import { partyText } from '../../../../core/policies/locks/rules.js';
 import { commandText, durationSince, type Explained, START_MANAGER, type StoredTaskSnapshot } from './snapshot.js';
 
 export function explainLimited(snapshot: StoredTaskSnapshot): Explained {

@@ -1,8 +1,8 @@
 // Explains a task that waits for the earlier tasks of its order key.
 
 import { count, shorten } from '../../../../base/wording.js';
-import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
-import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { APPROVAL } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { durationSince, type Explained, msSince, type StoredTaskSnapshot } from './snapshot.js';
 
 export function explainOrdered({ task, order, nowMs }: StoredTaskSnapshot): Explained {

@@ -1,10 +1,10 @@
 // Estimates how many tasks start before a queued one, by the order of turns.ts, and how long they take. It assumes that
 // the fleet stays as it is, and that no more urgent work arrives.
-import type { QueuedTasks } from '../../../../core/queue/backlog/groups.js';
-import { type AgentRecord, isProcessOf } from '../../../../core/queue/registry/contract.js';
-import type { Requirements } from '../../../../core/queue/routes/fitting.js';
-import { DEFAULT_WEIGHTS, P0_RUN } from '../../../../core/queue/tasks/rules/class-order.js';
-import { STARTED_RUN } from '../../../../core/queue/tasks/rules/turns.js';
+import type { QueuedTasks } from '../../../../core/policies/backlog/groups.js';
+import type { Requirements } from '../../../../core/policies/routing/fitting.js';
+import { type AgentRecord, isProcessOf } from '../../../../core/registry/contract.js';
+import { DEFAULT_WEIGHTS, P0_RUN } from '../../../../core/tasks/rules/class-order.js';
+import { STARTED_RUN } from '../../../../core/tasks/rules/turns.js';
 
 /** A mean of fewer durations would be a guess. */
 export const MIN_SAMPLES = 3;

@@ -5,11 +5,11 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list, shorten } from '../../../../base/wording.js';
-import { fleetBreaker, inRelease, tenantBreaker, triedIn } from '../../../../core/queue/breakers/rules.js';
-import { type AgentRecord, areAllLazy, busySlots, isProcessOf } from '../../../../core/queue/registry/contract.js';
-import { stuckText } from '../../../../core/queue/registry/stuck-slots.js';
-import { isRunByManagers } from '../../../../core/queue/tasks/rules/of-managers.js';
-import { unofferedOf } from '../../../../core/queue/tasks/rules/unoffered.js';
+import { fleetBreaker, inRelease, tenantBreaker, triedIn } from '../../../../core/policies/breakers/rules.js';
+import { unofferedOf } from '../../../../core/queue/deliver/rules/unoffered.js';
+import { isRunByManagers } from '../../../../core/queue/task/rules/of-managers.js';
+import { type AgentRecord, areAllLazy, busySlots, isProcessOf } from '../../../../core/registry/contract.js';
+import { stuckText } from '../../../../core/registry/stuck-slots.js';
 import type { WhyReason } from '../../tasks/contract.js';
 import {
   type Cause,

@@ -1,8 +1,8 @@
 // Explains why a suspect has no message while agents are online. Part of why.ts.
 
 import { count } from '../../../../base/wording.js';
-import { isProcessOf } from '../../../../core/queue/registry/contract.js';
-import { SUSPECT_LOSSES } from '../../../../core/queue/tasks/rules/suspects.js';
+import { SUSPECT_LOSSES } from '../../../../core/policies/suspects/rules.js';
+import { isProcessOf } from '../../../../core/registry/contract.js';
 import {
   commandText,
   durationSince,

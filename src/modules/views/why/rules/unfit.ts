@@ -2,10 +2,10 @@
 // why.ts.
 
 import { count, list } from '../../../../base/wording.js';
-import type { AgentRecord } from '../../../../core/queue/registry/contract.js';
-import { isProcessOf } from '../../../../core/queue/registry/contract.js';
-import type { Ranked } from '../../../../core/queue/releases/rules.js';
-import { fittingAgents, missingTags, requirementsOf } from '../../../../core/queue/routes/fitting.js';
+import type { Ranked } from '../../../../core/policies/releases/rules.js';
+import { fittingAgents, missingTags, requirementsOf } from '../../../../core/policies/routing/fitting.js';
+import type { AgentRecord } from '../../../../core/registry/contract.js';
+import { isProcessOf } from '../../../../core/registry/contract.js';
 import {
   type Cause,
   commandText,

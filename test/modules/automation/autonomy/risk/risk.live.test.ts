@@ -1,5 +1,5 @@
 // Risk rules on real servers: automatic approval, escalation to a person, and threshold adjustment.
-import { capability } from '../../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../../src/core/worker/capability.js';
 import { environmentOf, json, muster } from '../../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../../support/eventually.js';
 import { type World, world } from '../../../../support/world.js';

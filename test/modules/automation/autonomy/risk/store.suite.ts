@@ -1,6 +1,6 @@
 // Contract tests for every RiskStore, in memory and on Redis.
 
-import type { GivenApproval } from '../../../../../src/core/queue/tasks/approvals/contract.js';
+import type { GivenApproval } from '../../../../../src/core/tasks/approvals/contract.js';
 import type { RiskRule } from '../../../../../src/modules/automation/autonomy/risk/contract.js';
 import type { RiskStore } from '../../../../../src/modules/automation/autonomy/risk/store.js';
 

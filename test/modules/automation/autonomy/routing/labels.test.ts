@@ -1,6 +1,6 @@
 // Learned routing with `routeBy`: each language goes to the agent that is good at it.
 import { agent, capability } from 'muster';
-import { delay, useManualWorld, world } from '../../../../core/runtime/agent/manual-workflows.js';
+import { delay, useManualWorld, world } from '../../../../core/worker/manual-workflows.js';
 
 useManualWorld();
 

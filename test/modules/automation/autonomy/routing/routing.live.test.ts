@@ -1,5 +1,5 @@
 // Outcome-based routing on real servers: evaluated, then enabled, then disabled by an operator.
-import { capability } from '../../../../../src/core/runtime/agent/capability.js';
+import { capability } from '../../../../../src/core/worker/capability.js';
 import { environmentOf, muster } from '../../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../../support/eventually.js';
 import { type World, world } from '../../../../support/world.js';

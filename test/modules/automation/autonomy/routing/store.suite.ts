@@ -1,10 +1,10 @@
 // Contract tests for every RoutingStore, together with the AgentStore that records the choices.
 
-import type { AgentStore } from '../../../../../src/core/queue/registry/store.js';
+import type { AgentStore } from '../../../../../src/core/registry/store.js';
 import type { TaskStore } from '../../../../../src/core/stores.js';
 import { EMPTY_STATS } from '../../../../../src/modules/automation/autonomy/routing/rules.js';
 import type { RoutingStore } from '../../../../../src/modules/automation/autonomy/routing/store.js';
-import { aCard } from '../../../../core/queue/registry/store-world.js';
+import { aCard } from '../../../../core/registry/store-world.js';
 import { aContext, aTask } from '../../../../support/task-stage.js';
 
 export interface RoutingWorld {

@@ -1,0 +1,14 @@
+// The Redis channels by which a process registers what it reads and writes.
+import { key } from '../../base/redis/keys.js';
+
+export const formatKeys = {
+  // Named like `instance`, so that existing Redis users may subscribe to it.
+  formatChannel: key(
+    (format: number, instance: string) => `instance:#format:${format}:${instance}`,
+    'channel per instance; no messages. The subscription registers the newest stored format that the process reads',
+  ),
+  countingChannel: key(
+    (instance: string) => `instance:#counts:${instance}`,
+    'channel per instance; no messages. Without the subscription, release 0.6 assumes that the process does not maintain the backlog index',
+  ),
+};

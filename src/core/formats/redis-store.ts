@@ -1,0 +1,89 @@
+// The FormatStore on Redis. Every version subscribes to the channel of its instance, and this one also to a channel
+// that names its format. Subscriptions end with their process, need no memory, and outlive a loss of data.
+import type { Redis } from 'ioredis';
+import { keepsStoreConnection } from '../../base/instances.js';
+import { Channels } from '../../base/redis/channels.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
+import type { CoreKeys } from '../catalog.js';
+import type { FormatStore, Reader } from './store.js';
+
+/** A process that disappeared counts for this long, in ms. Longer than the 2 s between two attempts to reconnect. */
+export const RECONNECT_MS = 5000;
+/** What behind() reports in place of the processes that it cannot list. */
+export const UNLISTED = 'processes that this Redis user may not list';
+
+export class RedisFormatStore implements FormatStore {
+  readonly #redis: Redis;
+  readonly #keys: CoreKeys;
+  readonly #clock: Clock;
+  readonly #channels: Channels<never>;
+  /** When each process was last seen connected (monotonic, ms). */
+  readonly #seen = new Map<string, Reader & { readonly at: number }>();
+  #reconnectedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, clock: Clock = systemClock) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#clock = clock;
+    this.#channels = new Channels(subscriber, () => []);
+  }
+
+  async register(instance: string, format: number): Promise<Cancel> {
+    const onReconnect = (): void => {
+      this.#reconnectedAt = this.#clock.monotonic();
+    };
+    const channels = [this.#keys.countingChannel(instance), this.#keys.formatChannel(format, instance)];
+    const cancels = await Promise.all(
+      channels.map((name) => this.#channels.listen(name, () => undefined, onReconnect)),
+    );
+    return () => {
+      for (const cancel of cancels) cancel();
+    };
+  }
+
+  /** The channels of all instances, without their common prefix. */
+  async #channelNames(): Promise<string[] | undefined> {
+    const family = this.#keys.instanceChannel('');
+    const list = () =>
+      this.#redis.pubsub('CHANNELS', `${family}*`).catch((error: Error) => {
+        if (!error.message.startsWith('NOPERM')) throw error;
+      });
+    const channels = (await withStoreErrors(list, 'processes')) as string[] | undefined;
+    return channels?.map((channel) => channel.slice(family.length));
+  }
+
+  async readers(): Promise<readonly Reader[] | undefined> {
+    const names = await this.#channelNames();
+    if (names === undefined) return undefined;
+    const formats = new Map<string, number | undefined>();
+    for (const name of names) {
+      const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
+      if (registered !== undefined) formats.set(registered, Number(format));
+      // An API process subscribes for its HTTP agents, which read nothing themselves.
+      else if (!name.startsWith('#') && keepsStoreConnection(name) && !formats.has(name)) formats.set(name, undefined);
+    }
+    return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name) }));
+  }
+
+  async behind(format: number): Promise<readonly string[]> {
+    const [readers, leased] = await Promise.all([this.readers(), this.#leased()]);
+    if (readers === undefined) return [UNLISTED];
+    const at = this.#clock.monotonic();
+    // After a restart or failover of Redis, the other processes need time to reconnect too.
+    const since = at - this.#reconnectedAt < RECONNECT_MS ? Number.NEGATIVE_INFINITY : at - RECONNECT_MS;
+    for (const reader of readers) this.#seen.set(reader.name, { ...reader, at });
+    for (const [name, seen] of this.#seen) if (seen.at <= since && !leased.has(name)) this.#seen.delete(name);
+    const names = new Set([...this.#seen.keys(), ...leased]);
+    return [...names].filter((name) => (this.#seen.get(name)?.format ?? 1) < format).sort();
+  }
+
+  /** The agents and managers with a lease, whether or not they are connected. HTTP and bus-only agents read nothing. */
+  #leased(): Promise<ReadonlySet<string>> {
+    return withStoreErrors(async () => {
+      const [seconds] = await this.#redis.time();
+      const instances = await this.#redis.zrangebyscore(this.#keys.instances, Number(seconds) * 1000, '+inf');
+      return new Set(instances.filter(keepsStoreConnection));
+    }, 'leases');
+  }
+}

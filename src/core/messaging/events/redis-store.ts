@@ -1,0 +1,116 @@
+// The event feed in Redis: a stream whose ids are '<seq>-<ms>', assigned by append.lua.
+
+import type { Redis } from 'ioredis';
+import { Memoized } from '../../../base/async/memoized.js';
+import { readAll } from '../../../base/redis/commands.js';
+import { loadScript, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { CoreKeys } from '../../catalog.js';
+import { placeOf, seqOf } from './rules.js';
+import type { FeedEntry, FeedPlace, FeedStore, NewFeedEvent } from './store.js';
+
+const APPEND = loadScript('core/messaging/events', 'append');
+const TRIM = loadScript('core/messaging/events', 'trim');
+/** Shorter than the time after which a silent connection counts as dead. */
+const WAIT_MS = 2000;
+/** The largest second part of an id: a position after every entry with that seq. */
+const END = '18446744073709551615';
+
+export interface FeedStoreOptions {
+  /** About how many entries to keep. */
+  readonly length: number;
+  /** Opens a connection for blocking reads. */
+  readonly connect: () => Promise<Redis>;
+}
+
+export class RedisFeedStore implements FeedStore {
+  readonly #redis: Redis;
+  readonly #keys: CoreKeys;
+  readonly #options: FeedStoreOptions;
+  /** A separate connection, since a blocking read holds it up. */
+  readonly #waiting: Memoized<Redis>;
+
+  constructor(redis: Redis, keys: CoreKeys, options: FeedStoreOptions) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#options = options;
+    this.#waiting = new Memoized(options.connect);
+  }
+
+  async append(events: readonly NewFeedEvent[]): Promise<void> {
+    const args = events.flatMap(({ event, text, source, number, digest, redelivered }) => [
+      event,
+      text,
+      source ?? '',
+      number ?? '',
+      digest ?? '',
+      redelivered ? 1 : 0,
+    ]);
+    await runScript(this.#redis, APPEND, [this.#keys.prefix, this.#options.length, ...args]);
+  }
+
+  async read(after: string, limit: number): Promise<readonly FeedEntry[] | 'lost'> {
+    const isEntry = after.includes('-');
+    // Include the entry itself: if it is missing, the stream was replaced and later entries do not follow from it.
+    const from = isEntry ? after : `(${after}-${END}`;
+    const found = await callStore(() =>
+      this.#redis.xrange(this.#keys.feed, from, '+', 'COUNT', limit + (isEntry ? 1 : 0)),
+    );
+    if (!isEntry) return found.map(toEntry);
+    return found[0]?.[0] === after ? found.slice(1).map(toEntry) : 'lost';
+  }
+
+  async wait(after: string, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
+    let aborted = (): void => undefined;
+    const abort = new Promise<void>((resolve) => {
+      aborted = resolve;
+    });
+    signal.addEventListener('abort', aborted);
+    try {
+      await Promise.race([this.#waitHere(after), abort]);
+    } finally {
+      signal.removeEventListener('abort', aborted);
+    }
+  }
+
+  async #waitHere(after: string): Promise<void> {
+    const id = after.includes('-') ? after : `${after}-${END}`;
+    await callStore(async () => {
+      const redis = await this.#waiting.get();
+      await redis.xread('COUNT', 1, 'BLOCK', WAIT_MS, 'STREAMS', this.#keys.feed, id);
+    });
+  }
+
+  async place(seen: string): Promise<FeedPlace> {
+    const key = this.#keys.feed;
+    const seq = seen === 'now' ? 0 : seqOf(seen);
+    // In one transaction: if the stream is trimmed in between, the oldest entry could be newer than the newest.
+    const answers = await readAll(this.#redis, this.#keys.prefix, [
+      ['XRANGE', key, '-', '+', 'COUNT', 1],
+      ['XREVRANGE', key, '+', '-', 'COUNT', 1],
+      ['XRANGE', key, `${seq}-0`, `${seq}-${END}`, 'COUNT', 1],
+    ]);
+    const [first, last, there] = answers.map((found) => (found as [string][])[0]?.[0]);
+    return placeOf(seen, {
+      first,
+      last,
+      there,
+    });
+  }
+
+  async trim(before: number, dryRun = false): Promise<number> {
+    return (await runScript(this.#redis, TRIM, [this.#keys.prefix, before, dryRun ? 1 : 0])) as number;
+  }
+
+  async close(): Promise<void> {
+    const redis = await this.#waiting.made?.catch(() => undefined);
+    redis?.disconnect();
+  }
+}
+
+function toEntry([id, [, event, , text]]: [string, string[]]): FeedEntry {
+  return { id, seq: seqOf(id), event: event!, text: text! };
+}
+
+const callStore = <T>(command: () => Promise<T>): Promise<T> => withStoreErrors(command, 'feed');

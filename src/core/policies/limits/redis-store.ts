@@ -1,0 +1,244 @@
+// The LimitStore on Redis: definitions and wait queues. The task scripts admit waiting tasks (limits.lua).
+
+import type { ChainableCommander, Redis } from 'ioredis';
+import { loadRange, type NameRange } from '../../../base/name-range.js';
+import type { PriorityClass } from '../../../base/priority.js';
+import { readHash, type Values } from '../../../base/redis/fields.js';
+import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { CoreKeys } from '../../catalog.js';
+import { readyTasks } from '../../queue/task/answers.js';
+import type { TaskStoreOptions } from '../../queue/task/connection.js';
+import { LIMIT } from './keys.js';
+import {
+  byTenant,
+  capSpent,
+  exists,
+  isFull,
+  MAX_TENANTS_SHOWN,
+  patternsOf,
+  type TenantInLine,
+  waitForToken,
+  withLanes,
+} from './rules.js';
+import {
+  type LimitBacklog,
+  type LimitDefinition,
+  type LimitState,
+  type LimitStore,
+  type LoanAnswer,
+  MAX_AWAITED,
+} from './store.js';
+import { readUses } from './uses.js';
+
+const script = (name: string) => loadScript('core/policies/limits', name);
+const scripts = {
+  set: script('limit-set'),
+  clear: script('limit-clear'),
+  pause: script('limit-pause'),
+  place: script('limit-place'),
+  lend: script('limit-lend'),
+  backlog: script('limit-backlog'),
+};
+/** The bounds of backlog(): the keys that it checks, the limits that it counts, and the reads that those share. */
+const [MAX_KEYS, MAX_LIMITS, MAX_READS] = [5000, 500, 2000];
+const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
+
+type Fields = Values<typeof LIMIT>;
+type Stored = Readonly<Record<string, string>>;
+
+export class RedisLimitStore implements LimitStore {
+  readonly #redis: Redis;
+  readonly #keys: CoreKeys;
+  readonly #now: TaskStoreOptions['now'];
+
+  constructor(redis: Redis, keys: CoreKeys, options: TaskStoreOptions = {}) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#now = options.now;
+  }
+
+  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', 0, ...args]);
+  }
+
+  async set(key: string, { concurrency, rate }: LimitDefinition): Promise<'set' | 'changed'> {
+    const args = [key, concurrency ?? '', rate?.tokens ?? '', rate?.perMs ?? '', rate?.burst ?? ''];
+    return (await this.#run('set', args)) as 'set' | 'changed';
+  }
+
+  async clear(key: string): Promise<boolean> {
+    return (await this.#run('clear', [key])) === 1;
+  }
+
+  async pause(key: string, ms: number): Promise<number> {
+    return (await this.#run('pause', [key, ms])) as number;
+  }
+
+  async resume(key: string): Promise<boolean> {
+    return (await this.#run('pause', [key, 0])) === 1;
+  }
+
+  async changeLoan(id: string, token: number, lends: boolean, awaited: readonly string[] = []): Promise<LoanAnswer> {
+    const [isDone, ready] = (await this.#run('lend', [
+      id,
+      token,
+      lends ? 'lend' : 'take_back',
+      ...awaited.slice(0, MAX_AWAITED),
+    ])) as Reply[];
+    return { isDone: isDone === 1, ready: readyTasks(ready!) };
+  }
+
+  async find(key: string): Promise<LimitState | undefined> {
+    const [seen] = await this.#load([key]);
+    return exists(seen!) ? seen : undefined;
+  }
+
+  async pausedMs(key: string): Promise<number | undefined> {
+    const until = await this.#call(() => this.#redis.hget(this.#keys.limit(key), LIMIT.paused_until.stored));
+    const ms = until === null ? 0 : Number(until) - (await this.#time());
+    return ms > 0 ? ms : undefined;
+  }
+
+  async list(range: NameRange = {}): Promise<readonly LimitState[]> {
+    const keys = await this.#call(() => this.#redis.smembers(this.#keys.limits));
+    return loadRange(keys, range, async (some) => (await this.#load(some)).filter(exists));
+  }
+
+  async backlog(): Promise<LimitBacklog> {
+    const [isMore, groups, limits] = (await this.#run('backlog', [MAX_KEYS, MAX_LIMITS, MAX_READS])) as [
+      number,
+      [string, PriorityClass, string, number, number][],
+      [string, string, number, number, number, number][],
+    ];
+    return {
+      isMore: isMore === 1,
+      groups: groups.map(([capability, priority, uses, isAside, tasks]) => ({
+        capability,
+        priority,
+        keys: readUses(uses).map(({ key }) => key),
+        isAside: isAside === 1,
+        tasks,
+      })),
+      limits: limits.map(([key, pattern, pausedMs, concurrency, taken, hasSpareTokens]) => ({
+        key,
+        pattern: pattern || undefined,
+        pausedMs: pausedMs || undefined,
+        concurrency: concurrency < 0 ? undefined : concurrency,
+        taken,
+        hasSpareTokens: hasSpareTokens === 1,
+      })),
+    };
+  }
+
+  async place(id: string): ReturnType<LimitStore['place']> {
+    const place = (await this.#run('place', [id])) as
+      | []
+      | [string, number, number, number, number, number, number, number, string];
+    if (place.length === 0) return undefined;
+    const [limit, since, ahead, tenants, urgent, nextInMs, invited, isAside, oldest] = place;
+    return {
+      limit,
+      since,
+      ahead,
+      tenants,
+      urgent,
+      nextInMs: nextInMs || undefined,
+      waitsForAgents: isAside === 1,
+      invited,
+      oldestInvited: oldest || undefined,
+    };
+  }
+
+  async holdersIfFull(key: string, max: number): Promise<readonly string[] | undefined> {
+    const state = await this.find(key);
+    if (!isFull(state) || state!.inUse > max) return undefined;
+    const holders = await this.#call(() => this.#redis.smembers(this.#keys.using(key)));
+    return isFull({ ...state!, inUse: holders.length }) ? holders.sort() : undefined;
+  }
+
+  async #load(keys: readonly string[]): Promise<LimitState[]> {
+    if (keys.length === 0) return [];
+    const now = await this.#time();
+    const names = [...new Set(keys.flatMap((key) => [key, ...patternsOf(key)]))];
+    const asked = this.#redis.pipeline();
+    for (const name of names) asked.hgetall(this.#keys.limit(name));
+    for (const key of keys)
+      asked.scard(this.#keys.using(key)).smembers(this.#keys.lanes(key)).smembers(this.#keys.sideLines(key));
+    const replies = (await this.#exec(asked)).values();
+    const hashes = new Map(names.map((name) => [name, readHash(LIMIT, replies.next().value as Stored)]));
+    const found = keys.map((key) => ({
+      key,
+      inUse: replies.next().value as number,
+      lanes: replies.next().value as string[],
+      routes: [...CLASSES.map(String), ...(replies.next().value as string[])],
+    }));
+    const tenants = await this.#tenantsOf(found);
+    const counted = this.#redis.pipeline();
+    for (const { lanes } of found) for (const lane of lanes) counted.zcard(this.#keys.lane(lane));
+    const sizes = ((await this.#exec(counted)) as number[]).values();
+    return found.map(({ key, inUse, lanes }) => {
+      const waiting = withLanes(
+        byTenant(tenants.get(key)!),
+        lanes.map((lane) => [lane, sizes.next().value!]),
+      );
+      return { key, inUse, waiting, ...capacityOf(key, hashes, now) };
+    });
+  }
+
+  /** By limit, the first tenants of each line. A route is a class, followed by the name of a side line. */
+  async #tenantsOf(limits: readonly { key: string; routes: string[] }[]): Promise<Map<string, TenantInLine[]>> {
+    const lines = limits.flatMap(({ key, routes }) =>
+      routes.map((route) => ({ key, priority: Number(route[0]) as PriorityClass, line: key + route.slice(1) })),
+    );
+    const asked = this.#redis.pipeline();
+    for (const { priority, line } of lines)
+      asked.zrange(this.#keys.turns(priority, line), 0, String(MAX_TENANTS_SHOWN - 1), 'WITHSCORES');
+    const entries = ((await this.#exec(asked)) as string[][]).flatMap((turns, n) =>
+      turns.flatMap((tenant, i) => (i % 2 === 0 ? [{ ...lines[n]!, tenant, turn: Number(turns[i + 1]) }] : [])),
+    );
+    const counted = this.#redis.pipeline();
+    for (const { priority, line, tenant } of entries) counted.zcard(this.#keys.waiting(priority, line, tenant));
+    const sizes = (await this.#exec(counted)) as number[];
+    const tenants = new Map(limits.map(({ key }) => [key, [] as TenantInLine[]]));
+    for (const [i, entry] of entries.entries()) tenants.get(entry.key)!.push({ ...entry, tasks: sizes[i]! });
+    return tenants;
+  }
+
+  async #time(): Promise<number> {
+    if (this.#now !== undefined) return this.#now();
+    const [seconds, micros] = await this.#call(() => this.#redis.time());
+    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+  }
+
+  async #exec(pipeline: ChainableCommander): Promise<unknown[]> {
+    const replies = (await this.#call(() => pipeline.exec())) ?? [];
+    return replies.map(([error, reply]) => {
+      if (error !== null) throw storeError(error, 'limits');
+      return reply;
+    });
+  }
+
+  #call<T>(command: () => Promise<T>): Promise<T> {
+    return withStoreErrors(command, 'limits');
+  }
+}
+
+function definitionOf({ concurrency, tokens, per_ms, burst }: Fields): LimitDefinition | undefined {
+  const rate = tokens === undefined ? undefined : { tokens, perMs: per_ms!, ...(burst !== undefined && { burst }) };
+  return (concurrency ?? rate) === undefined ? undefined : { concurrency, rate };
+}
+
+/** `hashes` has those of the key and of all patterns that match it. */
+function capacityOf(key: string, hashes: ReadonlyMap<string, Fields>, now: number) {
+  const { spent_until = 0, spent_at, last_weight, paused_until = 0 } = hashes.get(key)!;
+  const source = [key, ...patternsOf(key)].find((name) => definitionOf(hashes.get(name)!) !== undefined) ?? key;
+  const definition = definitionOf(hashes.get(source)!);
+  const rate = definition?.rate;
+  return {
+    definition,
+    pattern: source === key ? undefined : source,
+    pausedMs: paused_until > now ? paused_until - now : undefined,
+    tokenInMs: (rate && waitForToken(rate, capSpent(rate, spent_until, spent_at, last_weight), now)) ?? 0,
+  };
+}

@@ -1,0 +1,21 @@
+#!lua flags=allow-oom
+-- Records how many directly assigned tasks an agent accepts (free-agents.lua).
+--
+-- ARGV[4..]: agent, instance
+-- ARGV[6..], per capability: its name, slots, slots for P0, the number of additional tasks to buffer
+-- Reply: 1 | 0: the instance is no longer an agent
+
+-- @include core/queue/task/prelude
+-- @include opening
+
+local agent, instance = unpack(ARGV, 4, 5)
+if redis.call('HEXISTS', KEY.owners, instance) == 0 then return 0 end
+for i = 6, #ARGV, 4 do
+  local capability, slots, urgent, prefetch = unpack(ARGV, i, i + 3)
+  -- Earlier versions would assign tasks without applying the limits that the agent declares.
+  if redis.call('HEXISTS', KEY.limitDeclarations(capability), agent) == 0 then
+    local opening = { instance = instance, slots = slots, urgent = urgent, prefetch = prefetch }
+    redis.call('HSET', KEY.openings(capability), agent, opening_codec.encode(opening))
+  end
+end
+return 1

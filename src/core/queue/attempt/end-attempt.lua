@@ -1,0 +1,16 @@
+-- Ends an attempt whose task continues. Included by the scripts for verdicts and for lost agents.
+
+-- @include core/queue/task/common
+
+-- An attempt has ended, but not its task. `settlement`: see settle.lua; the verdict of a lost attempt is 'lose'.
+-- `has_run`: its handler has started.
+-- @hook attempt_ended(id, task, settlement, has_run)
+
+local function end_attempt(settlement, task, has_run)
+  redis.call('SREM', KEY.held(task.holder), settlement.id)
+  drop_timeout(settlement.id, task.timeout, task.deadline_at)
+  policies.attempt_ended(settlement.id, task, settlement, has_run)
+end
+
+-- A task that its agent has declined or lost is about to become ready. -> true if a policy has withheld it instead
+-- @hook requeued(id, task)

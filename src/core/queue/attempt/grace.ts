@@ -1,0 +1,19 @@
+// How long an attempt that has timed out or was cancelled excludes other tasks while its handler is still running.
+
+import type { Task, TaskMessage } from '../../tasks/contract.js';
+import type { Grant } from '../task/store-types.js';
+import type { AttemptStore } from './store.js';
+
+export const GRACE_MS = 30_000;
+
+/** Records that the handler of `holder` has returned, if its task was cancelled. Other tasks may then start. */
+export async function endGraceOf(tasks: AttemptStore, task: Task, holder: string): Promise<void> {
+  if (task.status !== 'cancelled' && task.status !== 'dead') return;
+  const token = await tasks.token(task.id, holder, task.status);
+  if (token !== undefined) await tasks.extend(task.id, token, 0);
+}
+
+/** Undefined if the task excludes no other task, so that its attempt can end immediately. */
+export function graceMsOf(grant: Pick<Grant, 'limits'>, { limits, locks, order_key }: TaskMessage): number | undefined {
+  return (grant.limits ?? limits ?? locks ?? order_key) === undefined ? undefined : GRACE_MS;
+}

@@ -1,0 +1,56 @@
+// Encodes a settlement for `decode_settlement` in settle.lua.
+
+import { ladderMs } from '../../../base/bus/delay-ladder.js';
+import type { Argument } from '../../../base/redis/script.js';
+import { HOLDING_CODES } from './rules/verdict.js';
+import type { Settlement, Verdict } from './store.js';
+
+/** The holder is omitted, because the token identifies the attempt. */
+export function addSettlement(args: Argument[], { id, token, verdict, takeNext, isUnstarted, span }: Settlement): void {
+  const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
+  args.push(
+    id,
+    token,
+    verdict.do,
+    verdict.do === 'complete' ? verdict.output : '',
+    'error' in verdict ? JSON.stringify(verdict.error) : '',
+    details === undefined ? '' : JSON.stringify(details),
+    takeNext?.length ? `,${takeNext.join(',')},` : '',
+    isUnstarted ? 1 : '',
+  );
+}
+
+/** The fields that the verdict's function in verdicts.lua reads, other than the output and the error. */
+function verdictDetails(verdict: Verdict): object | undefined {
+  switch (verdict.do) {
+    case 'complete':
+      return verdict.isBlob ? { is_blob: true } : undefined;
+    case 'retry':
+      return { delay_ms: Math.round(ladderMs(verdict.afterMs)), max_attempts: verdict.maxAttempts };
+    case 'put_off':
+      return {
+        delay_ms: Math.round(ladderMs(verdict.afterMs)),
+        is_rate_limited: verdict.isRateLimited,
+        is_held: HOLDING_CODES.includes(verdict.error.code) || undefined,
+      };
+    case 'die':
+      return { reason: verdict.reason, max_attempts: verdict.maxAttempts };
+    case 'suspend': {
+      const { any, reads = [], keepsLocks, cached, changes, attempt, afterMs, hasRequested } = verdict;
+      const delayMs = afterMs === undefined ? undefined : Math.ceil(afterMs);
+      return {
+        for: verdict.for,
+        any,
+        reads,
+        keeps_locks: keepsLocks,
+        cached,
+        changes,
+        attempt,
+        delay_ms: delayMs,
+        has_requested: hasRequested,
+      };
+    }
+    default:
+      return undefined;
+  }
+}

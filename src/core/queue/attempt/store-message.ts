@@ -1,0 +1,194 @@
+// A message can describe a task that Redis does not know: another program has published it, or its record is gone. Only
+// a stored task can be claimed, so the reader of the message stores it. If there is no room, the message waits in
+// RabbitMQ. If the task is invalid, the message becomes a dead letter.
+
+import { reportAndWait } from '../../../base/async/retry-call.js';
+import {
+  addressOf,
+  agentKey,
+  inboxQueue,
+  ladderEntrance,
+  plainKey,
+  priorityOfKey,
+  REFUSED_HEADER,
+} from '../../../base/bus/names.js';
+import type { Delivery, IncomingMessage } from '../../../base/bus/port.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
+import { toClass } from '../../../base/priority.js';
+import { isStoreFull } from '../../../base/redis/memory.js';
+import { validate } from '../../../base/validation/validate.js';
+import { publishedTaskSpan } from '../../spans.js';
+import { type PublishedTask, publishedTask, type TaskMessage } from '../../tasks/contract.js';
+import { deadLetterMalformed } from '../dead-letters/message.js';
+import { orderedBy } from '../deliver/arrival-order.js';
+import { parseBody, publishedAs } from '../deliver/read-message.js';
+import { policies } from '../policy.js';
+import { oweOutcome } from '../replies/owe.js';
+import { asksForReply } from '../replies/request.js';
+import { IdempotencyConflict } from '../task/errors.js';
+import type { ReadyTask } from '../task/store-types.js';
+import type { ClaimDeps } from './claim-deps.js';
+import type { TaskToClaim } from './claimed.js';
+import { copyOf } from './left-inboxes.js';
+
+/** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
+export const DEFERRED_MS = 3200;
+
+/**
+ * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
+ * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
+ * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
+ */
+export async function storeTask(
+  { ports, taskCommands }: ClaimDeps,
+  task: TaskToClaim,
+  message: IncomingMessage,
+  hasMessage = false,
+): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
+  const { otherId, stated, hops, fingerprint, expiresAt, waitlisted } = task;
+  const { capability, priority } = task.message;
+  const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
+  const span = task.isUntraced ? publishedTaskSpan(traced, message.exchange) : undefined;
+  const traceparent = span?.traceparent ?? task.traceparent;
+  const isOwn = message.appId === 'muster';
+  const valid = isOwn ? validateOwn(task, message) : (task.message as PublishedTask);
+  const kind = isOwn ? 'restored' : 'new';
+  const ofKey = hasMessage ? priorityOfKey(message.routingKey) : undefined;
+  const publishedIn = ofKey === undefined ? undefined : toClass(ofKey);
+  const expiresInMs = expiresAt === undefined ? undefined : expiresAt - ports.clock.now();
+  const reply = task.reply && JSON.stringify(task.reply);
+  for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
+    const root = id === task.id ? task.root : id;
+    const adopted = await taskCommands.submissions.adopt(
+      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs },
+      { traceparent, root, hops, isAccepted: isOwn },
+    );
+    if (adopted.outcome === 'conflict') continue;
+    if (task.reply !== undefined) {
+      // A repeated message may belong to another trace than its task.
+      const first = adopted.outcome === 'known' && !task.isUntraced ? adopted.traceparent : undefined;
+      const isOtherTrace = first !== undefined && first.split('-')[1] !== traceparent.split('-')[1];
+      await oweOutcome(ports.tasks, id, isOtherTrace ? { ...task.reply, traceparent } : task.reply, traceparent);
+    }
+    if (adopted.outcome === 'deduplicated') return undefined;
+    const stored = { ...task, id, root, traceparent, isUntraced: false, fingerprint: undefined };
+    if (adopted.outcome === 'known')
+      return { task: { ...stored, traceparent: adopted.traceparent ?? traceparent }, ready: undefined };
+    // Only the reader that has stored the task exports its span.
+    span?.end();
+    return { task: stored, ready: adopted.ready };
+  }
+  throw IdempotencyConflict(task.id);
+}
+
+/** Runs the checks that decodeTask() skips for the app id 'muster', which any program can set. */
+function validateOwn(task: TaskToClaim, message: IncomingMessage): PublishedTask {
+  parseBody(message);
+  validate(publishedTask.shape.id, task.id, 'The task id');
+  return validate(publishedTask, task.message, 'The task message');
+}
+
+/**
+ * Stores the task of a delivery. If there is nothing to claim, settles the delivery and resolves to undefined. Rejects
+ * only with retryable errors.
+ */
+export async function storeDelivery(
+  deps: ClaimDeps,
+  task: TaskToClaim,
+  delivery: Delivery,
+): Promise<TaskToClaim | undefined> {
+  try {
+    const stored = await storeTask(deps, task, delivery.message);
+    if (stored !== undefined) {
+      const needsNewMessage = await isReplaced(deps, task.message, delivery.message);
+      if (!needsNewMessage) return stored.task;
+      if (stored.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
+      else await announceDropped(deps, stored.task.id);
+    }
+    delivery.ack();
+  } catch (error) {
+    // A deferred task would lose its position, so one whose position matters is held and retried instead.
+    const mayDefer = hasNoRoom(error) && orderedBy(task.message).length === 0;
+    if (mayDefer) await defer(deps, task, delivery, error);
+    else if (isWorthRetrying(error)) throw error;
+    else await deadLetter(deps, delivery, error);
+  }
+  return undefined;
+}
+
+/** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
+async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
+  const isCapped = !isStoreFull(refusal);
+  const kept = isCapped ? await Promise.all(policies().map((policy) => policy.keepsRefused?.(deps.ports, task))) : [];
+  if (!kept.includes(true)) await delay(deps, delivery, isCapped);
+  delivery.ack();
+}
+
+async function delay({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery, isCapped: boolean): Promise<void> {
+  const { MUSTER_PREFIX: prefix } = config;
+  const { queue, routingKey } = delivery.message;
+  const inboxes = inboxQueue(prefix, '');
+  const address = queue.startsWith(inboxes) ? queue.slice(inboxes.length) : addressOf(delivery.message);
+  const key = address === undefined ? plainKey(routingKey) : agentKey(address);
+  const later = ladderEntrance(prefix, DEFERRED_MS, key);
+  await dispatcher.openLadder();
+  const copy = copyOf(delivery, later.exchange, later.routingKey);
+  await ports.bus.publish({ ...copy, headers: { ...copy.headers, [REFUSED_HEADER]: isCapped } });
+}
+
+async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {
+  const task = await ports.tasks.find(id);
+  if (task !== undefined) emitter.emit('task.duplicate', { task: id, capability: task.capability, state: task.status });
+}
+
+/** Whether new work was refused at the watermark or by a cap. */
+export const hasNoRoom = (error: unknown): boolean =>
+  isStoreFull(error) || propertyOf(error, 'code') === 'BACKLOG_FULL';
+
+/** Retrying until a full order key or backlog has room would delay the tasks of other keys and tenants. */
+export function isWorthRetrying(error: unknown): boolean {
+  const { retryable, code } = error as { retryable?: boolean; code?: string };
+  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL' && code !== 'BACKLOG_FULL';
+}
+
+/** Whether the agent must store a published task before it claims it, even if a manager has already stored it. */
+export function needsStoring(task: TaskMessage, message: IncomingMessage): boolean {
+  if (orderedBy(task).length > 0 || asksForReply(message)) return true;
+  return addressOf(message) === undefined && (task.assigned_to ?? task.requires ?? task.route) !== undefined;
+}
+
+/**
+ * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
+ * or may have reached the wrong agent.
+ */
+async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
+  if (message.appId === 'muster') return false;
+  if (task.unique?.debounce_ms !== undefined) return true;
+  if (addressOf(message) !== undefined || message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
+  if (task.assigned_to !== undefined || task.requires?.length) return true;
+  // Only a manager keeps looking for a free agent.
+  return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
+}
+
+/** Moves a malformed message to its dead-letter queue. Never rejects. */
+export async function deadLetter(
+  { id, ports, config, emitter }: ClaimDeps,
+  delivery: Delivery,
+  error: unknown,
+): Promise<void> {
+  const { message } = delivery;
+  emitter.emit('message.malformed', {
+    queue: message.queue,
+    problem: errorMessage(error),
+    id: publishedAs(message)?.id,
+  });
+  const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
+  try {
+    await deadLetterMalformed({ ...ports, prefix, maxPayload, by: id }, delivery, 'task', error);
+  } catch (failed) {
+    // The message is redelivered until it reaches the queue's delivery limit.
+    await reportAndWait(ports.clock, emitter, 'put aside', failed);
+    delivery.requeue('failed');
+  }
+}

@@ -1,0 +1,114 @@
+-- The verdicts on an attempt that has not completed: `verdicts[name](settlement, task, changes)`. A lazy module.
+--
+-- `settlement`: see decode_settlement in settle.lua.
+-- `changes`: collects `ready` and `parents`. A verdict may also set `delayed`, `delay_ms` and `is_late`.
+
+-- @include core/queue/graph/finish-task
+-- @include core/queue/graph/cancellation/cancel-gate
+-- @include start
+-- @include end-attempt
+-- @lazy core/queue/waits/suspended
+
+-- If the broker has not returned a retry this long after it was due, a manager makes the task ready.
+local BACKSTOP_MS = 2000
+-- The longest delay that the broker supports (base/bus/delay-ladder.ts).
+local LADDER_TOP_MS = 26214300
+
+-- Whether a policy must see the task when its retry is due, before it gets a message.
+-- @hook needs_timer(id, task)
+
+-- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
+-- `timers` if the delay is too long for the broker, or if a policy needs that.
+-- Likewise after a bus-only agent, which would take a returning message even if a policy withholds its task.
+-- -> its description, if its message must be delayed in the broker | nil
+local function delay(id, ms)
+  local key = KEY.task(id)
+  local due_at = now + ms
+  local task = read_task(id)
+  if ms > LADDER_TOP_MS or is_bus_only(task.holder) or policies.needs_timer(id, task) then
+    redis.call('HDEL', key, TASK.due_at)
+    redis.call('ZADD', KEY.timers, due_at, id)
+    store_waiting(id, 'retrying')
+    return nil
+  end
+  redis.call('ZADD', KEY.timers, due_at + BACKSTOP_MS, id)
+  store_waiting(id, 'retrying', TASK.due_at, due_at)
+  enlist(id, task, due_at, true)
+  return describe(id, task)
+end
+
+local function count_failure(settlement, task)
+  local key = KEY.task(settlement.id)
+  if settlement.max_attempts then
+    task.max_attempts = digits(settlement.max_attempts)
+    redis.call('HSET', key, TASK.max_attempts, task.max_attempts)
+  end
+  redis.call('HINCRBY', key, TASK.failed_attempts, 1)
+  add_to_history(settlement.id, task.attempt, task.holder, task.started_at, settlement.error)
+end
+
+-- Lets the handler of a task with a single attempt run again, unless an earlier run was interrupted
+-- (policies/single-attempt.ts).
+local function allow_rerun(settlement)
+  local effects = KEY.once(settlement.id)
+  if redis.call('HGET', effects, '#begun') == settlement.token then redis.call('HDEL', effects, '#begun') end
+end
+
+local verdicts = {}
+
+function verdicts.die(settlement, task, changes)
+  allow_rerun(settlement)
+  count_failure(settlement, task)
+  if settlement.reason == 'deadline' then cancel_descendants(settlement.id, task, BY_DEADLINE) end
+  end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
+end
+
+-- Defers the task without counting a failure, unless its next attempt would miss its deadline.
+function verdicts.put_off(settlement, task, changes)
+  local id, delay_ms = settlement.id, settlement.delay_ms
+  if task.deadline_at and now + delay_ms >= tonumber(task.deadline_at) then
+    settlement.reason, changes.is_late = 'deadline', true
+    return verdicts.die(settlement, task, changes)
+  end
+  end_attempt(settlement, task, not settlement.is_unstarted)
+  if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
+  if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
+  redis.call('HSET', KEY.task(id), TASK.error, settlement.error)
+  changes.delayed, changes.delay_ms = delay(id, delay_ms), delay_ms
+end
+
+function verdicts.retry(settlement, task, changes)
+  verdicts.put_off(settlement, task, changes)
+  if not changes.is_late then count_failure(settlement, task) end
+end
+
+function verdicts.suspend(settlement, task, changes)
+  local id, key = settlement.id, KEY.task(settlement.id)
+  end_attempt(settlement, task, true)
+  allow_rerun(settlement)
+  redis.call('HINCRBY', key, TASK.suspensions, 1)
+  redis.call('HSET', key, TASK.suspended_at, NOW)
+  -- Its next attempt is no retry.
+  if task.failed_on then redis.call('HDEL', key, TASK.failed_on) end
+  if lazy.suspended.suspend(id, task, settlement, settlement.delay_ms and digits(settlement.delay_ms) or '') then
+    lazy.suspended.keep_results(id, settlement.reads)
+  else
+    make_ready(id, changes.ready)
+  end
+end
+
+function verdicts.hand_back(settlement, task, changes)
+  end_attempt(settlement, task, not settlement.is_unstarted)
+  make_ready(settlement.id, changes.ready)
+end
+
+-- The agent did not start the task, so no attempt is counted.
+function verdicts.decline(settlement, task, changes)
+  local id = settlement.id
+  end_attempt(settlement, task, false)
+  allow_rerun(settlement)
+  redis.call('HINCRBY', KEY.task(id), TASK.attempt, -1)
+  if not policies.requeued(id, task) then make_ready(id, changes.ready) end
+end
+
+return verdicts

@@ -1,0 +1,53 @@
+// Keeps published tasks in the order of their arrival where that order matters. Only the manager that reads the ingest
+// queue sees them all in order, so an agent briefly waits for it before storing such a task itself.
+
+import { Turns } from '../../../base/async/turns.js';
+import { type Clock, sleep } from '../../../base/time/clock.js';
+import type { AgentStore } from '../../registry/store.js';
+import type { TaskMessage } from '../../tasks/contract.js';
+import { findOrSurvivor } from '../task/merged.js';
+import type { QueueStore } from '../task/store.js';
+
+const POLL_MS = 20;
+const MAX_WAIT_MS = 2000;
+/** After a wait in vain, this process does not wait for this long: no manager may be storing tasks. */
+const IMPATIENT_MS = 60_000;
+
+interface Ports {
+  readonly tasks: QueueStore;
+  readonly agents: AgentStore;
+  readonly clock: Clock;
+}
+
+/** What the order of storing decides: the positions in an order key, and which input of a unique key runs. */
+export function orderedBy({ order_key, unique }: TaskMessage): string[] {
+  const subjects = order_key === undefined ? [] : [`order ${order_key}`];
+  return unique === undefined ? subjects : [...subjects, `unique ${unique.key}`];
+}
+
+export class ArrivalOrder {
+  readonly #ports: Ports;
+  readonly #turns = new Turns();
+  #impatientUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(ports: Ports) {
+    this.#ports = ports;
+  }
+
+  /** Calls `store` when it no longer overtakes an earlier task. */
+  inOrder<T>(id: string, task: TaskMessage, store: () => Promise<T>): Promise<T> {
+    const subjects = orderedBy(task);
+    if (subjects.length === 0) return store();
+    return this.#turns.run(subjects, () => this.#awaitManager(id).then(store));
+  }
+
+  async #awaitManager(id: string): Promise<void> {
+    const { tasks, agents, clock } = this.#ports;
+    const began = clock.monotonic();
+    while (clock.monotonic() >= this.#impatientUntil) {
+      if ((await findOrSurvivor(tasks, id)) !== undefined || (await agents.managers()).length === 0) return;
+      if (clock.monotonic() - began >= MAX_WAIT_MS) this.#impatientUntil = clock.monotonic() + IMPATIENT_MS;
+      else await sleep(clock, POLL_MS);
+    }
+  }
+}

@@ -1,0 +1,375 @@
+// A task that has become ready in Redis needs a message before an agent can find it, and no transaction covers both
+// servers. The dispatcher publishes the message, and then records the publisher confirm in the store.
+//
+// After a crash between the two steps the task is republished, and the claim drops the duplicate. A task that cannot be
+// published stays due in the store, and a manager's relay (relay.ts) publishes it later.
+
+import { nextTurn } from '../../../base/async/event-loop.js';
+import { Memoized } from '../../../base/async/memoized.js';
+import { reportFailure, type Service } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
+import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
+import type { HeaderValue, OutgoingMessage, QueueState } from '../../../base/bus/port.js';
+import {
+  agentKey,
+  exchangeName,
+  ladderEntrance,
+  ladderTopology,
+  taskKey,
+  taskQueue,
+} from '../../../base/bus/topology.js';
+import { BrokerRefused } from '../../../base/errors/errors.js';
+import { errorRecord } from '../../../base/errors/record.js';
+import { splitTaskId } from '../../../base/names.js';
+import { PRIORITIES, toClass } from '../../../base/priority.js';
+import { sleep } from '../../../base/time/clock.js';
+import type { PendingWork } from '../../pending-work.js';
+import type { AgentStore, Reservation } from '../../registry/store.js';
+import { dispatchSpan } from '../../spans.js';
+import type { TaskMessage } from '../../tasks/contract.js';
+import { withRequest } from '../replies/request.js';
+import { placeOf } from '../task/lineage.js';
+import type { ReadyTask } from '../task/store-types.js';
+import type { AssignedTask } from './assigned/message.js';
+import { Confirmations, messageOf } from './confirmations.js';
+import type { DispatcherDeps, Sending } from './deps.js';
+import type { Deferrals } from './relay.js';
+import { type RelayOutlet, relay } from './relay.js';
+import { reservationMs, SECOND_CHECK_MS } from './rules/outbox.js';
+
+/** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
+const MAX_ACTIVE = 1024;
+/** The retry delay when all agents are busy or the addressed agent is not connected. */
+const NO_SLOT_MS = 300;
+/** After this many retries the task is left to the relays. A task that a relay cannot publish becomes due again. */
+const LAST_TRY = 4;
+/** How long sent() waits at most, and how often it checks meanwhile. */
+const SENT_MS = 1000;
+const SENT_POLL_MS = 2;
+
+export class Dispatcher {
+  readonly #deps: DispatcherDeps;
+  readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
+  readonly #confirmations: Confirmations;
+  /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
+  readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
+  /** The tasks of the relay that are being published. They become due again if the confirm is slow. */
+  readonly #relaying = new Set<string>();
+  /** The inspections in progress, by queue, which the tasks of a released backlog share. */
+  readonly #inspections = new Map<string, Promise<QueueState | undefined>>();
+  /** Tasks passed to this dispatcher that are neither confirmed nor abandoned. */
+  #inFlight = 0;
+  /** How many of these are being published now. */
+  #active = 0;
+  #idle: (() => void)[] = [];
+  #capacityWaiters: (() => void)[] = [];
+  readonly #ladder = new Memoized(() => this.#deps.bus.declare(ladderTopology(this.#deps.prefix)));
+  /** The latest search for a free agent, until it ends. The store ends them in order. */
+  #reserving: Promise<unknown> | undefined;
+  #stopped = false;
+
+  constructor(deps: DispatcherDeps) {
+    this.#deps = deps;
+    this.#confirmations = new Confirmations(deps);
+  }
+
+  /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
+  dispatch(tasks: readonly Sending[], tries = 0): void {
+    for (const task of tasks) {
+      if (isAssigned(task)) {
+        this.#deps.assigned.send(task);
+        continue;
+      }
+      this.#inFlight += 1;
+      if (this.#active < MAX_ACTIVE) this.#start(task, tries);
+      else this.#waiting.push({ task, tries });
+    }
+  }
+
+  /** Publishes a task whose message was lost or dropped, unless it no longer waits for an agent. */
+  async replaceMessage(id: string): Promise<void> {
+    const { tasks } = this.#deps;
+    const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
+    if (task === undefined || body === undefined || !['ready', 'dispatched', 'retrying'].includes(task.status)) return;
+    const message = JSON.parse(body) as TaskMessage;
+    const replacement: Sending = {
+      id,
+      capability: task.capability,
+      priority: toClass(task.priority),
+      attempt: task.attempt + 1,
+      body,
+      traceparent: task.traceparent ?? '',
+      ...placeOf(id, message),
+      assignedTo: task.requires === undefined ? task.assigned_to : undefined,
+      leastConnections: message.route === 'least-connections' || task.requires !== undefined,
+      deaths: task.deaths,
+      isLost: true,
+    };
+    this.dispatch([replacement], 1);
+  }
+
+  /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
+  waitForCapacity(): Promise<void> {
+    return this.#waiting.length === 0
+      ? Promise.resolve()
+      : new Promise((resolve) => this.#capacityWaiters.push(resolve));
+  }
+
+  /**
+   * Schedules a task's next attempt. The message waits in the delay ladder (broker queues with a TTL), which returns it
+   * to the task's queue even if no manager is running. Returns immediately. If the message is lost, the store's timer
+   * makes the task ready 2 s after it was due.
+   */
+  delay(task: ReadyTask, afterMs: number): void {
+    this.#inFlight += 1;
+    this.#track(this.#publishDelayed(task, afterMs));
+  }
+
+  /** Declares the delay ladder once. Managers do so at startup; agents wait until the first retry, to start faster. */
+  openLadder(): Promise<void> {
+    return this.#ladder.get();
+  }
+
+  async #publishDelayed(task: ReadyTask, afterMs: number): Promise<void> {
+    const { bus, prefix, emitter, cloudEvents } = this.#deps;
+    await this.openLadder();
+    const key = task.assignedTo === undefined ? taskKey(task.capability, task.priority) : agentKey(task.assignedTo);
+    const { exchange, routingKey } = ladderEntrance(prefix, afterMs, key);
+    await dispatchSpan(task, exchange, routingKey, () =>
+      bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents)),
+    );
+    emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
+    // Record the confirm, so that the store can distinguish a message in a long queue from one that was never sent.
+    this.#confirmations.add({ ...messageOf(task), waits: true });
+  }
+
+  #start(task: Sending, tries: number): void {
+    const published = this.#publish(task, tries);
+    if (tries < LAST_TRY) {
+      this.#track(published);
+      return;
+    }
+    this.#relaying.add(task.id);
+    this.#track(published.finally(() => this.#relaying.delete(task.id)));
+  }
+
+  #track(published: Promise<void>): void {
+    this.#active += 1;
+    published.then(
+      () => this.#done(),
+      (error) => {
+        // Shutdown waits only briefly for confirms. Managers publish the remaining tasks.
+        if (!this.#stopped) reportFailure(this.#deps.emitter, 'dispatch', error);
+        this.#done();
+      },
+    );
+  }
+
+  #done(): void {
+    this.#active -= 1;
+    const next = this.#waiting.shift() ?? this.#retries.shift();
+    if (next !== undefined) this.#start(next.task, next.tries);
+    if (this.#waiting.length === 0 && this.#capacityWaiters.length > 0)
+      for (const resolve of this.#capacityWaiters.splice(0)) resolve();
+    this.#leave();
+  }
+
+  #leave(): void {
+    this.#inFlight -= 1;
+    if (this.#inFlight === 0) for (const resolve of this.#idle.splice(0)) resolve();
+  }
+
+  /** The task has finished, so its publisher confirm need not be stored. */
+  ended(id: string): void {
+    this.#confirmations.ended(id);
+    this.#deps.assigned.ended(id);
+  }
+
+  async #publish(task: Sending, tries: number): Promise<void> {
+    const { bus, clock, prefix, emitter, cloudEvents } = this.#deps;
+    // The message outlasts a pause, unless the queue was purged. A relay finds that out.
+    if (tries === 0 && task.hasMessage === true && (await this.#isInBacklog(task)))
+      return this.#confirmations.add(messageOf(task), SECOND_CHECK_MS);
+    // On a retry the broker may already have the message, so it is marked as a copy.
+    const copy = tries === 0 ? undefined : clock.now();
+    let exchange = exchangeName(prefix, 'task');
+    let routingKey = taskKey(task.capability, task.priority);
+    const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
+    let recheckMs: number | undefined;
+    const prefersInbox = isAddressed || task.elsewhere === true || task.isDiverted === true;
+    if (prefersInbox) {
+      const { assignedTo: agent } = task;
+      const choice: Reservation = agent === undefined ? await this.#reserve(task) : { agent };
+      if ('agent' in choice) {
+        exchange = exchangeName(prefix, 'agent');
+        routingKey = choice.agent;
+        // The agent may stop, stall or fill the slot before the message arrives.
+        if (agent === undefined) recheckMs = reservationMs(task.checks);
+      } else if (choice.none === 'listed') {
+        return;
+      } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
+    }
+    try {
+      await dispatchSpan(task, exchange, routingKey, () =>
+        bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
+      );
+    } catch (error) {
+      return this.#publishFailed(task, tries, error);
+    }
+    emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
+    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true }, recheckMs);
+  }
+
+  /** Gives the task up, schedules another try, or throws, which leaves the task to the relays. */
+  #publishFailed(task: Sending, tries: number, error: unknown): Promise<void> | void {
+    if (this.#stopped) throw error;
+    const { code } = error as { code?: unknown };
+    if (code === 'MESSAGE_REFUSED') return this.#deps.giveUp(task.id, error);
+    // Too large for this process's limit. A manager's relay may have a higher one. A relay gives up, because it would
+    // otherwise retry forever.
+    if (code === 'PAYLOAD_TOO_LARGE' && tries >= LAST_TRY) return this.#deps.giveUp(task.id, error);
+    // This process may lack a permission or limit that a manager's relay has.
+    if (code === 'BROKER_REFUSED' || code === 'PAYLOAD_TOO_LARGE') throw error;
+    // The inbox does not exist: the agent never joined or has left. A later try may find another agent.
+    const hasNoInbox = code === 'UNROUTABLE';
+    const mayHaveArrived = code === 'CONFIRM_TIMEOUT';
+    this.#later({ ...task, isLost: !mayHaveArrived }, tries, hasNoInbox ? undefined : error);
+  }
+
+  #reserve({ capability, id, isLost }: Sending): ReturnType<AgentStore['reserve']> {
+    const reserving = this.#deps.agents.reserve(capability, id, isLost);
+    const ended = (): void => {
+      if (this.#reserving === reserving) this.#reserving = undefined;
+    };
+    this.#reserving = reserving;
+    reserving.then(ended, ended);
+    return reserving;
+  }
+
+  /** Whether the task's message goes to a shared queue that is not empty. */
+  async #isInBacklog({ assignedTo, leastConnections, capability, priority }: Sending): Promise<boolean> {
+    if (assignedTo !== undefined || leastConnections === true) return false;
+    const { bus, prefix } = this.#deps;
+    const queue = taskQueue(prefix, capability, priority);
+    const inspection =
+      this.#inspections.get(queue) ?? bus.inspect(queue).finally(() => this.#inspections.delete(queue));
+    this.#inspections.set(queue, inspection);
+    // Since RabbitMQ 4.2.6, a user may publish to queues that it may not inspect.
+    const state = await inspection.catch((error) => {
+      if (errorRecord(error).code !== BrokerRefused.code) throw error;
+    });
+    return (state?.messages ?? 0) > 0;
+  }
+
+  /**
+   * Retries after NO_SLOT_MS, up to LAST_TRY times. After that, the managers' relays publish the task. It holds no
+   * publish slot meanwhile, so that tasks that wait for a free agent do not delay others.
+   */
+  #later(task: Sending, tries: number, error?: unknown): void {
+    if (tries >= LAST_TRY || this.#stopped) {
+      if (error === undefined) return;
+      throw error;
+    }
+    this.#inFlight += 1;
+    this.#deps.clock.after(NO_SLOT_MS, () => {
+      if (this.#stopped) this.#leave();
+      else if (this.#active < MAX_ACTIVE) this.#start(task, tries + 1);
+      else (error === undefined ? this.#retries : this.#waiting).push({ task, tries: tries + 1 });
+    });
+  }
+
+  /**
+   * Resolves once the messages of the tasks passed in so far have left this process, or after SENT_MS. The process may
+   * then be frozen or exit without delaying them. It does not wait for confirms, which take several times as long as a
+   * submission, nor for the end of an outage. Never rejects.
+   */
+  async sent(): Promise<void> {
+    const { bus, clock } = this.#deps;
+    if (bus.hasUnwritten === undefined) return;
+    if (bus.state === 'connecting') await bus.reconnected?.();
+    const deadline = clock.monotonic() + SENT_MS;
+    if (this.#reserving !== undefined) await within(clock, SENT_MS, this.#reserving);
+    // Assignments and socket writes are gathered until the end of the tick.
+    await nextTurn();
+    while (bus.state === 'ready' && bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline)
+      await sleep(clock, SENT_POLL_MS);
+  }
+
+  /** Resolves once every task passed in so far has been confirmed or abandoned. */
+  async flushed(): Promise<void> {
+    this.#deps.assigned.flush();
+    if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
+    await this.#confirmations.flush();
+  }
+
+  /** The manager's service that publishes what other processes failed to publish. */
+  relay(deferred: Deferrals, pending?: PendingWork): Service {
+    const outlet: RelayOutlet = {
+      confirmations: this.#confirmations,
+      isSending: (task) => this.#relaying.has(task.id) || this.#confirmations.has(task),
+      isFull: () => this.#waiting.length > 0,
+      send: (tasks) => this.dispatch(tasks, LAST_TRY),
+    };
+    return relay(this.#deps, outlet, deferred, pending);
+  }
+
+  /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */
+  get assigns(): boolean {
+    return !this.#deps.cloudEvents && this.#deps.assigned.isPossible;
+  }
+
+  stop(): void {
+    this.#deps.assigned.stop();
+    this.#stopped = true;
+    this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
+    this.#confirmations.stop();
+  }
+}
+
+const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
+
+/**
+ * The AMQP message of a ready task. All headers are scalars, and those with a default value are left out, because each
+ * header costs the broker about 3 us (docs/internals/adr/0006).
+ */
+function taskMessageOf(
+  task: ReadyTask,
+  exchange: string,
+  routingKey: string,
+  cloudEvents: boolean,
+  copy?: number,
+): OutgoingMessage {
+  const headers: Record<string, HeaderValue> = { traceparent: task.traceparent, [STORED_HEADER]: true };
+  if (task.attempt > 1) headers['x-muster-attempt'] = task.attempt;
+  if (task.deaths !== undefined) headers['x-muster-deaths'] = task.deaths;
+  if (copy !== undefined) headers[COPY_HEADER] = copy;
+  if (task.hops > 0) {
+    headers['x-muster-hops'] = task.hops;
+    headers['x-muster-root'] = task.root;
+  }
+  const key = taskKey(task.capability, task.priority);
+  if (routingKey !== key) {
+    // An inbox holds all priority classes. If it is deleted, these headers route its messages back to the queue of
+    // their capability and class.
+    headers['x-muster-key'] = key;
+    headers['x-muster-priority'] = PRIORITIES[task.priority];
+  }
+  if (cloudEvents) {
+    headers.cloudEvents_specversion = '1.0';
+    headers.cloudEvents_id = task.id;
+    headers.cloudEvents_type = 'muster.task.ready';
+    headers.cloudEvents_source = '/muster';
+  }
+  const message = {
+    exchange,
+    routingKey,
+    body: Buffer.from(task.body),
+    messageId: task.id,
+    correlationId: splitTaskId(task.id).run,
+    type: 'task',
+    appId: 'muster',
+    contentType: 'application/json',
+    headers,
+  };
+  return task.reply === undefined ? message : withRequest(message, task.reply);
+}

@@ -1,0 +1,80 @@
+#!lua flags=allow-oom
+-- Ends an unfinished task. The agent running it is notified to stop, and its later reports are rejected.
+--
+-- The arguments of each call (calls.lua):
+--   id
+--   ends_as: "cancelled" | "dead"
+--   reason
+--   err: JSON
+--   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start |
+--     "expiring": only if the expiry of its message still applies | ''
+--   decision: JSON for the journal | ''
+--   fingerprint: with "expiring", that of the message which has expired | ''
+--   with_descendants: 1 | 0
+--   requester: for the mark of its descendants | ''
+--   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
+--   seen: see as-selected.lua
+-- Its reply:
+--   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
+--     {root, mark} | {} if no mark was stored, {tasks that are now ready}, {dependents that ended},
+--     1 if more dependents must be released | 0}
+--   {"unknown"}
+
+-- @include core/queue/task/prelude
+-- @include core/queue/deliver/old-messages
+-- @include core/ledger/outbox
+-- @lazy core/queue/waits/suspended
+-- @include core/queue/graph/finish-task
+-- @include cancel-gate
+-- @include as-selected
+-- @include core/queue/task/calls
+
+local budget = BUDGET
+
+local function cancel(given)
+  local id, ends_as, reason, err, only, decision, fingerprint = unpack(given, 1, 7)
+  local with_descendants, requester, backlog_states, seen = unpack(given, 8)
+  local task = read_task(id)
+  local state = task.state
+  local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
+  if is_expiring then
+    -- The attempt may yet be declined, or end before its handler.
+    local RECHECK_MS = 10000
+    if state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
+      redis.call('ZADD', KEY.expiring, 'XX', digits(now + RECHECK_MS), id)
+    else
+      redis.call('ZREM', KEY.expiring, id)
+    end
+  end
+  if not state or is_open(id) then return { 'unknown' } end
+  local capability = task.capability
+  local is_eligible = only == '' or state == only or is_expiring and can_expire(task)
+  if only == 'approval' then
+    is_eligible = state == 'blocked' and redis.call('SISMEMBER', KEY.open(id), '#approval') == 1
+  elseif backlog_states ~= '' then
+    is_eligible = is_as_selected(task, backlog_states, seen)
+  end
+  if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
+    return { 'already_final', state, '', capability, {}, {}, {}, 0 }
+  end
+  record_decision(decision)
+  -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
+  if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
+  local is_stopping = state == 'running' and lazy.grace.begin(id, task)
+  local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
+  local ready, ended, parents = {}, {}, {}
+  end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
+  local holder = ''
+  if state == 'running' then
+    holder = task.holder
+    notify(holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. reason .. '"}')
+  end
+  local more, left = release_dependents(parents, budget, ready, ended)
+  budget = policies.admit(left, ready)
+  resume_waiters(ready)
+  return { 'cancelled', state, holder, capability, marked, ready, ended, more }
+end
+
+local replies = each_call(cancel)
+flush_notices()
+return replies

@@ -1,0 +1,178 @@
+-- Stores a standalone task. The including script must call `write_accepted` at its end.
+--
+-- A caller that lost a reply submits its task again, and several managers may store one published message. So a
+-- submission changes nothing until it has taken its id, which it does by writing its body.
+
+-- @include core/queue/task/common
+-- @include core/queue/attempt/start
+-- @lazy debounce
+-- @include base/redis/watermark
+-- @include core/queue/task/run-indexes
+-- @include submission-codec
+-- @include refusal
+
+local into_sorted_sets, batch = {}, { held = {} }
+local function write_accepted()
+  write_index('ZADD', into_sorted_sets)
+  write_index('SADD', batch.held)
+end
+
+local function is_stored(id) return redis.call('EXISTS', KEY.body(id)) == 1 end
+
+-- Merges a submission into the task that holds its unique key.
+-- -> that task | false: the submission needs a task of its own
+local function merge(submission)
+  local unique, debounce = submission.options.unique, submission.options.debounce
+  local holder = redis.call('HGET', KEY.uniques, unique)
+  if not holder then return false end
+  if debounce then return lazy.debounce(holder, submission.body, debounce, submission.task.reply) and holder end
+  local ends = redis.call('ZSCORE', KEY.windows, unique)
+  return (not ends or tonumber(ends) > now) and holder
+end
+
+-- -> the answer for a submission that is merged into another task, now or earlier | nil
+local function deduplicate(submission)
+  local id, tenant, merge_digest = submission.id, submission.task.tenant, submission.options.merge_digest
+  if is_stored(id) then return nil end
+  if merge_digest then
+    local survivor, known = lazy.merges.find(id)
+    if survivor then return known == merge_digest and { 'merged', survivor } or { 'conflict' } end
+  end
+  local survivor = submission.options.unique and merge(submission)
+  if not survivor then return nil end
+  -- The caller refuses a merge into another tenant's task, so its id must not lead there.
+  local is_foreign = tenant and (redis.call('HGET', KEY.task(survivor), TASK.tenant) or tenant) ~= tenant
+  if merge_digest and not is_foreign then lazy.merges.record(id, survivor, merge_digest) end
+  return { 'deduplicated', survivor }
+end
+
+-- -> the answer for a task that there is no room for | nil or false
+local function lack_of_room(submission, watermark)
+  local order_key = submission.task.order_key
+  if order_key and not lazy.order.has_room(order_key, 1) then return { 'order_full' } end
+  -- Only a submission with a watermark is new work.
+  if watermark == '' then return nil end
+  return above_watermark(watermark) or policies.refusal(submission.task, submission.options)
+end
+
+-- The answer for a submission whose id is taken.
+local function compare_with_stored(submission)
+  local submitted = submission.task
+  local task =
+    HMGET(KEY.task(submission.id), TASK.submitted_at, TASK.digest, TASK.fingerprint, TASK.handed_over, TASK.traceparent)
+  local is_same_message = task.fingerprint and task.fingerprint == submitted.fingerprint and not task.handed_over
+  if is_same_message then return { 'duplicate', task.traceparent } end
+  local is_same = task.submitted_at and (task.digest or '') == (submitted.digest or '')
+  return { is_same and 'duplicate' or 'conflict' }
+end
+
+-- Takes the id of a new task. -> nil | the answer for a submission that does not become a task
+local function take_id(submission, watermark)
+  local id, options = submission.id, submission.options
+  -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
+  local is_run = submission.task.digest and redis.call('EXISTS', KEY.run(id)) == 1
+  if is_run then return lazy.compare_with_stored(submission) end
+  local merged = (options.unique or options.merge_digest) and lazy.deduplicate(submission)
+  if merged then return merged end
+  local refusal = lack_of_room(submission, watermark)
+  if refusal and not is_stored(id) then return refusal end
+  -- NX checks that the id is free and writes the body in one command.
+  if not redis.call('SET', KEY.body(id), submission.body, 'NX') then return lazy.compare_with_stored(submission) end
+end
+
+local function hold_unique_key(submission)
+  local id, options = submission.id, submission.options
+  local window = tonumber(options.span)
+  redis.call('HSET', KEY.uniques, options.unique, id)
+  if window then
+    redis.call('ZADD', KEY.windows, now + window, options.unique)
+    keep_for_key(id, now + window)
+  else
+    redis.call('ZREM', KEY.windows, options.unique)
+  end
+end
+
+-- Adds a new task to the indexes that do not depend on its state.
+local function index_task(submission)
+  local id, task, fields = submission.id, submission.task, submission.fields
+  collect(into_sorted_sets, KEY.runs, task.submitted_at, id)
+  -- Generated ids sort by age. Each task takes more than 1 us, so the next call counts from a higher number.
+  if task.digest then
+    fields[#fields + 1] = TASK.arrival
+    fields[#fields + 1] = digits(now_us % 1000 + #into_sorted_sets[KEY.runs] / 2)
+  end
+  if submission.options.indexes then lazy.index_run(id, task.submitted_at, submission.options.indexes, true) end
+  if task.deadline_at then redis.call('ZADD', KEY.deadlines, task.deadline_at, id) end
+  if task.start_by then collect(into_sorted_sets, KEY.expiring, task.start_by, id) end
+  if submission.options.unique then lazy.hold_unique_key(submission) end
+end
+
+-- A standalone task has its id, and is about to be stored.
+-- @hook accepted(id, task)
+
+-- Makes a new task wait for the first thing that keeps it from being ready.
+-- -> its state, and whether it waits only for its approval | nil: nothing does
+local function first_wait(submission, lineage)
+  local id, task, debounce = submission.id, submission.task, submission.options.debounce
+  local not_before = task.not_before
+  if debounce then
+    not_before = digits(now + string.match(debounce, '^%d+'))
+    redis.call('HSET', KEY.task(id), TASK.not_before, not_before)
+  end
+  local is_behind = task.order_key and lazy.order.join(id, task.order_key, lineage)
+  policies.accepted(id, task)
+  if task.approval then redis.call('SADD', KEY.open(id), '#approval') end
+  if task.approval or is_behind then return 'blocked', not is_behind end
+  if not_before and tonumber(not_before) > now then
+    redis.call('ZADD', KEY.timers, not_before, id)
+    return 'scheduled'
+  end
+  task.ready_at = NOW
+  return policies.wait(id, task, submission.fields) or policies.publishing(id, task) and 'ready'
+end
+
+-- A new task is about to be stored as ready, with the fields and values `unsaved`, to which a policy may append.
+-- -> whether it has a route
+-- @hook accepted_ready(id, task, unsaved, is_routed) return is_routed
+
+-- Stores a task whose message the caller publishes, or has received. -> 'ready' | 'routed'
+local function store_ready(submission)
+  local id, task, fields, recheck_ms = submission.id, submission.task, submission.fields, submission.options.recheck_ms
+  task.state = 'ready'
+  local is_routed = policies.accepted_ready(id, task, fields)
+  if task.assigned_to then lazy.enlist(id, task, now, false, is_routed) end
+  -- The fraction marks a confirmed message (rules/outbox.ts).
+  local check_at = recheck_ms and digits(now + recheck_ms) .. '.5' or digits(now + DISPATCH_MS)
+  collect(into_sorted_sets, KEY.ready(task.priority), check_at, id)
+  redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, NOW, unpack(fields))
+  return is_routed and 'routed' or 'ready'
+end
+
+-- Starts a new task on an agent with a free slot. -> the answer | nil
+local function assign_new(submission)
+  local task = submission.task
+  local grant, holder = try_start(submission.id, task, nil, batch, submission.fields)
+  return grant and 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or '')
+end
+
+-- `submission`: a result of decode_submission.
+-- -> one of the following. The caller already has the task's data, so the answer omits it:
+--   "ready" | "routed": ready, see routes.lua | "waits" |
+--     "running <instance of the assigned agent> <token>[ <TASK.defaults>]": stored
+--   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
+--   {"conflict"}: a different task or run has this id
+--   {"deduplicated", id of the task that holds the unique key}
+--   {"merged", id of that task}: the same submission was merged earlier
+--   {"order_full"}: its order key has too many unfinished tasks
+--   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
+--   {"refused", ...}: see refusal.lua
+local function accept(submission, watermark, lineage)
+  local refusal = take_id(submission, watermark)
+  if refusal then return refusal end
+  index_task(submission)
+  local state, needs_only_approval = first_wait(submission, lineage)
+  if not state then return submission.is_direct and assign_new(submission) or lazy.store_ready(submission) end
+  lazy.store_waiting(submission.id, state, unpack(submission.fields))
+  if needs_only_approval then lazy.ask_for_approval(submission.id, now) end
+  return 'waits'
+end

@@ -1,0 +1,161 @@
+// A task that arrives as a message passes through pipeline.ts like a submitted one, and this file has the stages that
+// differ. A manager and an agent may both submit the same message, so every stage is idempotent.
+
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
+import { storeFull } from '../../../base/redis/memory.js';
+import type { PublishedTask, Task } from '../../tasks/contract.js';
+import { refusalError } from '../policy.js';
+import { OrderKeyFull } from '../task/errors.js';
+import type { TaskLookup } from '../task/lookup.js';
+import type { Origin } from '../task/origin.js';
+import { FROM_MESSAGE } from '../task/rules/from-message.js';
+import type { ReadyTask } from '../task/store-types.js';
+import type { Submission } from './pipeline.js';
+import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from './prepare.js';
+import type { Placed, SubmitRequest } from './request.js';
+import { MAX_PER_ORDER_KEY } from './rules/order.js';
+import type { NewTask, NewTaskStore, SubmitAnswer } from './store.js';
+import { hasTenantKeys, withStoredKeysOfOne } from './tenant-keys.js';
+import { isForeign } from './tenant-names.js';
+import { withoutDebounce } from './unique.js';
+import type { Entrance } from './watermark.js';
+import type { TaskWriter } from './writer.js';
+
+export interface Published
+  extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
+  /** Validated, and with the fields that its routing key supplies. */
+  readonly task: PublishedTask;
+  readonly stated: Stated;
+  /**
+   * new: another program has published it. begun: see bus-only/release-0.6/unasked-start.ts. restored: Muster has published
+   * it. replayed: it comes from a dead letter.
+   */
+  readonly kind: 'new' | 'begun' | 'restored' | 'replayed';
+  /** The time within which its first attempt must start. */
+  readonly expiresInMs?: number | undefined;
+}
+
+export type Adoption =
+  /** `ready`: the task may start. The caller must dispatch it, unless it has a message. */
+  | { readonly outcome: 'stored'; readonly ready: ReadyTask | undefined }
+  /** Another call has stored it, with this trace. */
+  | { readonly outcome: 'known'; readonly traceparent: string | undefined }
+  /** Another task holds its unique key. */
+  | { readonly outcome: 'deduplicated' }
+  /** Another task or a run has its id. */
+  | { readonly outcome: 'conflict' };
+
+export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
+  readonly request: SubmitRequest;
+  readonly #writer: TaskWriter;
+  readonly #published: Published;
+
+  constructor(writer: TaskWriter, published: Published) {
+    const { id, task, kind } = published;
+    this.request = { tasks: [task], terms: task, id, message: kind === 'restored' ? kind : 'published' };
+    this.#writer = writer;
+    this.#published = published;
+  }
+
+  async admit(origin: Origin): Promise<Origin> {
+    const { id, task } = this.#published;
+    if (!isKnown(id, this.#writer.deps.partitions)) throw PartitionUnknown(id);
+    if (task.budget !== undefined && origin.root !== id)
+      throw InvalidInput(
+        'The task message',
+        `its budget would belong to all of '${origin.root}'; use an id without a dot, or publish a run to the exchange 'submit'`,
+      );
+    return origin;
+  }
+
+  async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
+    const { tasks, limits, storeTime } = this.#writer.deps;
+    const { kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
+    let spec = placed!;
+    if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
+    const record = prepareTask(id, spec, origin.traceparent, limits);
+    if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil, isHeld: true });
+    const arrival: Partial<NewTask> = {
+      hasMessage,
+      publishedIn,
+      fingerprint,
+      reply,
+      waitlisted,
+      startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
+    };
+    Object.assign(record, arrival);
+    if (kind === 'new') return [record];
+    // A task that is running must not wait, because it would then run again.
+    if (kind === 'begun') return [withoutDebounce({ ...record, notBefore: undefined, orderKey: undefined })];
+    return [withoutDebounce(record)];
+  }
+
+  store({ origin }: Placed, [record]: readonly NewTask[], { watermark }: Entrance): Promise<SubmitAnswer> {
+    return this.#writer.store(record!, origin, { mode: 'published', mergeDigest: this.#mergeDigest(), watermark });
+  }
+
+  /** Covers only what the publisher wrote, because each reader resolves a duration to another time. */
+  #mergeDigest(): string | undefined {
+    const { id, task, stated, kind } = this.#published;
+    if (kind === 'replayed') return undefined;
+    // Without a unique key, it differs from every submission that was merged.
+    if (task.unique === undefined) return FROM_MESSAGE;
+    return digestOfPublished(prepareTask(id, { ...task, assigned_to: stated.assigned_to }, '', NO_LIMITS));
+  }
+
+  async conclude(
+    { origin }: Placed,
+    records: readonly NewTask[],
+    entrance: Entrance,
+    answer: SubmitAnswer,
+  ): Promise<Adoption> {
+    const writer = this.#writer;
+    const record = records[0]!;
+    const { budget, on_budget_spent } = this.#published.task;
+    await writer.save(record, origin, { digest: FROM_MESSAGE, budget, on_budget_spent }, answer.outcome);
+    switch (answer.outcome) {
+      case 'accepted':
+        return { outcome: 'stored', ready: answer.ready };
+      case 'refused':
+        throw refusalError(answer);
+      case 'full':
+        throw entrance.refusal ?? storeFull(answer.memory);
+      case 'order_full':
+        throw OrderKeyFull(record.orderKey!, MAX_PER_ORDER_KEY);
+      case 'tree_cancelled':
+        throw await writer.treeCancelled(origin, answer.top);
+      case 'deduplicated':
+        await writer.requireOwnHolder(answer.id, record);
+        return { outcome: 'deduplicated' };
+      case 'duplicate':
+        if (answer.traceparent !== undefined) return this.#known(record, answer.traceparent);
+    }
+    const earlier = await findSame(writer.deps.tasks, record, this.#published.stated);
+    return earlier === undefined ? { outcome: 'conflict' } : this.#known(record, earlier.traceparent);
+  }
+
+  async #known({ id, capability, reply }: NewTask, traceparent: string | undefined): Promise<Adoption> {
+    if (reply !== undefined) await this.#writer.deps.backup?.replyOwed(id, capability, reply);
+    return { outcome: 'known', traceparent };
+  }
+}
+
+/** The expiration counts from a later start that the publisher has asked for, unless it has passed already. */
+function startBy({ notBefore = 0, unique }: NewTask, now: number, expiresInMs: number): number {
+  const start = Math.max(notBefore, now + (unique?.debounce?.ms ?? 0));
+  return Math.floor((expiresInMs > 0 ? start : now) + expiresInMs);
+}
+
+/** The task that is stored under this id, unless it is another one. */
+export async function findSame(
+  tasks: NewTaskStore & TaskLookup,
+  task: NewTask,
+  stated: Stated,
+): Promise<Task | undefined> {
+  const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
+  if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
+  // The body of a redriven, moved or debounced task may differ from its original message.
+  if ((known.deaths ?? 0) > 0 || (known.merged ?? known.moved_from) !== undefined) return known;
+  return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
+}

@@ -1,0 +1,49 @@
+-- Stores a batch of standalone tasks.
+--
+-- ARGV[4..], per task:
+--   its watermark, as watermark.lua reads it
+--   '<max> <root>': the descendant limit of its root | '' if the task is not a descendant
+--   its ancestors, as cancel-gate.lua reads them
+--   then the arguments of accept.lua
+-- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
+
+-- @include core/queue/task/prelude
+-- @include core/queue/graph/cancellation/cancel-gate
+-- @include core/queue/attempt/start
+-- @lazy debounce
+-- @include core/ports/archive/marks
+-- @lazy merges
+-- @include base/redis/watermark
+-- @include accept
+
+-- Adds `count` to the descendants of a root. -> false if they would exceed `max`, in which case nothing changes
+-- @hook descendants(root, count, max) return true
+
+local answers = {}
+local i = 4
+write_after(function()
+  while ARGV[i] do
+    local watermark = ARGV[i]
+    local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
+    local lineage = ARGV[i + 2]
+    local submission
+    submission, i = decode_submission(i + 3)
+    local id = submission.id
+    local top = cancelled_above(lineage)
+    local archived = archived_among(id, submission.options.indexes or '')
+    if archived then
+      answers[#answers + 1] = { 'archived', archived }
+    -- A task that is already stored is a duplicate, even if its parent was cancelled since.
+    elseif top and redis.call('EXISTS', KEY.task(id)) == 0 then
+      answers[#answers + 1] = { 'tree_cancelled', top }
+    elseif max and not policies.descendants(root, 1, max) then
+      answers[#answers + 1] = { 'too_many' }
+    else
+      local answer = accept(submission, watermark, lineage)
+      policies.admit_later()
+      answers[#answers + 1] = answer
+      if max and type(answer) == 'table' then policies.descendants(root, -1, max) end
+    end
+  end
+end, write_accepted)
+return answers

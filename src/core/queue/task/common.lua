@@ -1,0 +1,450 @@
+-- What all task scripts share.
+--
+-- ARGV[1..3], in every script:
+--   prefix of all keys
+--   the time in ms (set only by tests) | '': use the Redis clock
+--   the retention period of finished runs, in ms
+-- A script's own arguments start at ARGV[4]. Scripts ignore KEYS: a script knows which keys it needs only after it has
+-- read a task, so it builds them itself (docs/internals/adr/0014).
+--
+-- Each feature's keys.ts declares its keys, such as KEY.timers and KEY.task(id), and the fields of its hashes, such as
+-- TASK.state. `local task = HMGET(key, TASK.state, TASK.token)` reads fields into task.state and task.token, which are
+-- false if unset.
+--
+-- `policies.NAME(...)` runs the code that policies attach at that point (docs/internals/policies.md). A directive
+-- `@hook` declares each such point. A task that no policy concerns passes them all unchanged.
+
+-- @include base/redis/now
+-- @include base/redis/digits
+-- @include base/redis/lazy
+-- @include ids
+-- @include base/redis/lists
+-- @include core/registry/instance-codec
+-- @include entry-codec
+
+local RETENTION = tonumber(ARGV[3])
+local NOW = digits(now)
+
+-- The caller that receives a ready task publishes its message. Without a confirm by this time, a manager does.
+local DISPATCH_MS = 2000
+-- rules/outbox.ts defines these.
+local DEFERRED_MS, MAX_UNDEFERRED_MS = 86400000, 660000
+-- The maximum number of dependents released per call. That takes Redis about 5 ms, so other clients wait less than 50
+-- ms even on a busy machine.
+local BUDGET = 250
+-- Larger outputs are omitted from notices, and waiters fetch them.
+local NOTICE_BYTES = 16384
+
+-- From the stored names of fields to their names in scripts. Building the table of all fields costs as much as reading
+-- a task, so that waits until a task has an unusual one.
+local usual_names, all_names
+local function name_of_unusual(stored)
+  all_names = all_names or NAMES(TASK)
+  return all_names[stored] or stored
+end
+
+-- `stored`: field, value, field, value, ...
+local function to_task(stored)
+  usual_names = usual_names
+    or NAMES(
+      TASK.state,
+      TASK.capability,
+      TASK.priority,
+      TASK.max_attempts,
+      TASK.owner,
+      TASK.traceparent,
+      TASK.submitted_at,
+      TASK.ready_at,
+      TASK.started_at,
+      TASK.attempt,
+      TASK.token,
+      TASK.holder,
+      TASK.defaults,
+      TASK.counted_in,
+      TASK.digest,
+      TASK.arrival,
+      TASK.fingerprint,
+      TASK.published_in,
+      TASK.queued_for,
+      TASK.sent_at,
+      TASK.parent,
+      TASK.step,
+      TASK.root,
+      TASK.hops,
+      TASK.in_run
+    )
+  -- Presized, because a table is copied each time it grows.
+  local task = {
+    state = nil,
+    capability = nil,
+    priority = nil,
+    max_attempts = nil,
+    owner = nil,
+    traceparent = nil,
+    submitted_at = nil,
+    ready_at = nil,
+    attempt = nil,
+  }
+  for i = 1, #stored, 2 do
+    task[usual_names[stored[i]] or name_of_unusual(stored[i])] = stored[i + 1]
+  end
+  return task
+end
+
+-- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
+local function read_task(id) return to_task(redis.call('HGETALL', KEY.task(id))) end
+
+-- TASK.digest of a task that was stored from its message, because another program published it or Redis lost it.
+local FROM_MESSAGE = 'adopted'
+-- TASK.queued_for, instead of an attempt: RabbitMQ may yet confirm a message for the task.
+local UNCONFIRMED = '0'
+
+-- A task that is not stored counts as ended.
+local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
+
+local function next_attempt(task) return (tonumber(task.attempt) or 0) + 1 end
+
+-- Matches the priority in a body. The field precedes all text that users choose.
+local PRIORITY_IN_BODY = '"priority":"P(%d)"'
+
+-- Buffers index changes by key, for scripts that change many tasks: one command per call costs Redis less than one per
+-- task. The caller must call write_index before the index is read.
+local function collect(list, key, value, another)
+  local values = list[key] or {}
+  list[key] = values
+  values[#values + 1] = value
+  values[#values + 1] = another
+end
+
+local function write_index(command, list)
+  for key, values in pairs(list) do
+    redis.call(command, key, unpack(values))
+    list[key] = nil
+  end
+end
+
+-- JSON notices to instances. flush_notices publishes them at the end of a script, as one message per instance.
+local notices = {}
+local function notify(instance, json)
+  if not instance or instance == '' then return end
+  local list = notices[instance] or {}
+  notices[instance] = list
+  local size = #list
+  list[size + 1], list[size + 2] = size == 0 and '[' or ',', json
+end
+
+local function flush_notices()
+  for instance, list in pairs(notices) do
+    -- Concatenate once, because Lua reads every byte of each string that it creates.
+    list[#list + 1] = ']'
+    redis.call('PUBLISH', KEY.instanceChannel(instance), table.concat(list))
+    notices[instance] = nil
+  end
+end
+
+local function log_end(reader, target)
+  if redis.call('EXISTS', KEY.endLog(reader)) == 1 then
+    redis.call('RPUSH', KEY.endLog(reader), encode_end(NOW, target))
+  end
+end
+
+-- Sends the outcome of a task or run to its owner and, if it is `watched`, to its watchers. The watcher '#<task id>'
+-- stands for that task's log of ends (follow.lua).
+local function notify_watchers(id, owner, watched, json)
+  notify(owner, json)
+  if not watched then return end
+  local key = KEY.watchers(id)
+  local others = redis.call('SMEMBERS', key)
+  if #others > 0 then
+    for _, watcher in ipairs(others) do
+      local reader = string.match(watcher, '^#(.+)$')
+      if reader then
+        lazy.log_end(reader, id)
+      elseif watcher ~= owner then
+        notify(watcher, json)
+      end
+    end
+    redis.call('DEL', key)
+  end
+end
+
+-- @policies shared
+
+-- Makes up to `budget` tasks ready that were waiting for something that this call has freed. -> the remaining budget
+-- @hook admit(budget, ready) return budget
+
+-- Leaves that to a manager, at the end of a script.
+-- @hook admit_later()
+
+-- Writes what the policies have buffered within write_after.
+-- @hook flush()
+
+local is_buffering = false
+
+-- Calls `act`, then `write` to flush the buffered changes. `write` runs even if `act` fails, because Redis does not
+-- roll back.
+local function write_after(act, write)
+  is_buffering = true
+  local is_done, problem = pcall(act)
+  is_buffering = false
+  policies.flush()
+  write()
+  -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
+  if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
+end
+
+-- -> the route of a task that only some agents of its capability may run, and that therefore takes no queue | nil
+-- @hook route(id, task)
+
+-- The stored state of a task that is not running has changed, or a field that decides what it waits for.
+-- `task`: its record, if the caller has kept that current.
+-- @hook changed(id, task)
+
+-- @include ready-task
+
+-- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
+local function store_waiting(id, state, ...)
+  redis.call('HSET', KEY.task(id), TASK.state, state, ...)
+  policies.changed(id)
+end
+
+-- KEY.approvals indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which
+-- only tasks that need an approval have.
+local function stop_asking(id, approval)
+  if not approval or tonumber(approval) == 0 then return end
+  redis.call('ZREM', KEY.approvals, encode_approval(id, approval))
+  redis.call('HSET', KEY.task(id), TASK.approval, 0)
+end
+
+-- The effect '#asked' has a digest of the only question that a task has asked, or '' once it has asked several.
+local function note_question(id, question)
+  local effects, digest = KEY.once(id), redis.sha1hex(question)
+  local first = redis.call('HGET', effects, '#asked')
+  redis.call('HSET', effects, '#asked', (not first or first == digest) and digest or '')
+end
+
+local function ask_for_approval(id, since)
+  local key = KEY.task(id)
+  stop_asking(id, redis.call('HGET', key, TASK.approval))
+  redis.call('HSET', key, TASK.approval, string.format('%.0f', since))
+  redis.call('ZADD', KEY.approvals, 0, encode_approval(id, since))
+end
+
+-- Requests a blocked task's approval if that is its only remaining wait.
+local function ask_if_last(id, approval, since)
+  local open = KEY.open(id)
+  if tonumber(approval) == 0 and redis.call('SCARD', open) == 1 and redis.call('SISMEMBER', open, '#approval') == 1 then
+    ask_for_approval(id, since)
+  end
+end
+
+-- Deletes the targets of a task's last suspension, which a cached task keeps while it runs.
+local function forget_targets(id, task)
+  redis.call('UNLINK', KEY.open(id))
+  if task.cached then redis.call('HDEL', KEY.task(id), TASK.cached) end
+  task.cached = nil
+end
+
+-- Pick lists: see routing/pick-lists.ts.
+local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
+local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
+
+-- A task has left this list.
+-- @hook unlisted(id, list)
+
+local function unlist(id, task)
+  redis.call('ZREM', KEY.pickList(task.listed_in), id)
+  redis.call('HDEL', KEY.task(id), TASK.listed_in)
+  policies.unlisted(id, task.listed_in)
+  task.listed_in = nil
+end
+
+local function release_reservation(id, task)
+  if not task.reserved_agent then return end
+  redis.call('SREM', KEY.reserved(task.reserved_agent), id)
+  redis.call('HDEL', KEY.task(id), TASK.reserved_agent, TASK.unanswered)
+  task.reserved_agent = nil
+end
+
+-- Lists a started or addressed task that is due at `due_at`. A task with a route is listed by reserve.lua instead.
+local function enlist(id, task, due_at, is_started, is_routed)
+  if task.listed_in then unlist(id, task) end
+  if is_routed or not is_started and not task.assigned_to then return end
+  task.listed_in = pick_list_of(task)
+  redis.call('ZADD', KEY.pickList(task.listed_in), digits(pick_band(task.priority, is_started) + due_at), id)
+  redis.call('HSET', KEY.task(id), TASK.listed_in, task.listed_in)
+end
+
+-- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
+local assign_directly
+
+-- A task is about to get a message. -> true if a policy has withheld it instead: it is then stored as ready, and
+-- TASK.withheld_by says why. A policy may also set `agent` to the one that gets the message.
+-- @hook publishing(id, task, agent) return false, agent
+
+-- Makes a task ready and, unless a policy withholds it, adds it to `ready`, whose messages the caller must publish.
+-- `is_diverted`: see describe.
+local function place_ready(id, task, ready, is_diverted)
+  task.ready_at = task.state == 'ready' and task.ready_at or NOW
+  local is_withheld, agent = policies.publishing(id, task)
+  if is_withheld then return end
+  local described = describe(id, task, agent, is_diverted)
+  ready[#ready + 1] = described
+  if assign_directly and assign_directly(described) then return end
+  -- A dead letter that is replayed counts as new work.
+  local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
+  enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
+  task.state = 'ready'
+  redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
+  policies.changed(id, task)
+  redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
+end
+
+-- A task has nothing else to wait for. A policy that makes it wait must later call make_ready or place_ready.
+-- `unsaved`: for a task that is being submitted, the fields and values that the caller stores afterwards.
+-- -> the state in which it waits: 'limited', or 'ready' if it is withheld | nil
+-- @hook wait(id, task, unsaved)
+
+-- Makes a task ready, unless a policy makes it wait. `task`: the result of read_task, if already read.
+local function make_ready(id, ready, task)
+  task = task or read_task(id)
+  -- A task that was withheld keeps its age.
+  task.ready_at = task.state == 'ready' and task.ready_at or NOW
+  local state = policies.wait(id, task)
+  if state then return store_waiting(id, state) end
+  place_ready(id, task, ready)
+end
+
+-- The dependencies, the approval and the turn of a task have all come.
+-- @hook unblocked(id, task)
+
+-- Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet.
+-- `task`: as for make_ready.
+local function unblock(id, ready, task)
+  task = task or read_task(id)
+  if task.continues and lazy.upstream(id, task) then return end
+  policies.unblocked(id, task)
+  local not_before = tonumber(task.not_before or '')
+  if not_before and not_before > now then
+    redis.call('ZADD', KEY.timers, not_before, id)
+    store_waiting(id, 'scheduled')
+  else
+    make_ready(id, ready, task)
+  end
+end
+
+-- A task is not started after its deadline; a manager ends it soon.
+local function is_late(deadline) return deadline and tonumber(deadline) <= now end
+
+-- The expiry of a published message applies until its handler starts, and a replay ends it.
+local function can_expire(task)
+  return task.start_by and not task.deaths and (task.attempt or '0') == (task.unstarted or '0')
+end
+
+-- A task restored from its message after the store was emptied belongs to no run, even if its id names one. Only such a
+-- task has both a key in its id and a digest.
+local function is_alone(id, digest) return digest and string.find(id, '.', 1, true) end
+
+-- The targets (task ids and '#run:<id>') that this call finished and that suspended tasks are waiting for.
+-- suspended.lua resumes those tasks.
+local awaited_ends = {}
+-- Resumes those tasks, and releases the next task of each order key whose head ended.
+local function resume_waiters(ready)
+  if is_loaded('order') then lazy.order.advance(ready) end
+  if #awaited_ends > 0 then lazy.suspended.resume_waiters(ready) end
+end
+
+-- Whether a task's run is still being submitted. If so, the task is not yet accepted and may gain dependents.
+local function is_open(id)
+  local run = split(id)
+  if redis.call('HGET', KEY.run(run), RUN.state) ~= 'open' then return false end
+  return not is_alone(id, redis.call('HGET', KEY.task(id), TASK.digest))
+end
+
+-- A run's workflow_type label, or ''. A label may contain a lone surrogate (a truncated emoji), which JSON.stringify
+-- writes as \ud83d and cjson rejects, so surrogates are replaced.
+local function workflow_type(labels)
+  return labels and cjson.decode((string.gsub(labels, '\\ud[89a-f]%x%x', '\\ufffd'))).workflow_type or ''
+end
+
+-- Marks a new or reopened run as running.
+local function mark_run_running(run)
+  local key = KEY.run(run)
+  redis.call('HSET', key, RUN.state, 'running')
+  redis.call('HDEL', key, RUN.finished_at)
+  redis.call('ZREM', KEY.retention, run)
+  redis.call('HSET', KEY.underway, run, workflow_type(redis.call('HGET', key, RUN.labels)))
+end
+
+-- Whether a manager archives finished trees, and so wants each run that ends in KEY.archiveDue (archive/lua/watch-ends.lua).
+local archives_until
+local function is_archiving()
+  archives_until = archives_until or tonumber(redis.call('HGET', KEY.archived, '#until')) or 0
+  return archives_until >= now
+end
+
+-- The last task of a run has ended.
+-- @hook run_ended(id)
+
+local function finish_run(id)
+  local key = KEY.run(id)
+  local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
+  local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
+  redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
+  policies.run_ended(id)
+  redis.call('ZADD', KEY.retention, now + RETENTION, id)
+  if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
+  redis.call('HDEL', KEY.underway, id)
+  if run.awaited then awaited_ends[#awaited_ends + 1] = encode_target('run', id) end
+  local ms = now - (tonumber(run.submitted_at) or now)
+  -- For logs and metrics. The caller may be a CLI command that has neither, so a manager consumes this list. If no
+  -- manager is running, the oldest entries are dropped.
+  local ending = { run = id, status = state, ms = ms, type = workflow_type(run.labels) }
+  redis.call('RPUSH', KEY.endings, cjson.encode(ending))
+  redis.call('LTRIM', KEY.endings, -10000, -1)
+  notify_watchers(
+    id,
+    run.owner,
+    run.watched,
+    '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '","ms":' .. string.format('%.0f', ms) .. '}'
+  )
+end
+
+-- Retains a task for as long as submissions with its unique key return its id.
+local function keep_for_key(id, until_ms) redis.call('ZADD', KEY.kept(id), NOW, '#key:' .. digits(until_ms)) end
+
+-- Releases a task's unique key, unless another task now holds it. `unique`: the field TASK.unique.
+local function release_unique(id, unique)
+  local _, digest = decode_unique(unique)
+  if redis.call('HGET', KEY.uniques, digest) == id then redis.call('HDEL', KEY.uniques, digest) end
+end
+
+-- Whether a task ended because a dependency did not complete. Redriving the dependency revives it.
+local function ended_by_dependency(state, reason)
+  return (state == 'dead' or state == 'cancelled') and reason and string.sub(reason, 1, 11) == 'dependency_'
+end
+
+-- Whether a finished task can be reopened.
+local function can_reopen(state, reason) return state == 'dead' or ended_by_dependency(state, reason) end
+
+-- Removes an ended attempt's timeout, leaving only the task's deadline.
+local function drop_timeout(id, timeout, deadline)
+  if not timeout then return end
+  if deadline then
+    redis.call('ZADD', KEY.deadlines, deadline, id)
+  else
+    redis.call('ZREM', KEY.deadlines, id)
+  end
+end
+
+-- Adds a failed or lost attempt to its task's history, which keeps the last 20. `err`: JSON.
+local function add_to_history(id, attempt, holder, started_at, err)
+  local key = KEY.history(id)
+  local began = started_at and (',"began":' .. started_at) or ''
+  redis.call(
+    'RPUSH',
+    key,
+    '{"attempt":' .. attempt .. ',"agent":"' .. holder .. '"' .. began .. ',"at":' .. NOW .. ',"error":' .. err .. '}'
+  )
+  redis.call('LTRIM', key, -20, -1)
+end

@@ -1,0 +1,81 @@
+#!lua flags=allow-oom
+-- Polled by managers. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
+-- by an earlier call, and runs the timers of the policies.
+--
+-- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
+-- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
+
+-- @include core/queue/task/prelude
+-- @lazy core/queue/waits/suspended
+-- @include core/queue/graph/finish-task
+-- @include core/queue/graph/cancellation/cancel-gate
+-- @include core/queue/attempt/start
+-- @include core/queue/deliver/assign-ready
+
+local assigns = ARGV[5]
+local EARLY_MS = 50
+local max = tonumber(ARGV[4])
+if assigns == '1' then assign_directly = assign_task end
+-- A manager calls this script only while one of these indexes exists: see core/pending-work.ts.
+local timers, releasing = KEY.timers, KEY.releasing
+
+-- A policy adds its sorted sets by due time. A manager wakes up for those in `timed`, and finds the others when it polls.
+-- @hook timers(timed, polled) return timed, polled
+
+-- A policy handles its due entries, making up to `budget` tasks ready. -> the remaining budget
+-- @hook due(budget, ready) return budget
+
+local timed, polled = policies.timers({ timers, KEY.suspended }, { releasing, KEY.stopping })
+
+-- -> 0 if an entry is due | -1 if there is none
+local function ms_until_first(indexes)
+  local first
+  for _, index in ipairs(indexes) do
+    local at = tonumber(redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
+    if at and at < (first or math.huge) then first = at end
+  end
+  return first and math.max(0, math.ceil(first - now)) or -1
+end
+
+-- Most calls find only tasks that wait for a later time.
+if redis.call('EXISTS', unpack(polled)) == 0 then
+  local wait = ms_until_first(timed)
+  if wait ~= 0 then return { {}, {}, 0, wait } end
+end
+
+local ready, ended = {}, {}
+local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, max)
+-- If Redis lost recent writes, tasks may have been claimed without a trace.
+local lost_until = tonumber(redis.call('HGET', KEY.epoch, EPOCH.noticed_at) or '') or -1
+for _, id in ipairs(due) do
+  redis.call('ZREM', timers, id)
+  local key = KEY.task(id)
+  local task = HMGET(key, TASK.state, TASK.due_at, TASK.priority, TASK.confirmed_due_at)
+  if task.state == 'retrying' and task.due_at then
+    -- This retry should have returned from the broker by now. The relay (due.lua) publishes it again: immediately if it
+    -- was never published or its claim was lost, and otherwise only if it is not in its queue. 0.5 marks a confirmed
+    -- message (rules/outbox.ts).
+    local is_confirmed = task.confirmed_due_at == task.due_at
+    local may_have_lost_claim = tonumber(task.due_at) <= lost_until + EARLY_MS
+    local is_sent = is_confirmed and not may_have_lost_claim
+    store_waiting(id, 'ready', TASK.ready_at, now)
+    redis.call('ZADD', KEY.ready(task.priority), is_sent and now + 0.5 or now, id)
+  elseif task.state == 'scheduled' or task.state == 'retrying' then
+    make_ready(id, ready)
+  end
+end
+local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
+local budget = max - #due
+if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
+if redis.call('EXISTS', KEY.stopping) == 1 then lazy.grace.finish_due(max) end
+budget = policies.due(budget, ready)
+resume_waiters(ready)
+for _, id in ipairs(redis.call('ZRANGEBYSCORE', KEY.suspended, '-inf', now, 'LIMIT', 0, math.max(0, budget))) do
+  if budget <= 0 then break end
+  budget = budget - 1 - lazy.suspended.check_suspended(id, ready)
+end
+policies.admit_later()
+local wait = ms_until_first(timed)
+local more = #due >= max or wait == 0 or ms_until_first(polled) == 0
+flush_notices()
+return { ready, ended, more and 1 or 0, wait }

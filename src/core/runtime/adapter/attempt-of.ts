@@ -1,7 +1,0 @@
-// The one place where the context of a handler is taken for the engine's object behind it. Adapters never get that object.
-
-import type { Attempt } from '../agent/attempt/attempt.js';
-import type { Context } from '../agent/attempt/context.js';
-
-/** Only for a context whose `kind` is 'task'. It may be a proxy of the attempt, as in compensation. */
-export const attemptOf = (context: Context): Attempt => context as Attempt;

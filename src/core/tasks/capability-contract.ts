@@ -1,0 +1,60 @@
+// The caller's view of a capability: its name, and the schemas of its input and output.
+
+import type { z } from 'zod';
+import type { RetryPolicy } from '../../base/async/retry.js';
+import type { BreakerLimits } from '../policies/breakers/contract.js';
+import type { NamedLimit } from '../policies/limits/uses.js';
+import type { Exposure } from '../ports/exposure/contract.js';
+import type { UntrustedGuard } from '../queue/task/untrusted/contract.js';
+
+export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
+  /** A zod schema for the handler's input, checked before every attempt. Default: any JSON. */
+  readonly input?: In;
+  /** A zod schema for what the handler returns, checked after every attempt. Default: any JSON. */
+  readonly output?: Out;
+  /** A zod schema for the chunks that the handler emits. It also types client.stream(). Default: any JSON. */
+  readonly chunk?: Chunk;
+  /** What the capability does, for people and for agents that search for one. */
+  readonly description?: string;
+  /** A hint for people: "~100 tokens", "~30s compute". */
+  readonly costEstimate?: string;
+  /** Keywords for search. */
+  readonly tags?: readonly string[];
+  /** The timeout of one attempt, unless the task overrides it. Default: no limit. */
+  readonly timeoutMs?: number;
+  /** How failed attempts are retried. A task's own policy overrides it, field by field (docs/guides/retries.md). */
+  readonly retry?: RetryPolicy;
+  /**
+   * Overrides the circuit breaker settings for this capability. `ignore` lists error codes that do not count as
+   * failures. false disables the breaker (docs/guides/breakers.md).
+   */
+  readonly breaker?: false | BreakerLimits;
+  /**
+   * The protocols over which callers outside the fleet may start the capability, such as ['a2a', 'mcp']. With
+   * `{ protocols, budget }`, each of their tasks gets that budget. Default: none.
+   */
+  readonly expose?: Exposure;
+  /**
+   * Guards the handler against work that came from outside the fleet. 'ask' holds such a task until a person approves
+   * it, 'refuse' fails it, and 'allow' runs it. Default: 'ask' once another handler or a model has read the outside text,
+   * and 'allow' before that or with `expose` (docs/guides/untrusted.md).
+   */
+  readonly untrusted?: UntrustedGuard | 'allow';
+  /**
+   * The limits that every task of this capability counts towards, in addition to the task's own. They apply once an
+   * agent offers the capability (docs/guides/limits.md).
+   */
+  readonly limits?: readonly NamedLimit[];
+  /** Lets the handler approve and refuse, and raise budgets. Default: false, since those decisions are for people. */
+  readonly mayDecide?: boolean;
+  /** A label of its tasks, such as 'language'. Learned routing compares agents separately for each value. */
+  readonly routeBy?: string;
+}
+
+/** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */
+export interface CapabilityContract<In, Out, Handled = In, Returned = Out, Chunk = unknown> {
+  /** The name under which tasks are submitted. */
+  readonly name: string;
+  /** The options that it was defined with. */
+  readonly options: CapabilityOptions<z.ZodType<Handled, In>, z.ZodType<Out, Returned>, z.ZodType<Chunk>>;
+}

@@ -1,0 +1,44 @@
+-- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply.
+--
+-- The arguments of each call (calls.lua): id, and `states` and `seen` of as-selected.lua
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
+
+-- @include core/queue/task/prelude
+-- @include core/queue/deliver/old-messages
+-- @include core/queue/graph/cancellation/as-selected
+-- @include core/queue/task/calls
+
+local budget = BUDGET
+
+-- The expiration of a published task counts from the end of its delay.
+local function advance_expiry(id, task)
+  local allowed_ms = task.start_by - task.not_before
+  if allowed_ms <= 0 or tonumber(task.not_before) <= now then return end
+  task.start_by = digits(now + allowed_ms)
+  redis.call('HSET', KEY.task(id), TASK.start_by, task.start_by)
+  redis.call('ZADD', KEY.expiring, task.start_by, id)
+end
+
+local function run_now(given)
+  local id, states, seen = unpack(given)
+  local task = read_task(id)
+  if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
+  if not is_as_selected(task, states, seen) then return { 'changed' } end
+  if task.state == 'retrying' and task.due_at then
+    -- Its message still returns from the delay ladder.
+    mark_spare(id, task)
+  end
+  if task.not_before and can_expire(task) then advance_expiry(id, task) end
+  redis.call('ZREM', KEY.timers, id)
+  redis.call('HDEL', KEY.task(id), TASK.not_before)
+  if task.listed_in then unlist(id, task) end
+
+  local ready = {}
+  make_ready(id, ready, task)
+  budget = policies.admit(budget, ready)
+  return { 'done', ready }
+end
+
+local replies = each_call(run_now)
+flush_notices()
+return replies

@@ -1,0 +1,69 @@
+-- Moves a waiting task to another class. It keeps its age.
+--
+-- A message cannot be taken out of RabbitMQ. The task gets a new one, and claim.lua drops the old one.
+--
+-- ARGV[4..]: id, class
+-- Reply:
+--   {"set", previous class, capability, {tasks that are now ready}, {ready task, ms until its retry is due} | 0}
+--   {"refused", state}: it is running or has ended
+--   {"unknown"}
+
+-- @include core/queue/task/prelude
+-- @include core/queue/deliver/old-messages
+
+local id, class = unpack(ARGV, 4, 5)
+local key, task = KEY.task(id), read_task(id)
+if not task.state or is_open(id) then return { 'unknown' } end
+local state, previous = task.state, task.priority
+if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then
+  return { 'refused', state }
+end
+if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
+local is_delayed = state == 'retrying' and task.due_at
+
+local function store_class()
+  task.priority = class
+  redis.call('HSET', key, TASK.priority, class)
+  if task.locks then lazy.task_locks.change_class(id, task) end
+  task.submitted_priority = task.submitted_priority or previous
+  redis.call('HSET', key, TASK.submitted_priority, task.submitted_priority)
+  local body = redis.call('GET', KEY.body(id))
+  if body then
+    redis.call('SET', KEY.body(id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1)))
+  end
+end
+
+local ready, delayed = {}, 0
+if state == 'ready' and task.withheld_by then
+  redis.call('ZREM', KEY.ready(previous), id)
+  store_class()
+  lazy.gates.withhold(id, task, task.withheld_by)
+elseif state == 'ready' then
+  redis.call('ZREM', KEY.ready(previous), id)
+  redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
+  release_reservation(id, task)
+  store_class()
+  -- A task that becomes less urgent must let the tasks that wait at its limits go first.
+  if not task.limit or lazy.limits.invite_again(id, task, tonumber(class) > tonumber(previous)) then
+    place_ready(id, task, ready)
+  else
+    store_waiting(id, 'limited')
+  end
+elseif state == 'limited' and task.limit then
+  local waited_at = task.waits_at
+  lazy.limits.stop_waiting(id, task)
+  task = read_task(id)
+  store_class()
+  if lazy.limits.wait_again(id, task, waited_at) then place_ready(id, task, ready) end
+else
+  store_class()
+  if is_delayed then
+    redis.call('HDEL', key, TASK.confirmed_due_at)
+    enlist(id, task, task.due_at, true)
+    delayed = { describe(id, task), math.max(0, task.due_at - now) }
+  end
+end
+lazy.backlog.update(id)
+policies.admit(BUDGET, ready)
+flush_notices()
+return { 'set', tonumber(previous), task.capability, ready, delayed }

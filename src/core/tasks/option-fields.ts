@@ -1,0 +1,100 @@
+// Converts the options of submit() to the fields of a submission. The SDK and `muster/client` both use it, so it may load
+// neither zod nor a module of Node.
+
+import { InvalidInput } from '../../base/errors/errors.js';
+import { checkOptions, type NamesOf } from '../../base/validation/options.js';
+import type { DebounceOptions, SubmitOptions } from './client.js';
+
+export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
+  priority: true,
+  after: true,
+  dependencies: true,
+  onFailure: true,
+  key: true,
+  timeoutMs: true,
+  deadlineAt: true,
+  deadlineMs: true,
+  notBefore: true,
+  delayMs: true,
+  requiresApproval: true,
+  risk: true,
+  assignedTo: true,
+  requires: true,
+  route: true,
+  limits: true,
+  locks: true,
+  tenant: true,
+  orderKey: true,
+  retry: true,
+  idempotencyKey: true,
+  unique: true,
+  budget: true,
+  labels: true,
+  parent: true,
+  step: true,
+  detached: true,
+  onBudgetSpent: true,
+};
+
+/** Not in base/wire/task-alternatives.ts, all of which would then be bundled with `muster/client`. */
+const SDK_ALTERNATIVES = {
+  id: "use 'idempotencyKey'",
+  callbackUrl: "wait for the result with 'client.result()'",
+  replyTo: "also pass 'transaction', or wait with 'client.result()'",
+};
+
+/** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
+export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {
+  checkOptions('submit', options, SUBMIT_OPTIONS, SDK_ALTERNATIVES);
+  if (options.unique !== undefined && options.after !== undefined && options.after.length > 0) {
+    throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
+  }
+  const constraints = {
+    ...(options.timeoutMs === undefined ? {} : { timeout: options.timeoutMs / 1000 }),
+    ...(options.requiresApproval === undefined ? {} : { requires_approval: options.requiresApproval }),
+    ...(options.risk === undefined ? {} : { risk: options.risk }),
+  };
+  return {
+    capability,
+    parameters: input ?? {},
+    key: options.key,
+    on_failure: options.onFailure,
+    priority: options.priority,
+    assigned_to: options.assignedTo,
+    requires: options.requires,
+    route: options.route,
+    limits: options.limits,
+    locks: options.locks,
+    tenant: options.tenant,
+    order_key: options.orderKey,
+    retry: options.retry,
+    not_before: isoOf(options.notBefore),
+    unique: uniquenessOf(options.unique),
+    budget: options.budget,
+    labels: options.labels,
+    step: options.step,
+    detached: options.detached,
+    on_budget_spent: options.onBudgetSpent,
+    deadline_at: isoOf(options.deadlineAt),
+    delay_ms: options.delayMs,
+    deadline_ms: options.deadlineMs,
+    constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
+  };
+}
+
+/** Renames the debounce options to their wire fields. The schema rejects anything else that is invalid. */
+export function uniquenessOf(unique: SubmitOptions['unique']): unknown {
+  if (typeof unique !== 'object' || unique === null) return unique;
+  const { debounceMs, maxWaitMs, ...rest } = unique as Partial<DebounceOptions>;
+  return {
+    ...rest,
+    ...(debounceMs !== undefined && { debounce_ms: debounceMs }),
+    ...(maxWaitMs !== undefined && { max_wait_ms: maxWaitMs }),
+  };
+}
+
+/** JavaScript callers may pass a string, which the schema then validates as a timestamp. */
+function isoOf(moment: Date | string | undefined): string | undefined {
+  if (moment === undefined) return undefined;
+  return moment instanceof Date && !Number.isNaN(moment.getTime()) ? moment.toISOString() : String(moment);
+}

@@ -1,0 +1,151 @@
+// Tasks that the application has committed to its outbox. Redis does not know their ids until the relay.
+//
+// Invariant: an id is reported as unknown only after the outboxes, and then the store, have been searched for it. The
+// relay deletes a row after it has stored the task, so that order cannot miss a task. Stored tasks cost no extra read.
+
+import { exponentialMs } from '../../base/async/backoff.js';
+import { untilAborted } from '../../base/async/on-abort.js';
+import { StoreUnreachable } from '../../base/errors/errors.js';
+import { defineError } from '../../base/errors/muster-error.js';
+import { propertyOf } from '../../base/errors/record.js';
+import { isStoreOutage } from '../../base/errors/store-outage.js';
+import { RUN_PATTERN } from '../../base/names.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
+import type { Scope } from '../access/contract.js';
+import { OutboxSearch, type SearchDeps } from '../messaging/relays/search.js';
+import { TaskNotFound } from '../queue/task/errors.js';
+import type { TaskLookup } from '../queue/task/lookup.js';
+import type { TaskListing } from './queries/store.js';
+import { covers, isInScope } from './scope.js';
+
+type Tasks = TaskListing & TaskLookup;
+
+/** How long a call that does not wait for a task's end waits for its relay. */
+const RELAY_WAIT_MS = 5000;
+/** How long the process that has written a row waits for its commit. */
+const COMMIT_WAIT_MS = 30_000;
+/** The relay usually stores a new row within these polls, about 250 ms, and sooner than it would answer a question. */
+const STORE_POLLS = 8;
+const MAX_POLL_MS = 500;
+const MAX_REMEMBERED = 10_000;
+
+const TaskNotCommitted = defineError(
+  TaskNotFound.code,
+  TaskNotFound.traits,
+  (id: string) =>
+    `Task '${id}' has not arrived from the outbox within ${COMMIT_WAIT_MS / 1000} s. Check that its transaction has committed.`,
+);
+
+export const RELAY_ADVICE =
+  "check that a manager runs with MUSTER_OUTBOX_URL; 'muster status' shows its lag, and any cap that is reached";
+
+/** undecided: the task is not stored, and an outbox cannot be read because its relay is down. */
+export type Whereabouts = 'stored' | 'outbox' | 'undecided' | 'nowhere';
+
+export const isNotFound = (error: unknown): boolean =>
+  ['TASK_NOT_FOUND', 'WORKFLOW_NOT_FOUND'].includes(propertyOf(error, 'code') as string);
+
+export interface PendingDeps extends SearchDeps {
+  readonly tasks: Tasks;
+  /** Aborts when the process closes. */
+  readonly ending?: AbortSignal;
+}
+
+export class PendingTasks {
+  readonly #tasks: Tasks;
+  readonly #clock: Clock;
+  readonly #ending: AbortSignal | undefined;
+  readonly #search: OutboxSearch;
+  /** The ids of the rows that this process has written, oldest first. */
+  readonly #written = new Set<string>();
+
+  constructor(deps: PendingDeps) {
+    this.#tasks = deps.tasks;
+    this.#clock = deps.clock;
+    this.#ending = deps.ending;
+    this.#search = new OutboxSearch(deps);
+  }
+
+  add(id: string): void {
+    this.#written.add(id);
+    if (this.#written.size > MAX_REMEMBERED) this.#written.delete(this.#written.values().next().value!);
+  }
+
+  /** For an id that the store did not have. A task outside `scope` counts as missing. */
+  async locate(id: string, scope?: Scope): Promise<Whereabouts> {
+    const found = RUN_PATTERN.test(id) ? await this.#search.find(id) : undefined;
+    // The relay of release 0.4 does not announce itself.
+    if (found === undefined && !this.#written.has(id)) return 'nowhere';
+    if ((await this.#inStore(id, scope)) === 'stored') return 'stored';
+    if (found?.waiting.some((row) => row.id === id && covers(scope ?? {}, row.tenant, row.capability))) return 'outbox';
+    return found?.isComplete === false ? 'undecided' : 'nowhere';
+  }
+
+  /** Like locate(), but briefly waits for the relay. Rejects with STORE_UNAVAILABLE if the task may be in an outbox. */
+  async hasArrived(id: string, scope?: Scope): Promise<boolean> {
+    const until = this.#clock.monotonic() + RELAY_WAIT_MS;
+    for (let polls = 0; ; polls++) {
+      const where = await this.locate(id, scope);
+      if (where === 'stored' || where === 'nowhere') return where === 'stored';
+      if (this.#clock.monotonic() >= until) {
+        const state = where === 'outbox' ? 'has not left the outbox yet' : 'may be in an outbox whose relay is down';
+        throw StoreUnreachable(`Task '${id}' ${state}, so the call had no effect`, RELAY_ADVICE);
+      }
+      await this.#pause(polls);
+    }
+  }
+
+  /** Calls `act`. If that does not find the task, or resolves to undefined, calls it again after hasArrived(). */
+  async orRelayed<T>(id: string, act: () => Promise<T>): Promise<T> {
+    let result: T;
+    try {
+      result = await act();
+    } catch (error) {
+      if (isNotFound(error) && (await this.hasArrived(id))) return act();
+      throw error;
+    }
+    return result === undefined && (await this.hasArrived(id)) ? act() : result;
+  }
+
+  /** Waits until these tasks have left the outbox. Rejects like hasArrived(). */
+  async awaitAll(ids: readonly string[]): Promise<void> {
+    const standalone = ids.filter((id) => RUN_PATTERN.test(id));
+    const missing = standalone.length === 0 ? [] : await this.#tasks.missing(standalone);
+    await Promise.all(missing.map((id) => this.hasArrived(id)));
+  }
+
+  /** Like orRelayed(), for a call that waits for the task anyway. It outlasts a stopped relay. */
+  onceRelayed<T>(id: string, wait: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    return wait().catch(async (error) => {
+      if (isNotFound(error) && (await this.untilRelayed(id, signal))) return wait();
+      throw error;
+    });
+  }
+
+  /** Resolves to whether the task is stored, once it can no longer be in an outbox. Rejects with the signal's reason. */
+  async untilRelayed(id: string, signal: AbortSignal | undefined, scope?: Scope): Promise<boolean> {
+    const commitBy = this.#clock.monotonic() + COMMIT_WAIT_MS;
+    for (let polls = 0; ; polls++) {
+      const locating = polls < STORE_POLLS && this.#written.has(id) ? this.#inStore(id, scope) : this.locate(id, scope);
+      const where = await untilAborted(locating.catch(undecidedInOutage), signal);
+      if (where === 'stored') return true;
+      if (where === 'nowhere' && !this.#written.has(id)) return false;
+      if (where === 'nowhere' && this.#clock.monotonic() >= commitBy) throw TaskNotCommitted(id);
+      await untilAborted(this.#pause(polls), signal);
+    }
+  }
+
+  async #inStore(id: string, scope: Scope | undefined): Promise<'stored' | 'undecided'> {
+    return (await isInScope(this.#tasks, scope ?? {}, id)) ? 'stored' : 'undecided';
+  }
+
+  async #pause(polls: number): Promise<void> {
+    await sleep(this.#clock, exponentialMs(5, MAX_POLL_MS, polls, 1.5));
+    this.#ending?.throwIfAborted();
+  }
+}
+
+function undecidedInOutage(error: unknown): Whereabouts {
+  if (isStoreOutage(error)) return 'undecided';
+  throw error;
+}

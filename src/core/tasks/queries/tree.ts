@@ -1,0 +1,142 @@
+// Reads the members of a tree: few fields of many tasks.
+
+import type { Redis } from 'ioredis';
+import type { Values } from '../../../base/redis/fields.js';
+import { loadScript, runScript } from '../../../base/redis/script.js';
+import type { CoreKeys } from '../../catalog.js';
+import { TASK } from '../../policies/keys.js';
+import { rootOfTask } from '../../queue/task/lineage.js';
+import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../../queue/task/lookup.js';
+import { taskPages } from './pages.js';
+import { toTreeDetails, toTreeTask } from './records.js';
+
+const FOLDER = 'core/tasks/queries';
+const readFieldsScript = loadScript(FOLDER, 'read-fields');
+const readDetailsScript = loadScript(FOLDER, 'read-details');
+const BATCH = 250;
+/** The scripts for this many tasks are pipelined, so that Redis runs one while the previous reply is parsed. */
+const MAX_JOINED = 2500;
+
+type Name = keyof typeof TASK;
+
+/** read-details.lua expects the first two. */
+const FIELDS: readonly Name[] = [
+  'state',
+  'attempt',
+  'capability',
+  'root',
+  'parent',
+  'ancestors',
+  'step',
+  'detached',
+  'detached_ancestor',
+  'suspensions',
+  'reason',
+  'submitted_at',
+  'started_at',
+  'finished_at',
+  'tenant',
+];
+
+const DETAILED_FIELDS: readonly Name[] = [
+  ...FIELDS,
+  'ready_at',
+  'suspended_at',
+  'approval',
+  'not_before',
+  'locks',
+  'limit',
+  'awaits_budget',
+  'failed_attempts',
+  'lost_attempts',
+];
+
+const storedNames = (names: readonly Name[]): string => names.map((name) => TASK[name].stored).join(' ');
+
+/** A task and its root. undefined: it was deleted. */
+type Read = { readonly task: TreeTask; readonly root: string } | undefined;
+
+export async function readTree(redis: Redis, keys: CoreKeys, root: string, query: TreeQuery): Promise<TreePage> {
+  const { limit, from, withDetails } = query;
+  const tasks: TreeTask[] = [];
+  for await (const places of joined(taskPages(redis, keys, { root, from }), Math.min(limit, MAX_JOINED))) {
+    const ids = places.map(({ id }) => id);
+    const stored = await inBatches(ids, (some) => (withDetails ? readDetails : readFields)(redis, keys, some));
+    for (const [i, { at, run, offset }] of places.entries()) {
+      const read = stored[i];
+      if (read?.root !== root) continue;
+      tasks.push(read.task);
+      if (tasks.length === limit) return { tasks, next: { at, run, offset: offset + 1 } };
+    }
+  }
+  return { tasks };
+}
+
+/** Joins pages until they have at least `size` items. */
+async function* joined<T>(pages: AsyncIterable<readonly T[]>, size: number): AsyncGenerator<readonly T[]> {
+  const items: T[] = [];
+  for await (const page of pages) if (items.push(...page) >= size) yield items.splice(0);
+  if (items.length > 0) yield items;
+}
+
+export async function findTreeTasks(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<TreeTask[]> {
+  return (await inBatches(ids, (some) => readFields(redis, keys, some))).flatMap((read) => read?.task ?? []);
+}
+
+export async function runsInTree(
+  redis: Redis,
+  keys: CoreKeys,
+  root: string,
+  runs: readonly string[],
+): Promise<string[]> {
+  const scores = runs.length === 0 ? [] : await redis.zmscore(keys.tree(root), ...runs);
+  return runs.filter((_, i) => scores[i] !== null);
+}
+
+async function inBatches(ids: readonly string[], read: (ids: readonly string[]) => Promise<Read[]>): Promise<Read[]> {
+  const batches: Promise<Read[]>[] = [];
+  for (let i = 0; i < ids.length; i += BATCH) batches.push(read(ids.slice(i, i + BATCH)));
+  return (await Promise.all(batches)).flat();
+}
+
+type FieldValues = (string | false)[];
+
+async function readFields(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
+  const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, storedNames(FIELDS), ...ids]);
+  return (JSON.parse(reply as string) as FieldValues[]).map((values, i) => toRead(ids[i]!, fieldsOf(FIELDS, values)));
+}
+
+/** See read-details.lua. */
+type DetailsReply = [values: FieldValues, after: string, past: string, outcome: string | false, error: string | false];
+
+async function readDetails(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
+  const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, storedNames(DETAILED_FIELDS), ...ids]);
+  return (JSON.parse(reply as string) as DetailsReply[]).map(([values, after, past, outcome, error], i) => {
+    const fields = fieldsOf(DETAILED_FIELDS, values);
+    const details = toTreeDetails(
+      error === false ? fields : { ...fields, error: JSON.parse(error) },
+      after === '' ? [] : after.split(' ').map((entry) => entry.slice(2)),
+      past === ''
+        ? []
+        : (JSON.parse(`[${past}]`) as PastAttemptTimes[]).map(({ attempt, began, at }) => ({ attempt, began, at })),
+      outcome || undefined,
+    );
+    const read = toRead(ids[i]!, fields);
+    if (read !== undefined) Object.assign(read.task, { details });
+    return read;
+  });
+}
+
+function fieldsOf(names: readonly Name[], values: FieldValues): Values<typeof TASK> {
+  const fields: Record<string, unknown> = {};
+  for (let n = 0; n < names.length; n++) {
+    const value = values[n];
+    if (typeof value === 'string') fields[names[n]!] = TASK[names[n]!].read(value);
+  }
+  return fields;
+}
+
+const toRead = (id: string, fields: Values<typeof TASK>): Read =>
+  fields.state === undefined
+    ? undefined
+    : { task: toTreeTask(id, fields), root: rootOfTask({ id, root: fields.root }) };

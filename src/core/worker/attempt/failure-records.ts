@@ -1,0 +1,21 @@
+// Stores the failures of one effect or wait among the records of its task, numbered from 1. A record cannot be changed,
+// so a second record withdraws the first.
+
+import { digestOf } from '../../../base/json/digest.js';
+import { CALL } from '../../queue/task/rules/reserved-keys.js';
+import type { EffectStore } from '../../tasks/effects/store.js';
+
+export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
+export const failureKey = (record: string, number: number): string => `${record}:failure ${number}`;
+export const withdrawalKey = (record: string, number: number): string => `${failureKey(record, number)}:thrown`;
+
+/** In order. A failure that was withdrawn is null. */
+export async function readFailures<T>(tasks: EffectStore, id: string, record: string): Promise<(T | null)[]> {
+  const failures: (T | null)[] = [];
+  for (let number = 1; ; number++) {
+    const found = await tasks.observe({ id, keys: [failureKey(record, number), withdrawalKey(record, number)] });
+    const [failure, withdrawal] = found.outcome === 'seen' ? found.values : [];
+    if (failure === undefined) return failures;
+    failures.push(withdrawal === undefined ? (JSON.parse(failure) as T) : null);
+  }
+}

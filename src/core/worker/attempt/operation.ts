@@ -1,0 +1,80 @@
+// The promise that the code gets for a step, a wait or a write. It notices how the code subscribes to it.
+//
+// By the language's specification, `await` only reads `constructor`, and a combinator such as Promise.race() reads it
+// and then calls `then`. Promise.all() differs from the others in giving its members one function for errors, and
+// different ones for values.
+
+import { WatchedPromise } from '../../../base/async/watched-promise.js';
+
+interface Combination {
+  readonly onFulfilled: unknown;
+  needsAll: boolean;
+}
+
+/** By the function for errors. */
+const combinations = new WeakMap<object, Combination>();
+const ignore = (): void => undefined;
+
+export class OperationPromise<T> extends Promise<T> {
+  isSubscribed = false;
+  /** The code has called catch(). */
+  isCaught = false;
+  #source: Promise<T> | undefined;
+  #combination: Combination | undefined;
+  #wasResolved = false;
+
+  static {
+    Object.defineProperty(OperationPromise.prototype, 'constructor', {
+      get(this: OperationPromise<unknown>) {
+        if (#source in this && this.#source !== undefined) this.#onSubscribed();
+        return Promise;
+      },
+    });
+  }
+
+  /** Settles when `source` does. `onEnd` is called first, and returns whether the code may see the outcome. */
+  static of<T>(source: Promise<T>, onEnd: (failure?: { readonly error: unknown }) => boolean): OperationPromise<T> {
+    const promise = new OperationPromise<T>((resolve, reject) => {
+      const onValue = (value: T) => onEnd() && resolve(value);
+      // Not its own `then`, which would count as awaiting it.
+      Promise.prototype.then.call(source, onValue as () => void, (error) => onEnd({ error }) && reject(error));
+    });
+    Promise.prototype.then.call(promise, undefined, ignore);
+    promise.#source = source;
+    return promise;
+  }
+
+  /** Whether it is a member of a combinator that may settle without it. */
+  get isRaced(): boolean {
+    return this.#combination?.needsAll === false;
+  }
+
+  /** Stands for the Promise.all() of which it is a member. */
+  get group(): object | undefined {
+    return this.#combination?.needsAll ? this.#combination : undefined;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise.
+  override then<A = T, B = never>(
+    onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    if (this.#wasResolved && onFulfilled && onRejected) {
+      const combination = combinations.get(onRejected) ?? { onFulfilled, needsAll: false };
+      combination.needsAll ||= combination.onFulfilled !== onFulfilled;
+      combinations.set(onRejected, combination);
+      this.#combination = combination;
+    }
+    this.isCaught ||= !onFulfilled && Boolean(onRejected);
+    const derived = super.then(onFulfilled, onRejected);
+    this.#wasResolved = false;
+    return derived;
+  }
+
+  #onSubscribed(): void {
+    this.#wasResolved = true;
+    // The engine must know which failures the code has awaited.
+    if (!this.isSubscribed && this.#source instanceof WatchedPromise) this.#source.then(ignore, ignore);
+    this.isSubscribed = true;
+  }
+}

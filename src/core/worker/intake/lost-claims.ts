@@ -1,0 +1,62 @@
+// Hands back tasks that Redis lists for this instance but that are not here. That happens when a claim response or an
+// assignment message is lost to a broken connection or a timeout. The instance's lease is still valid, so no other
+// process would recover these tasks.
+
+import { repeat, type Service } from '../../../base/async/service.js';
+import type { Cancel } from '../../../base/time/clock.js';
+import type { CoreInstance } from '../../instance.js';
+import { handBack } from '../../queue/attempt/settle.js';
+
+const CHECK_MS = 5000;
+/** A task must be missing in two checks at least this far apart, because its message may be in flight. */
+const CONFIRM_MS = 500;
+
+export interface LostClaimsDeps {
+  /** Whether a task is running here, or is about to start. */
+  readonly isOurs: (id: string) => boolean;
+  /** Called before a task is handed back. Its assignment message may still arrive. */
+  readonly onHandedBack: (id: string) => void;
+}
+
+export function lostClaims(instance: CoreInstance, { isOurs, onHandedBack }: LostClaimsDeps): Service {
+  const { ports, emitter, id: holder } = instance;
+  const { tasks, clock } = ports;
+  /** By task: when it was first found missing, on the monotonic clock. */
+  let suspects: ReadonlyMap<string, number> = new Map();
+  let hasReconnected = false;
+  let unsubscribe: Cancel | undefined;
+
+  /** Hands back the tasks that are still missing. This does not count as a failed attempt. */
+  const check = async (): Promise<number> => {
+    // With a margin, because timers may fire slightly early.
+    const nextMs = hasReconnected ? CONFIRM_MS + 10 : CHECK_MS;
+    hasReconnected = false;
+    const missing = (await tasks.held(holder)).filter((id) => !isOurs(id));
+    const now = clock.monotonic();
+    suspects = new Map(missing.map((id) => [id, suspects.get(id) ?? now]));
+    for (const [id, since] of suspects) {
+      const token = now - since >= CONFIRM_MS ? await tasks.token(id, holder) : undefined;
+      // The task may have started here during the lookup.
+      if (token === undefined || isOurs(id)) continue;
+      onHandedBack(id);
+      await handBack(instance, { id, token, holder });
+    }
+    return hasReconnected ? 0 : nextMs;
+  };
+  const loop = repeat('strays', check, { clock, emitter, everyMs: CHECK_MS, startsWithWait: true });
+  return {
+    start() {
+      // Assignments that were on their way when the connection broke are lost.
+      unsubscribe = ports.bus.onState((state) => {
+        if (state !== 'ready') return;
+        hasReconnected = true;
+        loop.runNow();
+      });
+      return loop.start();
+    },
+    stop() {
+      unsubscribe?.();
+      return loop.stop();
+    },
+  };
+}

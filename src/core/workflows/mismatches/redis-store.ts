@@ -1,0 +1,70 @@
+// The MismatchStore on Redis.
+import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
+import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { CoreKeys } from '../../catalog.js';
+import type { WorkflowStoreOptions } from '../histories/redis-store.js';
+import {
+  KEPT_MS,
+  MAX_TYPES,
+  MAX_WORKFLOWS,
+  MISSING_KEPT_MS,
+  type MismatchedType,
+  type MismatchedWorkflow,
+  type MismatchStore,
+  type MissingVersion,
+} from './store.js';
+
+const script = (name: string) => loadScript('core/workflows/mismatches', name);
+const scripts = { add: script('add'), recent: script('recent'), erase: script('erase') };
+
+type Row = [type: string, count: number, id: string, at: string, behind: string | null, unreached: string | null];
+
+export class RedisMismatchStore implements MismatchStore {
+  readonly #redis: Redis;
+  readonly #keys: CoreKeys;
+  readonly #options: WorkflowStoreOptions;
+
+  constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#options = options;
+  }
+
+  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#options.now?.() ?? '', ...args]);
+  }
+
+  async add({ id, type, tenant, steps }: MismatchedWorkflow): Promise<void> {
+    const details = Object.entries({ ...steps, ...(tenant !== undefined && { tenant }) }).flat();
+    await this.#run('add', [KEPT_MS, MAX_TYPES, MAX_WORKFLOWS, type, id, ...details]);
+  }
+
+  async recent(): Promise<readonly MismatchedType[]> {
+    const rows = (await this.#run('recent', [KEPT_MS])) as Row[];
+    return rows.map(([type, count, example, at, behind, unreached]) => ({
+      type,
+      count,
+      example,
+      steps: { ...(behind !== null && { behind }), ...(unreached !== null && { unreached }) },
+      at: Number(at),
+    }));
+  }
+
+  async setMissing(missing: readonly MissingVersion[]): Promise<void> {
+    const key = this.#keys.missingVersions;
+    await writeAll(this.#redis, this.#keys.prefix, [
+      missing.length === 0 ? ['DEL', key] : ['SET', key, JSON.stringify(missing), 'PX', MISSING_KEPT_MS],
+    ]);
+  }
+
+  async missing(): Promise<readonly MissingVersion[]> {
+    return JSON.parse((await withStoreErrors(() => this.#redis.get(this.#keys.missingVersions), 'mismatches')) ?? '[]');
+  }
+
+  async erase(tenant: string): Promise<void> {
+    const types = await withStoreErrors(() => this.#redis.zrange(this.#keys.mismatchedTypes, 0, '-1'), 'mismatches');
+    for (const type of types) await this.#run('erase', [type, tenant]);
+  }
+}

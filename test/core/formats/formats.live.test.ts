@@ -1,0 +1,85 @@
+// Which processes hold a stored format back, on a real Redis.
+import type { Redis } from 'ioredis';
+import { keysFor } from '../../../src/app/catalog.js';
+import { openRedis } from '../../../src/base/redis/client.js';
+import { ManualClock } from '../../../src/base/time/manual-clock.js';
+import { RECONNECT_MS, RedisFormatStore, UNLISTED } from '../../../src/core/formats/redis-store.js';
+import { formatProblems } from '../../../src/core/formats/rules.js';
+import { eventually } from '../../support/eventually.js';
+import { sharedRedisUrl } from '../../support/shared-servers.js';
+import { type World, world } from '../../support/world.js';
+
+let w: World;
+const opened: Redis[] = [];
+beforeEach(async () => {
+  w = await world();
+});
+afterEach(async () => {
+  for (const redis of opened.splice(0)) redis.disconnect();
+  await w.close();
+});
+
+async function connection(url = sharedRedisUrl()): Promise<Redis> {
+  opened.push(await openRedis({ url, prefix: w.prefix, name: 'test' }));
+  return opened.at(-1)!;
+}
+
+/** All that a released client leaves in Redis. */
+async function releasedClient(name: string): Promise<Redis> {
+  const redis = await connection();
+  await redis.subscribe(keysFor(w.keyPrefix).instanceChannel(name));
+  return redis;
+}
+
+it('names released processes, and those without PostgreSQL, each with its remedy', async () => {
+  const { formats } = w.client.instance.ports;
+  // PostgreSQL is connected to on first use.
+  await w.connect('shop', { MUSTER_POSTGRES_URL: 'postgres://muster@127.0.0.1:1/muster' });
+  await releasedClient('billing-abc123');
+  const { id } = w.client.instance;
+  expect(await formats.behind(3)).toEqual(['billing-abc123', id]);
+  expect(await formats.behind(2)).toEqual(['billing-abc123']);
+  expect(formatProblems(await formats.readers(), false).map(({ cause }) => cause)).toEqual([
+    'billing-abc123 runs an earlier version',
+    `${id} started without MUSTER_POSTGRES_URL`,
+  ]);
+});
+
+it('does not count an HTTP agent, on whose channel an API process listens', async () => {
+  await releasedClient('http:pager-abc123');
+  expect(await w.client.instance.ports.formats.behind(2)).toEqual([]);
+});
+
+it('reports no problem in an installation without PostgreSQL', async () => {
+  await releasedClient('billing-abc123');
+  expect(formatProblems(await w.client.instance.ports.formats.readers(), false)).toEqual([]);
+});
+
+it('counts a disconnected process until it could have reconnected, or as long as it has a lease', async () => {
+  const clock = new ManualClock();
+  const formats = new RedisFormatStore(w.redis, await connection(), keysFor(w.keyPrefix), clock);
+  const client = await releasedClient('billing-abc123');
+  await w.client.instance.ports.agents.beat('manager-abc123', 60_000);
+  expect(await formats.behind(2)).toEqual(['billing-abc123', 'manager-abc123']);
+  client.disconnect();
+  await eventually(
+    () => formats.readers(),
+    (readers) => readers?.length === 1,
+  );
+  expect(await formats.behind(2)).toEqual(['billing-abc123', 'manager-abc123']);
+  await clock.advance(RECONNECT_MS);
+  expect(await formats.behind(2)).toEqual(['manager-abc123']);
+});
+
+it('holds every format back if its Redis user may not list the processes', async () => {
+  await w.redis.acl('SETUSER', w.prefix, 'on', '>secret', '~*', '&*', '+@all', '-pubsub|channels');
+  try {
+    const url = Object.assign(new URL(sharedRedisUrl()), { username: w.prefix, password: 'secret' });
+    const redis = await connection(url.href);
+    const formats = new RedisFormatStore(redis, redis, keysFor(w.keyPrefix));
+    expect(await formats.behind(3)).toEqual([UNLISTED]);
+    expect(formatProblems(await formats.readers(), true)).toMatchObject([{ next: 'muster access apply' }]);
+  } finally {
+    await w.redis.acl('DELUSER', w.prefix);
+  }
+});

@@ -1,0 +1,17 @@
+// Runs the tests of decisions on Redis, with and without PostgreSQL.
+import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
+import { type Settings, world } from '../../support/world.js';
+import { type DecisionWorld, testDecisions } from './decisions.suite.js';
+
+jest.setTimeout(60_000);
+
+async function open(settings: Settings): Promise<DecisionWorld> {
+  const w = await world({ settings });
+  w.note('ann', ['refund', 'spend']);
+  return { client: w.client, join: (offers) => w.join('ann', offers), close: () => w.close() };
+}
+
+describe('on Redis', () => testDecisions(() => open({})));
+describeWithPostgres('with PostgreSQL', () =>
+  testDecisions(async () => open({ MUSTER_POSTGRES_URL: await postgresUrl() })),
+);

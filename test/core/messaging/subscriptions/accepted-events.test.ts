@@ -1,0 +1,53 @@
+// A durable subscription loses neither the death of a task nor its backlog. Runs on virtual time.
+import { SubscriptionQueue } from '../../../../src/core/messaging/subscriptions/subscription-queue.js';
+import { agent, capability, NonRetryableError } from '../../../../src/index.js';
+import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+
+let world: ManualWorld;
+beforeEach(async () => {
+  world = await ManualWorld.open();
+});
+afterEach(() => world.close());
+
+describe('task.dead', () => {
+  let heard: unknown[];
+  beforeEach(async () => {
+    heard = [];
+    await world.until(world.client.subscribe('task.dead', (event) => void heard.push(event), { durable: 'alerts' }));
+  });
+
+  it('arrives once, with the fields of the task', async () => {
+    const pay = capability('pay').handle(() => Promise.reject(new NonRetryableError('declined')));
+    await agent('ann', pay).start(world.client);
+    const about = { tenant: 'acme', labels: { order: '7' } };
+    const { id } = await world.until(world.client.submit('pay', {}, about));
+    await world.advance(10_000);
+    expect(heard).toMatchObject([{ task: id, attempt: 1, reason: 'not_retryable', error: 'declined', ...about }]);
+  });
+
+  it('arrives although the process that ended the task has published nothing', async () => {
+    const { id } = await world.until(world.client.submit('pay', {}));
+    await world.client.instance.ports.tasks.cancel(id, { state: 'dead', reason: 'attempts_exhausted' });
+    await world.advance(10_000);
+    expect(heard).toMatchObject([{ task: id, reason: 'attempts_exhausted' }]);
+  });
+});
+
+it.each([
+  ['ann.on_paid', 7, 3],
+  ['ann.on_paid', 1, 0],
+  ['shared', 7, 0],
+])('the subscription %s, last claimed %i days ago, leaves %i dead letters', async (name, days, count) => {
+  const { instance, deadLetters } = world.client;
+  const own = new SubscriptionQueue(instance, name);
+  await own.declare(own.topology(['paid']));
+  await instance.ports.subscriptions.change(name, {
+    bound: ['paid'],
+    claimedAt: world.clock.now() - days * 86_400_000,
+  });
+  for (let n = 0; n < 3; n++) await world.until(world.client.publish('paid', n));
+  await world.advance(620_000);
+  const { items } = await world.until(deadLetters.list({}));
+  expect(items).toMatchObject(Array(count).fill({ subscription: name }));
+  expect((await instance.ports.bus.inspect(own.queue))?.messages).toBe(count === 0 ? 3 : undefined);
+});
