@@ -4,9 +4,18 @@ const { openTree } = require('./lint/tree.cjs');
 const { installDependencies, root, run, say } = require('./install/prepare.cjs');
 
 /** Each module maps a checkout to its rules, and each rule to the places that violate it. */
-const RULE_MODULES = ['imports', 'source', 'samples', 'manual', 'packages', 'python', 'lua', 'tests', 'size'].map(
-  (name) => `lint/${name}.cjs`,
-);
+const RULE_MODULES = [
+  'imports',
+  'kernel',
+  'source',
+  'samples',
+  'manual',
+  'packages',
+  'python',
+  'lua',
+  'tests',
+  'size',
+].map((name) => `lint/${name}.cjs`);
 
 /** One message for each rule that the checkout in `folder` violates. */
 function violations(folder) {

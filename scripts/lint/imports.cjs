@@ -12,22 +12,34 @@ const LAYERS = [
   'base',
   'base/wire',
 
-  ['core/ports', ...below('core', 'catalog.ts emitter.ts spans.ts')],
+  [
+    'core/ports',
+    ...below('core', 'catalog.ts emitter.ts spans.ts'),
+    // The log lines of events suggest this command.
+    'core/tasks/approvals/command.ts',
+    'core/queue/task/rules/reserved-keys.ts',
+  ],
   ...below(
-    'core/queue',
-    'pending-work permissions ledger journal blobs values events breakers releases routes registry access requests locks',
+    'core',
+    'pending-work.ts permissions.ts ledger journal data/blobs data/values messaging/events access registry',
   ),
-  ...below('core/queue', 'costs budgets relays'),
-  // One layer: a script that changes a task also updates its limits or its schedule.
-  // A script that stores chunks marks their task.
+  // The kernel, for which kernel.cjs has further rules.
+  'core/queue',
+  below('core/policies', 'releases routing breakers'),
+  // The registry's store also keeps what those policies know of an agent.
+  below('core/registry', 'redis-store.ts live-fields.ts'),
+  ...below('core', 'messaging/requests messaging/relays policies/limits policies/suspects'),
+  // One layer: the other policies act through the SDK's tasks, whose records and options include theirs.
   // The caller's context reads the marks of tasks, and new tasks inherit from it.
-  ['core/context', ...below('core/queue', 'tasks admission backlog limits schedules output')],
-  'core/queue/releases/redis-store.ts',
-  ...below('core/queue', 'formats subscriptions dead-letters'),
-  ...below('core/runtime', 'artifacts workflows mismatches outages outcomes'),
+  below('core', 'policies tasks context data/output'),
+  ...below('core', 'schedules formats messaging/subscriptions data/artifacts workflows/histories'),
+  // Only the history of a workflow shows whether a dead task is still wanted.
+  below('core', 'tasks/replay/ancestry.ts tasks/replay/superseded.ts policies/budgets/tasks/client.ts'),
+  ...below('core', 'workflows/mismatches worker/outages worker/outcomes'),
   below('core', 'stores.ts instance.ts'),
-  'core/runtime/agent',
-  'core/runtime/adapter',
+  // One layer: an attempt runs the engine, whose steps use the attempt.
+  below('core', 'worker workflows'),
+  'core/adapter',
 
   // The stores of integrations stand among the modules, because retention, erasure and the views cover their data.
   'app/catalog.ts',
@@ -69,21 +81,11 @@ const LAYERS = [
 /** Imports against that order, each with its reason. */
 const EXCEPTIONS = {
   'modules/storage/partitions/join-stores.ts -> app/stores.ts': 'it joins every store that has partitions',
-  'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
-  'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
-  'core/queue/tasks/replay/ancestry.ts -> core/runtime/workflows/history-summary.ts':
-    'only the workflow history shows whether a dead task is still wanted',
-  'core/runtime/workflows/events.ts -> core/queue/tasks/approvals/command.ts':
-    'a log line suggests an approval, and one function builds all of those',
-  'core/queue/locks/client.ts -> core/context/running-work.ts':
-    'a handler that waits for a lock through a shared client lends its slots',
 };
 
 /** All that the core imports from the folders after it. */
 const CORE_EXCEPTIONS = {
   'core/ports/client.ts -> app/client/client.ts': 'the type of `context.client`, which has every module',
-  'core/queue/breakers/counted.ts -> app/catalog.ts': "a breaker ignores Muster's own error codes, of any module",
-  'core/queue/tasks/attempts/begun-work.ts -> app/catalog.ts': "it rewords only Muster's own messages",
 };
 
 /** All that the modules import from app/. */
@@ -97,19 +99,21 @@ const MODULE_EXCEPTIONS = {
 /** A feature of the core receives the process's services and stores as an argument, so it may import these types. */
 const COMPOSITION_TYPES = /^core\/(instance|stores)\.ts$/;
 /** The folders of features, each of which has a store or rules of its own. */
-const FEATURE = /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|graphs|conversations)\/)/;
+const FEATURE =
+  /^(core\/(?!worker\/(?!out)|workflows\/(engine|flow))|modules\/|integrations\/\w+\/(models|graphs|conversations)\/)/;
 /** These files of a feature only declare names and schemas, and belong to the layer of their catalog. */
 const DECLARATION = /\/(contract|errors|events|metrics|keys)\.ts$/;
 
 /** All that an integration may import from the runtime, each file with the integrations that may. */
 const ADAPTER_ENTRIES = {
-  'core/runtime/adapter/index.ts': 'integrations/',
-  'core/runtime/adapter/history.ts': 'integrations/',
-  'core/runtime/adapter/trials.ts': 'integrations/changes/',
+  'core/adapter/index.ts': 'integrations/',
+  'core/adapter/history.ts': 'integrations/',
+  'core/adapter/trials.ts': 'integrations/changes/',
 };
+const RUNTIME = /^core\/(worker|workflows|adapter|data\/artifacts)\//;
 const bypassesAdapter = ({ file, target }) =>
   file.startsWith('integrations/') &&
-  target.startsWith('core/runtime/') &&
+  RUNTIME.test(target) &&
   !(target in ADAPTER_ENTRIES && file.startsWith(ADAPTER_ENTRIES[target]));
 
 /** The sandbox of a check creates an instance of its own. */
@@ -152,7 +156,8 @@ function closesCycle({ file, target }, targetsByFile) {
   return reached.has(file);
 }
 
-module.exports = function lintImports(tree) {
+/** The TypeScript files of src/, and what they import. Paths are relative to src/. */
+function importsIn(tree) {
   const files = tree.files('src', /\.tsx?$/).map((file) => posix.relative('src', file));
   const known = new Set(files);
   const imports = files.flatMap((file) =>
@@ -161,6 +166,11 @@ module.exports = function lintImports(tree) {
       return { file, target: known.has(`${base}.tsx`) ? `${base}.tsx` : `${base}.ts`, isType: Boolean(type ?? typeOf) };
     }),
   );
+  return { files, known, imports };
+}
+
+module.exports = function lintImports(tree) {
+  const { files, known, imports } = importsIn(tree);
   const targetsByFile = new Map(files.map((file) => [file, []]));
   for (const { file, target } of imports) targetsByFile.get(file).push(target);
   const importsWhere = (matches) => imports.filter(matches).map(({ file, target }) => `${file} -> ${target}`);
@@ -185,11 +195,11 @@ module.exports = function lintImports(tree) {
     'Even a listed exception may not close a cycle between top-level folders': importsWhere((each) =>
       closesCycle(each, targetsByFile),
     ),
-    'An integration may import from the runtime only the entries of core/runtime/adapter/':
-      importsWhere(bypassesAdapter),
+    'An integration may import from the runtime only the entries of core/adapter/': importsWhere(bypassesAdapter),
     'An integration may not import the instance or all stores. Declare what it needs': importsWhere(importsInstance),
     'Only the CLI may import the local servers': importsWhere(
       ({ file, target }) => target.startsWith('interfaces/local/') && !/^interfaces\/(local|cli)\//.test(file),
     ),
   };
 };
+module.exports.importsIn = importsIn;

@@ -1,11 +1,12 @@
-// Makes growth a decision: the size of src/ with the samples, and the number of task fields stay within size-limits.json.
-// Run directly, it prints the current numbers.
+// Makes growth a decision: the size of src/ with the samples, that of the kernel, and the number of task fields stay
+// within size-limits.json. Run directly, it prints the current numbers.
 const { join } = require('node:path');
 const { parse } = require('@babel/parser');
 const { openTree } = require('./tree.cjs');
 
 const LIMITS = 'scripts/lint/size-limits.json';
-const TASK_KEYS = 'src/core/queue/task/keys.ts';
+const KERNEL = 'src/core/queue/';
+const TASK_KEYS = 'src/core/policies/keys.ts';
 
 /** The lexical elements of Lua 5.1. At each position, the first alternative that matches applies. */
 const LUA_TOKEN = new RegExp(
@@ -48,20 +49,30 @@ function countTokens(tree, path) {
   return parseTypeScript(tree, path).tokens.filter(isCode).length;
 }
 
+/** The fields of TASK, including those of the objects that it spreads. Each of those is a constant of a keys.ts. */
 function countTaskFields(tree) {
-  const constants = parseTypeScript(tree, TASK_KEYS).program.body.flatMap(
-    (statement) => statement.declaration?.declarations ?? [],
-  );
-  const fields = constants.find(({ id }) => id.name === 'TASK')?.init.arguments?.[1]?.properties;
-  if (fields === undefined || fields.some(({ type }) => type === 'SpreadElement'))
-    throw new Error(`${TASK_KEYS} must export TASK = defineHash(name, { ... }) without a spread, to count its fields`);
-  return fields.length;
+  const constantsOf = (path) =>
+    parseTypeScript(tree, path).program.body.flatMap(({ declaration }) => declaration?.declarations ?? []);
+  const constants = tree
+    .files('src', /^keys\.ts$/)
+    .filter((path) => path.endsWith('/keys.ts'))
+    .flatMap(constantsOf);
+  const initialOf = (name) => constants.find(({ id }) => id.name === name)?.init;
+  const count = ({ properties }) =>
+    properties.reduce((sum, { argument }) => sum + (argument ? count(initialOf(argument.name)) : 1), 0);
+  const fields = initialOf('TASK')?.arguments?.[1];
+  if (fields === undefined) throw new Error(`${TASK_KEYS} must export TASK = defineHash(name, { ... })`);
+  return count(fields);
 }
 
 function measure(tree) {
   return {
     codeTokens: ['src', 'samples/src']
       .flatMap((folder) => tree.files(folder, /\.(tsx?|lua)$/))
+      .reduce((sum, path) => sum + countTokens(tree, path), 0),
+    kernelTokens: tree
+      .files('src', /\.(ts|lua)$/)
+      .filter((path) => path.startsWith(KERNEL))
       .reduce((sum, path) => sum + countTokens(tree, path), 0),
     taskFields: countTaskFields(tree),
   };

@@ -3,7 +3,7 @@ const { posix } = require('node:path');
 
 /** Rules must be deterministic for the simulator and for replays. */
 const PURE =
-  /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)(.+\/)?(rules|model|contract)([/.-]|$)/;
+  /^(core\/(?!worker\/(?!out)|workflows\/(engine|flow))|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)(.+\/)?(rules|model|contract)([/.-]|$)/;
 /** Runs in a browser, without the modules of the other folders. */
 const DASHBOARD = 'interfaces/dashboard/';
 /** The paths of the samples, relative to src/. */

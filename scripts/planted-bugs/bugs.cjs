@@ -2,13 +2,12 @@
 // with `faulty`. A test in the file `test` whose name matches `title` must then fail.
 // The name of a further bug has a suffix after a hyphen.
 // Choose a new bug from the manual and the source, before you read the tests that should find it.
-const TASK_SCRIPTS = 'src/core/queue/tasks/redis/lua';
 const TASK_STORE = 'core/tasks/redis-store.live.test.ts';
 
 module.exports = {
   G1: {
     effect: 'A retry whose message the broker has lost is never dispatched again',
-    file: `${TASK_SCRIPTS}/release.lua`,
+    file: 'src/core/queue/timers/release.lua',
     correct: "redis.call('ZADD', KEY.ready(task.priority), is_sent and now + 0.5 or now, id)",
     faulty: "if not is_sent then redis.call('ZADD', KEY.ready(task.priority), now, id) end",
     test: TASK_STORE,
@@ -16,7 +15,7 @@ module.exports = {
   },
   G2: {
     effect: 'A manager reclaims the tasks of an agent that has just renewed its lease',
-    file: `${TASK_SCRIPTS}/rescue.lua`,
+    file: 'src/core/queue/attempt/rescue.lua',
     correct: 'if lease > now then',
     faulty: 'if lease > now * 1000 then',
     test: TASK_STORE,
@@ -24,7 +23,7 @@ module.exports = {
   },
   G3: {
     effect: 'The progress of an older attempt is accepted',
-    file: `${TASK_SCRIPTS}/progress.lua`,
+    file: 'src/core/queue/attempt/progress.lua',
     correct: "task.state ~= 'running' or task.token ~= token",
     faulty: "task.state ~= 'running'",
     test: TASK_STORE,
@@ -40,7 +39,7 @@ module.exports = {
   },
   G5: {
     effect: 'A task starts when its order key is free, although a dependency has not ended',
-    file: `${TASK_SCRIPTS}/order.lua`,
+    file: 'src/core/queue/submit/order.lua',
     correct: "if redis.call('EXISTS', open) == 0 then",
     faulty: "if redis.call('SISMEMBER', open, '#approval') == 0 then",
     test: TASK_STORE,
@@ -48,7 +47,7 @@ module.exports = {
   },
   G6: {
     effect: 'The agent of a cancelled task is not notified',
-    file: `${TASK_SCRIPTS}/cancel.lua`,
+    file: 'src/core/queue/graph/cancellation/cancel.lua',
     correct: 'notify(holder, ',
     faulty: 'notify(id, ',
     test: TASK_STORE,
@@ -120,7 +119,7 @@ module.exports = {
   },
   Once: {
     effect: 'The result of a model or tool call is counted, but not recorded',
-    file: `${TASK_SCRIPTS}/once.lua`,
+    file: 'src/core/tasks/effects/once.lua',
     correct: "redis.call('HSET', results, step, result)",
     faulty: "if not is_call then redis.call('HSET', results, step, result) end",
     test: TASK_STORE,
@@ -128,7 +127,7 @@ module.exports = {
   },
   Consent: {
     effect: 'An approval also answers a question that the approver has not seen',
-    file: `${TASK_SCRIPTS}/approve.lua`,
+    file: 'src/core/tasks/control/approve.lua',
     correct: "(shown_question == '' or shown_question == question)",
     faulty: 'true',
     test: TASK_STORE,
@@ -168,7 +167,7 @@ module.exports = {
   },
   Erasure: {
     effect: "An erased task in another tenant's tree keeps the results of its steps",
-    file: `${TASK_SCRIPTS}/erase.lua`,
+    file: 'src/core/tasks/recovery/erase.lua',
     correct: "'UNLINK', KEY.once(id), KEY.history(id)",
     faulty: "'UNLINK', KEY.history(id)",
     test: 'modules/tenancy/tenants/erase.live.test.ts',

@@ -22,19 +22,28 @@ const FILES = {
   'src/unknown/a.ts': "import '../interfaces/local/a.js';",
   'src/modules/unknown/a.ts': 'export default new Error(process.env.A + Date.now());',
   'src/modules/database/a.ts': "import type { A } from '../../app/instance.js';",
-  'src/core/policies/locks/rules.ts':
-    "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
+  'src/core/policies/limits/rules.ts':
+    "import 'node:fs';\nimport '../../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
+  'src/core/queue/a.ts': "import type { A } from '../policies/limits/rules.js';\nimport './b.js';",
+  'src/core/queue/b.ts': "import type { A } from './a.js';",
+  'src/core/queue/a.lua':
+    '-- @include core/policies/limits/a\n-- @hook unused(id)\nf(KEY.using, task.weight, lazy.wait_queues, is_full, task.state)',
+  'src/core/policies/limits/keys.ts':
+    "export const limitKeys = {\n  using: key('a'),\n};\nexport const limitFields = { weight: text('w') };",
+  'src/core/policies/limits/hooks.lua':
+    '-- @lazy wait-queues\nlocal function is_full() end\nfunction hooks.misspelt() end',
   'src/integrations/ai/a.ts': "import '../../core/worker/a.js';\nimport '../../core/adapter/trials.js';",
   'src/integrations/chat/conversations/a.ts':
     "import type { A } from '../../../app/instance.js';\nclient.instance;\nconst { instance } = context.client;",
   'src/core/ports/client.ts': "import type { A } from '../../app/client/client.js';",
   'src/app/client/client.ts': "import type { A } from '../../core/worker/b.js';",
-  'src/core/worker/b.ts': "import type { A } from '../../ports/client.js';",
+  'src/core/worker/b.ts': "import type { A } from '../ports/client.js';",
   'src/integrations/changes/a.ts': "import type { A } from '../../app/agent/agent.js';",
   'src/core/policies/locks/a.lua': "redis.call('SCAN', ARGV[2])",
-  'src/core/queue/task/keys.ts': "export const TASK = defineHash('TASK', { a: text('a'), b: text('b') });",
+  'src/core/policies/keys.ts': "export const TASK = defineHash('TASK', { a: text('a'), ...limitFields });",
   'scripts/lint/size-limits.json': JSON.stringify({
     codeTokens: { limit: 10, reason: 'a' },
+    kernelTokens: { limit: 1, reason: 'a' },
     taskFields: { limit: 1, reason: 'a' },
   }),
   'clients/python/src/muster/_a.py': 'from .sub._b import b',
@@ -80,8 +89,12 @@ it.each([
   ['later layer', IMPORTS.map((_, i) => `api/import-${i}.ts -> interfaces/cli/a.ts`)],
   ['import must resolve', ['unknown/a.ts -> interfaces/local/a.ts']],
   ['position in LAYERS', [' unknown is not listed', 'modules/unknown is not listed']],
-  ['core may import only', ['core/policies/locks/rules.ts -> app/instance.ts']],
-  ['later layer', ['core/policies/locks/rules.ts -> core/queue/tasks/a.ts']],
+  ['core may import only', ['core/policies/limits/rules.ts -> app/instance.ts']],
+  ['later layer', ['core/policies/limits/rules.ts -> core/tasks/a.ts']],
+  ['include a policy', ['queue/a.ts -> core/policies/limits/rules.ts', 'queue/a.lua -> core/policies/limits/a.lua']],
+  ['functions of a policy', ['KEY.using', 'task.weight', 'lazy.wait_queues', 'is_full']],
+  ['exactly the hooks', ['misspelt is not listed', 'unused is listed']],
+  ['kernel may not form a cycle', ['core/queue/a.ts', 'core/queue/b.ts']],
   ['later layer', ['integrations/changes/a.ts -> app/agent/agent.ts']],
   ['later layer', ['conversations/a.ts -> app/instance.ts']],
   ['import the instance', ['conversations/a.ts -> app/instance.ts']],
@@ -126,8 +139,12 @@ describe('the limits on size', () => {
 
   /** The violations of a checkout whose src/ has this file, which may have `tokens` tokens. */
   function exceeded(name: string, text: string, tokens: number, reason = 'a'): string[] {
-    const limits = { codeTokens: { limit: TOKENS_OF_KEYS + tokens, reason }, taskFields: { limit: 0, reason: 'a' } };
-    const sources = { 'src/core/queue/task/keys.ts': KEYS, [`src/${name}`]: text };
+    const limits = {
+      codeTokens: { limit: TOKENS_OF_KEYS + tokens, reason },
+      kernelTokens: { limit: 0, reason: 'a' },
+      taskFields: { limit: 0, reason: 'a' },
+    };
+    const sources = { 'src/core/policies/keys.ts': KEYS, [`src/${name}`]: text };
     const files: Record<string, string> = { ...sources, 'scripts/lint/size-limits.json': JSON.stringify(limits) };
     const filesIn = (folder: string) => Object.keys(sources).filter((path) => path.startsWith(folder));
     return Object.values(lintSize({ files: filesIn, read: (path: string) => files[path] })).flat();

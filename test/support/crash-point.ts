@@ -9,7 +9,7 @@ import { taskScript } from './redis-proxy.js';
 
 export interface CrashPoint {
   /**
-   * 'script NAME' (a script of src/core/queue/tasks/), 'publish KIND' or 'send KIND' (an exchange; 'send' is
+   * 'script NAME' (a script of the task store), 'publish KIND' or 'send KIND' (an exchange; 'send' is
    * unconfirmed), or 'ack'.
    */
   readonly at: string;

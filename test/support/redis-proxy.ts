@@ -102,7 +102,7 @@ export class RedisProxy extends WireProxy<RedisUnit> {
   }
 }
 
-/** The script of src/core/queue/tasks/ by this name. */
+/** The script of the task store by this name. */
 export function taskScript(name: string): Script {
   const script = taskScriptNamed(name);
   if (script === undefined) throw new Error(`No script of the task store is called '${name}'.`);

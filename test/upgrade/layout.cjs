@@ -6,7 +6,7 @@ const { join } = require('node:path');
 const BEFORE_LAYERS = {
   '../src/app/catalog.js': '../src/features/catalog.js',
   '../src/core/queue/': '../src/features/',
-  '../src/core/worker/': '../src/agent/',
+  '../src/core/runtime/agent/': '../src/agent/',
   '../src/samples/reference/': '../src/reference/',
   '../integrations/': '../',
 };
@@ -17,12 +17,24 @@ const BEFORE_MODULE = { '../src/modules/dead-letters/': '../src/core/queue/dead-
 /** The same, before the samples left the library's source. */
 const BEFORE_WORKSPACE = { '../samples/src/': '../src/samples/reference/' };
 
+/** The same, before the kernel was separated from the rest of the core. */
+const BEFORE_KERNEL = {
+  '../src/core/queue/submit/': '../src/core/queue/tasks/',
+  '../src/core/access/': '../src/core/queue/access/',
+  '../src/core/messaging/': '../src/core/queue/',
+  '../src/core/policies/': '../src/core/queue/',
+  '../src/core/registry/': '../src/core/queue/registry/',
+  '../src/core/tasks/': '../src/core/queue/tasks/',
+  '../src/core/worker/': '../src/core/runtime/agent/',
+};
+
 /** The same, before the scripts were grouped. */
 const BEFORE_GROUPS = { '/scripts/install/': '/scripts/' };
 
 function copyRecorders(checkout) {
   const unless = (folder, paths) => (existsSync(join(checkout, folder)) ? [] : Object.entries(paths));
   const moves = [
+    ...unless('src/core/policies', BEFORE_KERNEL),
     ...unless('samples/src', BEFORE_WORKSPACE),
     ...unless('scripts/install', BEFORE_GROUPS),
     ...unless('src/modules/dead-letters', BEFORE_MODULE),

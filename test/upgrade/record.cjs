@@ -31,7 +31,7 @@ const REQUIRED_SOURCES = {
   'scenarios-defaults-0.2': 'src/integrations/ai/defaults-0.2',
   'scenarios-python-defaults-0.2': 'src/integrations/ai/defaults-0.2',
   'scenarios-defaults-0.3': 'src/base/defaults.ts',
-  'scenarios-delivery': 'src/core/policies/releases',
+  'scenarios-delivery': 'docs/guides/releases.md',
 };
 
 async function main() {

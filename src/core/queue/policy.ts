@@ -1,7 +1,7 @@
 // The kernel stores, delivers and ends tasks. Whatever may refuse a task or make it wait is a policy, such as limits or
 // budgets. The kernel names no policy: each attaches to it where a task is accepted, starts and finishes.
 //
-// Most of that happens inside the scripts, through the policy's file of hooks (docs/internals/policies.md). This
+// Most of that happens inside the scripts, through the policy's file of hooks (docs/internals/adr/0035). This
 // interface has the rest. Policies run in the order of core/policies/index.ts.
 
 import type { RetryPolicy } from '../../base/async/retry.js';

@@ -87,7 +87,7 @@ describe('dead tasks', () => {
     await live.store.completeIndexes(signal);
     const tasks = aRunOf('r', ['a', 'b after a']);
     await live.store.submitRun({ run: 'r', tasks, labels: {}, digest: '', append: false }, aContext());
-    await live.store.cancel('r.a', { state: 'dead', reason: 'deadline_exceeded' });
+    await live.store.cancel('r.a', { state: 'dead', reason: 'deadline' });
     live.clock.advance(1);
   });
 

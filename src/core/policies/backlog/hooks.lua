@@ -4,6 +4,8 @@
 -- @lazy backlog
 -- @lazy caps
 
+function hooks.usual_fields(names) names[TASK.counted_in] = 'counted_in' end
+
 function hooks.refusal(task, options)
   local refusal = not is_unrestricted() and lazy.caps.refusal_of_task(task, options)
   if refusal then return refusal end

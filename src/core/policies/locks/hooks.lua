@@ -32,6 +32,10 @@ function hooks.started(id, task, holder, token, unsaved, note)
   if task.locks then token = lazy.task_locks.hold(id, task.locks, holder, token, keeps_token[task]) end
 end
 
+function hooks.needs_replay(id, task)
+  if task.locks and not lazy.task_locks.holds_under(id, task.locks, task.token) then return true end
+end
+
 function hooks.timers(timed, polled) table.insert(polled, KEY.unlocked) end
 
 function hooks.due(budget, ready)

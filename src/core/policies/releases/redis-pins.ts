@@ -1,3 +1,4 @@
+// The Redis implementation of pin-store.ts.
 import type { Reply } from '../../../base/redis/script.js';
 import { loadScript } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';

@@ -6,10 +6,6 @@ import { key } from '../../../base/redis/keys.js';
 /** Its fields of a task. */
 export const routingFields = {
   requires: text('rq', 'tags that its agent must have: sorted, percent-encoded and separated by commas'),
-  unanswered: text(
-    'un',
-    'with `reserved_agent`: the agents that have let a reservation expire, the latest first and at most 8',
-  ),
 };
 
 export const routingKeys = {

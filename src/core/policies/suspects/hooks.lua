@@ -26,6 +26,10 @@ function hooks.started(id, task, holder, token, unsaved, note)
   if task.lost_alone and is_suspect(task) then lazy.suspects.started(id, task, holder) end
 end
 
+function hooks.needs_replay(id, task)
+  if is_suspect(task) then return true end
+end
+
 function hooks.settling(id, task, settlement)
   if task.seat and settlement.verdict ~= 'decline' then lazy.gates.check_now(SUSPECTS) end
 end

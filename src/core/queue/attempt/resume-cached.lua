@@ -18,11 +18,12 @@ local task, ready = read_task(id), {}
 if not task.cached or task.token ~= token or task.holder ~= holder then return { 'gone', ready } end
 if task.state ~= 'suspended' then return { task.state == 'running' and 'held' or 'gone', ready } end
 
+-- Whether a cached task must run again from its start, although its code could continue.
+-- @hook needs_replay(id, task)
+
 local function start()
   local is_changed = class ~= '' and task.submitted_priority and task.priority ~= class
-  local may_continue = not is_changed
-    and not is_suspect(task)
-    and (not task.locks or lazy.task_locks.holds_under(id, task.locks, token))
+  local may_continue = not is_changed and not policies.needs_replay(id, task)
   lazy.suspended.stop_waiting(id, task)
   make_ready(id, ready, task)
   keeps_token[task] = true

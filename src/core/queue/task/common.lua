@@ -11,7 +11,7 @@
 -- TASK.state. `local task = HMGET(key, TASK.state, TASK.token)` reads fields into task.state and task.token, which are
 -- false if unset.
 --
--- `policies.NAME(...)` runs the code that policies attach at that point (docs/internals/policies.md). A directive
+-- `policies.NAME(...)` runs the code that policies attach at that point (docs/internals/adr/0035). A directive
 -- `@hook` declares each such point. A task that no policy concerns passes them all unchanged.
 
 -- @include base/redis/now
@@ -43,35 +43,39 @@ local function name_of_unusual(stored)
   return all_names[stored] or stored
 end
 
+-- A policy adds its fields that most tasks have.
+-- @hook usual_fields(names) return names
+
 -- `stored`: field, value, field, value, ...
 local function to_task(stored)
   usual_names = usual_names
-    or NAMES(
-      TASK.state,
-      TASK.capability,
-      TASK.priority,
-      TASK.max_attempts,
-      TASK.owner,
-      TASK.traceparent,
-      TASK.submitted_at,
-      TASK.ready_at,
-      TASK.started_at,
-      TASK.attempt,
-      TASK.token,
-      TASK.holder,
-      TASK.defaults,
-      TASK.counted_in,
-      TASK.digest,
-      TASK.arrival,
-      TASK.fingerprint,
-      TASK.published_in,
-      TASK.queued_for,
-      TASK.sent_at,
-      TASK.parent,
-      TASK.step,
-      TASK.root,
-      TASK.hops,
-      TASK.in_run
+    or policies.usual_fields(
+      NAMES(
+        TASK.state,
+        TASK.capability,
+        TASK.priority,
+        TASK.max_attempts,
+        TASK.owner,
+        TASK.traceparent,
+        TASK.submitted_at,
+        TASK.ready_at,
+        TASK.started_at,
+        TASK.attempt,
+        TASK.token,
+        TASK.holder,
+        TASK.defaults,
+        TASK.digest,
+        TASK.arrival,
+        TASK.fingerprint,
+        TASK.published_in,
+        TASK.queued_for,
+        TASK.sent_at,
+        TASK.parent,
+        TASK.step,
+        TASK.root,
+        TASK.hops,
+        TASK.in_run
+      )
     )
   -- Presized, because a table is copied each time it grows.
   local task = {

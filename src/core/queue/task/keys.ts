@@ -259,6 +259,10 @@ export const queueFields = {
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),
   reserved_agent: text('rv', 'agent at which a slot is, or last was, reserved for it'),
+  unanswered: text(
+    'un',
+    'with `reserved_agent`: the agents that have let a reservation expire, the latest first and at most 8',
+  ),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
   resumes_at: time('ra', 'ms when a suspended task resumes even if targets are pending'),

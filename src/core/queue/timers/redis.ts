@@ -1,3 +1,4 @@
+// The Redis implementation of store.ts.
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';

@@ -6,7 +6,6 @@ import { quoteInSentence, shellQuote } from '../../../base/shell-quote.js';
 import { list, shorten } from '../../../base/wording.js';
 import { ApprovalAmbiguous } from '../../queue/task/errors.js';
 import { APPROVAL } from '../../queue/task/rules/reserved-keys.js';
-import type { ApprovalAnswered } from '../control/store.js';
 import type { DataTerms } from './contract.js';
 
 const MAX_FIELDS = 10;
@@ -27,7 +26,10 @@ export function answerCommand(
 
 export const approveCommand = (approval: Answerable): string => answerCommand('approve', approval);
 
-export function approvalAmbiguous(id: string, open: NonNullable<ApprovalAnswered['open']>): MusterError {
+export function approvalAmbiguous(
+  id: string,
+  open: readonly { key: string; question?: string | undefined }[],
+): MusterError {
   const named = open.map(({ key, question }) => `'${key}'${question ? ` (${shorten(question)})` : ''}`);
   return ApprovalAmbiguous(id, list(named), { details: { keys: open.map(({ key }) => key) } });
 }

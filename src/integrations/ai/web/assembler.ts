@@ -2,11 +2,11 @@
 
 import type { ChunkEntry, StreamEntry } from '../../../core/data/output/contract.js';
 import { BUDGET, PIECE, SUBTASK, underOf } from '../../../core/data/output/markers.js';
-import type { TaskStore } from '../../../core/stores.js';
+import type { TaskLookup } from '../../../core/queue/task/lookup.js';
 import type { Emitted } from './ui-message.js';
 
 export class Assembler {
-  readonly #tasks: Pick<TaskStore, 'findTreeTasks'>;
+  readonly #tasks: Pick<TaskLookup, 'findTreeTasks'>;
   readonly #subject: string;
   readonly #onlyTools: boolean;
   /** By descendant: the tasks from the top of the tree down to it. */
@@ -22,7 +22,7 @@ export class Assembler {
   #hasSubtasks = false;
 
   /** `onlyTools`: omits the descendants that are not part of a tool call of the subject. */
-  constructor(tasks: Pick<TaskStore, 'findTreeTasks'>, subject: string, onlyTools: boolean) {
+  constructor(tasks: Pick<TaskLookup, 'findTreeTasks'>, subject: string, onlyTools: boolean) {
     this.#tasks = tasks;
     this.#subject = subject;
     this.#onlyTools = onlyTools;
